@@ -15,6 +15,7 @@ import { figuresTable, type Measure } from "./figures/figure.js";
 import { forgetting } from "./figures/forgetting.js";
 import { largeTransaction } from "./figures/large-transaction.js";
 import { listing } from "./figures/listing.js";
+import { log } from "./figures/log.js";
 import { memory } from "./figures/memory.js";
 import { mirror } from "./figures/mirror.js";
 import { onePath } from "./figures/one-path.js";
@@ -97,6 +98,7 @@ async function runCase(each: Case, base: string): Promise<Found> {
 
 const FIGURES: Readonly<Record<string, Measure>> = {
   "one path": onePath,
+  "line in place": log,
   memory,
   "put and get": putAndGet,
   revisions,

@@ -56,9 +56,12 @@ export class Owner {
     const account = this.own.one(({ content }) => (content?.sizeBytes ?? 0) < FILE_BYTES_MAX);
     if (!account) return;
     const piece = this.piece(PIECE_BYTES_MIN + this.rng.below(PIECE_BYTES_MAX));
-    await this.change("append", new Map([[account, behind(piece)]]), async (client, options) => [
-      (await client.append(account.path, piece, options)).result.revision,
-    ]);
+    const inPlace = this.rng.chance(0.5);
+    await this.change(
+      inPlace ? "append in place" : "append",
+      new Map([[account, behind(piece)]]),
+      async (client, options) => [(await client.append(account.path, piece, { ...options, inPlace })).result.revision],
+    );
   }
 
   async remove(): Promise<void> {

@@ -13,7 +13,7 @@ const COUNTERS = 4;
 const GUARDED = 3;
 const COUNTER_BYTES = 1_024;
 /**
- * How long a log is used before a new one is started. It must stay short, because each append writes all of it again.
+ * How long a log is used before a new one is started. It must stay short, because some appends write all of it again.
  */
 const LOG_MS = 20_000;
 const LOG_PIECE_BYTES = 256;
@@ -59,7 +59,10 @@ export class SharedWriter {
     const shared = this.at(`shared/log-${Math.floor(Date.now() / LOG_MS)}`);
     const id = this.nextId();
     const answer = await this.caller.change(id, "write", async (client, options) => {
-      const { result, offset } = await client.append(shared.path, contentOf(id, LOG_PIECE_BYTES), options);
+      const { result, offset } = await client.append(shared.path, contentOf(id, LOG_PIECE_BYTES), {
+        ...options,
+        inPlace: this.rng.chance(0.8),
+      });
       return { revision: result.revision, offset };
     });
     const reported = this.answered("log", shared, id, answer, (result) => result.revision);

@@ -29,7 +29,7 @@ type Edit struct {
 }
 
 // Append adds 1 byte to 1 MiB at the end of a file, which is created if missing. Readers see all added bytes or none.
-// [Mode] applies only to a new file.
+// [Mode] applies only to a new file. For a log, pass [InPlace].
 func (c *Client) Append(ctx context.Context, path string, data []byte, options ...WriteOption) (*Appended, error) {
 	s := settingsOf(c, options)
 	if err := s.checkGuards(); err != nil {
@@ -38,6 +38,7 @@ func (c *Client) Append(ctx context.Context, path string, data []byte, options .
 	sum := sha256.Sum256(data)
 	request := &safefilev1.AppendFileRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Data: data, Mode: s.mode, Sha256: sum[:],
+		InPlace: s.inPlace,
 	}
 	if s.updateTime != nil {
 		return nil, refusal("update_time", "cannot be given to an append", s.requestID)

@@ -58,7 +58,8 @@ type ChangeOption interface {
 	isChange()
 }
 
-// WriteOption is taken by writes and appends: those of every change, [Mode] and, for writes, [ModifiedTime].
+// WriteOption is taken by writes and appends: those of every change, [Mode], for writes [ModifiedTime], and for
+// appends [InPlace].
 type WriteOption interface {
 	apply(*settings)
 	isWrite()

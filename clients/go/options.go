@@ -225,6 +225,19 @@ func ModifiedTime(at time.Time) TimeOption {
 	return TimeOption{option: UpdateTime(at).option}
 }
 
+// InPlaceOption is taken by appends.
+type InPlaceOption struct {
+	option
+	inWrite
+}
+
+// InPlace lets an append write only the new bytes, into the existing file, as a log needs. A program that reads the
+// volume directly may see their beginning before their end. InPlace of the result is false if the file had to be
+// replaced all the same. A write always replaces its file.
+func InPlace() InPlaceOption {
+	return InPlaceOption{option: func(s *settings) { s.inPlace = true }}
+}
+
 // DigestOption is taken by uploads and patches.
 type DigestOption struct {
 	option

@@ -30,6 +30,7 @@ type settings struct {
 	targetETag       string
 	targetIfRevision *int64
 	mode             *uint32
+	inPlace          bool
 	sha256           []byte
 	updateTime       *time.Time
 	setXattrs        map[string][]byte

@@ -49,6 +49,7 @@ export const CACHES = {
   // These entries have no idle timeout, because a miss is expensive: the whole live file may have to be read.
   seenFiles: { what: "attributes of live files", ...per("path", 300, Infinity), limit: "headsCachedMax" },
   batons: { what: "where batons were seen last", ...per("path", 300, Infinity), limit: "headsCachedMax" },
+  logDigests: { what: "unfinished digests of logs", ...per("path", 700, Infinity), limit: 10_000 },
   chains: { what: "chains of revisions that borrow, in journals", ...per("run", 512), limit: 40_000 },
   layouts: { what: "revisions that lend, in packs", ...per("run", 80), limit: 200_000 },
   gaps: { what: "ranges of removed revisions", ...per("range", 80), limit: 100_000 },

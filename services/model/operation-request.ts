@@ -149,6 +149,10 @@ export interface Intent {
   readonly hardLink?: { readonly of?: FilePath | undefined } | undefined;
   /** Lets a WRITE replace a symbolic link by a file, which it otherwise refuses. */
   readonly replacesLink?: boolean;
+  /** For an append that is the operation's only intent: writes into the live file instead of replacing it. */
+  readonly inPlace?: true;
+  /** For an append that could not be made in place after this operation. After any other, it tries that again. */
+  readonly replacesOnly?: OperationId | undefined;
   /** The path must hold nothing, as with `ifRevision` 0. */
   readonly createOnly?: boolean;
   readonly precondition: Precondition;

@@ -31,6 +31,8 @@ export interface Receipt {
   readonly stripped?: ReadonlySet<FilePath> | undefined;
   /** The number of files whose mode a write made more permissive. Missing in a replayed receipt. */
   readonly modesWidened?: number | undefined;
+  /** For an append that asked to be made in place: whether it has replaced no file. */
+  readonly inPlace?: boolean | undefined;
   /** What the operation could not do as requested. Missing in a replayed receipt. */
   readonly warnings?: Warnings | undefined;
   /**

@@ -49,6 +49,14 @@ export interface Captured {
   readonly isMinor?: true | undefined;
 }
 
+/** The live file as an append in place found it. All changes of a group commit have the same values. */
+export interface InPlace {
+  /** The file's size, and so the position of the write. */
+  readonly offset: number;
+  /** The low 64 bits of its modification time. */
+  readonly mtimeNs: bigint;
+}
+
 /** The change of one path by an operation. */
 export interface PathChange {
   readonly path: FilePath;
@@ -65,6 +73,8 @@ export interface PathChange {
   /** What the path holds after the change; undefined when that is no file. */
   readonly content: Content | undefined;
   readonly createOnly: boolean;
+  /** Set for an append that is published by a write into the live file, whose number is `inode`. */
+  readonly inPlace?: InPlace | undefined;
   /**
    * The inode of the new file.
    *

@@ -158,6 +158,10 @@ export class PosixHandle implements Handle {
     }
   }
 
+  setTime(mtimeNs: bigint): Promise<void> {
+    return this.calls.futimens(this.fd, mtimeNs);
+  }
+
   truncate(sizeBytes: number): Promise<void> {
     return this.writing(ftruncate(this.fd, sizeBytes));
   }

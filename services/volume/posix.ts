@@ -19,7 +19,7 @@ import { askForSize, withCurrentSize } from "./network/glusterfs.js";
 import type { HeldName } from "./network/held-name.js";
 import { networkFileCalls, retryOnEstale, untilFreshAt } from "./network/network-calls.js";
 import { NFS, withoutSillyRenames } from "./network/silly-renames.js";
-import { isStale, staleIfDropped, withoutStaleNames } from "./network/stale-names.js";
+import { isLive, isStale, staleIfDropped, withoutStaleNames } from "./network/stale-names.js";
 import { onDisk } from "./on-disk.js";
 import { openPlainFd } from "./plain-file.js";
 import { ABSENT_CODES, copyFile, fsync } from "./pool.js";
@@ -211,7 +211,9 @@ export class PosixVolume implements Volume {
   }
 
   openWrite(name: Name): Promise<Handle> {
-    return this.openPlain(name, constants.O_RDWR);
+    // Several hosts write to a live file in turn. With O_DSYNC a client sends only the given bytes, not the rest of a
+    // cached page, and a full server fails the write instead of a later flush.
+    return this.openPlain(name, constants.O_RDWR | (this.caches && isLive(name) ? constants.O_DSYNC : 0));
   }
 
   openRead(name: Name): Promise<Handle> {

@@ -143,6 +143,8 @@ export interface Handle extends AsyncDisposable {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Sets permission bits, modification time, owner and extended attributes. */
   setAttributes(attributes: Attributes): Promise<void>;
+  /** Sets only the times. Throws EPERM for another user's file. */
+  setTime(mtimeNs: bigint): Promise<void>;
   /** Replaces the content by that of `source`, sharing blocks where the file system can. The mode is 0600 then. */
   copyFrom(source: Name): Promise<void>;
   truncate(sizeBytes: number): Promise<void>;
@@ -255,7 +257,7 @@ export interface Volume {
 
   /** Creates a file that must not exist. `mode` defaults to 0600. Throws EEXIST. */
   create(name: Name, mode?: number): Promise<Handle>;
-  /** Opens a plain file for reading and writing. Only for the service's own files, never for live files. */
+  /** Opens a plain file for reading and writing. A live file is opened so only for an append in place. */
   openWrite(name: Name): Promise<Handle>;
   /** Opens a plain file; a symlink, FIFO or device throws NotPlainError. */
   openRead(name: Name): Promise<Handle>;

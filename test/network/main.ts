@@ -8,14 +8,15 @@ import { inspect } from "node:util";
 import { plainReaders } from "../../bench/network/plain-readers.js";
 import { requests } from "../../bench/network/requests.js";
 import { schema } from "../../services/config/config.js";
+import { LOG_TITLE, logTrial } from "../appends/trial.js";
 import { Cleanup } from "../support/cleanup.js";
 import { NETWORK_FILES } from "../tour/cell.js";
 import { tourOn } from "../tour/tour.js";
 import { CASES, runCase } from "./cases.js";
 import { Nfs } from "./nfs.js";
-import { type Mounted, mountOnTwoHosts } from "./shared-volume.js";
+import { type Mounted, mountOnTwoHosts, newDirectory } from "./shared-volume.js";
 import { checkStates, STATES_TITLE } from "./states.js";
-import { stress } from "./stress.js";
+import { placesOf, stress } from "./stress.js";
 
 /** How long the client of Linux trusts names and attributes by default (nfs(5)). */
 const NFS_CACHE_MS = 60_000;
@@ -56,6 +57,9 @@ async function cases(cleanup: Cleanup, mounted: Mounted): Promise<void> {
   if (!process.env.ONLY)
     for (const line of [await requests(mounted.volume), ...(await plainReaders(mounted.volume))]) say(line);
   await check(STATES_TITLE, async () => say(await checkStates(mounted, config)));
+  await check(LOG_TITLE, async () =>
+    say(await logTrial(placesOf(mounted, await newDirectory(mounted.volume)), config)),
+  );
   const recording = { seconds, callers: slowness > 1 ? 4 : 8, killSeconds: 3 * slowness, config };
   await check("answers are linearizable, whatever fails", () => stress(cleanup, mounted, recording, say));
 }

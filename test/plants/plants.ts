@@ -1,3 +1,4 @@
+import { APPEND_PLANTS } from "./appends.js";
 import { BULK_PLANTS } from "./bulk.js";
 import { CAPTURE_PLANTS } from "./capture.js";
 import { COLD_PATH_PLANTS } from "./cold-paths.js";
@@ -72,6 +73,7 @@ export const PLANTS: readonly Plant[] = [
   ...STALE_NAME_PLANTS,
   ...HISTORY_ROOT_PLANTS,
   ...GROUP_PLANTS,
+  ...APPEND_PLANTS,
   ...WAITING_PLANTS,
   ...BULK_PLANTS,
   {

@@ -86,6 +86,13 @@ export const SUITES = {
     only: "simulated runs",
     isInProcess: true,
   },
+  "simulated logs": { file: "test/sim/logs.slow.test.js", env: {}, only: "simulated runs", isInProcess: true },
+  "late publishers": {
+    file: "test/appends/faults.slow.test.js",
+    env: {},
+    only: "after a truncation",
+    isInProcess: true,
+  },
   meetings: { file: "test/sim/meetings.slow.test.js", env: { SAFEFILE_TEST_MEETINGS: "60" }, isInProcess: true },
   "two disks": {
     file: "test/sim/two-disks.release.test.js",

@@ -35,7 +35,7 @@ export class Client {
   async work(changes: number): Promise<void> {
     for (let change = 0; change < changes; change++) {
       const id = this.newId(`${change}`);
-      if (this.world.chance(0.15)) await this.crowd(change);
+      if (this.world.chance(this.world.logs ? 0.6 : 0.15)) await this.crowd(change);
       else await this.change(id, await this.draw(id));
       if (this.world.chance(0.3)) await sleep(this.world.random() * 300);
       if (this.world.compacts || this.world.redis.areSeveral) await sleep(this.world.random() * REST_MS_MAX);
@@ -49,7 +49,7 @@ export class Client {
     const { world } = this;
     const path = world.pick(PATHS);
     const replica = await this.replica();
-    const usual = world.chance(0.6) ? "APPEND" : "WRITE";
+    const usual = world.logs || world.chance(0.6) ? "APPEND" : "WRITE";
     const changes = Array.from({ length: 3 + Math.floor(world.random() * (CROWD_MAX - 2)) }, (_, at) => {
       const id = this.newId(`${change}-${at}`);
       const content = `<${id} ${"x".repeat(Math.floor(world.random() * 60))}>`;
@@ -57,7 +57,10 @@ export class Client {
       const asked = { path, kind, content, ifRevision: undefined, etag: undefined, isInline: true } as const;
       return this.change(id, [asked], world.chance(0.9) ? replica : undefined);
     });
-    await Promise.all(changes);
+    const reads = async () => {
+      for (let read = 0; read < CROWD_MAX; read++) await this.look(path);
+    };
+    await Promise.all(world.logs ? [...changes, reads()] : changes);
   }
 
   private newId(name: string): string {
@@ -200,11 +203,16 @@ export class Client {
       try {
         const { handle, info } = await engine.files.open(path as FilePath);
         await using open = handle;
-        const buffer = Buffer.alloc(8192);
+        const buffer = Buffer.alloc(this.world.logs ? info.sizeBytes : 8192);
         const sizeBytes = await unless(["ESTALE"], open.read(buffer, 0));
         // Another host has replaced the file. A real call goes on in the store (services/api/content-sender.ts).
         if (sizeBytes === undefined) return { revision: info.revision, etag: info.etag };
         const content = buffer.toString("utf8", 0, sizeBytes);
+        if (this.world.logs) {
+          if (this.world.ledger.wasOutside(path)) return { revision: info.revision, etag: info.etag };
+          if (!info.sha256 || !createHash("sha256").update(content).digest().equals(info.sha256))
+            throw new Violation(`I2: a read of ${path} is no whole revision: ${content.slice(-40)}`);
+        }
         if (!info.externallyChanged && info.revision > 0) {
           this.world.count("read a revision");
           const { content: kept } = await engine.revisions.find(path as FilePath, info.revision);
@@ -273,7 +281,8 @@ export class Client {
       const source = content === undefined ? undefined : await this.source(engine, each, content, held);
       const precondition = { etag: each.etag, ifRevision: each.ifRevision };
       const plain = { mode: undefined, replacesLink: true, ...(each.from && { mtimeNs: "keep" as const }) };
-      intents.push({ ...plain, path: each.path as FilePath, kind, source, precondition });
+      const how = world.logs && kind === "APPEND" && world.chance(0.9) && { inPlace: true as const };
+      intents.push({ ...plain, ...how, path: each.path as FilePath, kind, source, precondition });
     }
     const leaving = new AbortController();
     if (request.asked[0]?.isInline && world.chance(0.08))

@@ -5,6 +5,7 @@ import { JournalCorruptError } from "../../services/storage/journal/reader.js";
 import { isDamage } from "../../services/storage/protocol/heads.js";
 import { withoutStaleNames } from "../../services/volume/network/stale-names.js";
 import type { ProcessIdentity } from "../../services/volume/process.js";
+import { volumeUser } from "../../services/volume/user.js";
 import type { DurabilityError } from "../../services/volume/volume.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { BatonWatch } from "./baton-watch.js";
@@ -15,6 +16,7 @@ import { HistoryDisk } from "./history-disk.js";
 import { textOf } from "./inode.js";
 import { DroppedError, type Interference } from "./interference.js";
 import { Ledger } from "./ledger.js";
+import { LiveWrites } from "./live-writes.js";
 import { PATHS } from "./paths.js";
 import { RedisServers } from "./redis-servers.js";
 import { Replica } from "./replica.js";
@@ -82,6 +84,9 @@ export class Simulation {
   readonly compacts: boolean;
   /** Whether callers also move files. Then the checks of what other programs write in place are weaker. */
   readonly moves = process.env.MOVES === "1";
+  /** Whether callers mostly append in place. */
+  readonly logs = process.env.LOGS === "1";
+  readonly liveWrites = new LiveWrites();
   /** The format with which the volume begins. Replicas that compact also upgrade it. */
   readonly format: 2 | 3;
   readonly batons = new BatonWatch(this);
@@ -299,6 +304,12 @@ export class Simulation {
         }
       };
     this.disk.onLiveChange = checking((change) => this.check(change));
+    if (this.logs) this.disk.uid = volumeUser().uid;
+    this.disk.onLiveWrite = checking((write) => {
+      this.count("written in place");
+      // A replay publishes without a name in committed/.
+      this.liveWrites.see(write, this.boots > 1 || this.disk.walk(this.disk.control, ["committed"]).entries.size > 0);
+    });
     this.disk.onControlChange = checking((place) => this.batons.see(place));
   }
 
@@ -316,6 +327,11 @@ export class Simulation {
     const operation = (source ?? "").split("/").find(isOperationId);
     if (operation && !before && this.kind === "network" && source?.includes("/staging/"))
       this.ledger.linked.add(operation);
+    // Each publisher of an append in place may bring its own copy.
+    if (operation && /\/c[^/]+$/.test(source ?? "")) {
+      this.count("append in place published by a copy");
+      if (this.ledger.isLastPublished(path, operation)) return;
+    }
     // The file of a move takes the place of its copy, unless a later change has come between.
     if (operation && source?.endsWith("/x")) {
       this.count("moved file followed its copy");

@@ -1,4 +1,5 @@
 import { DirectoryInode, FileInode, Inode, LinkInode, type Rights } from "./inode.js";
+import type { LiveWrite } from "./live-writes.js";
 
 export const failure = (code: string, what: string): Error => Object.assign(new Error(`${code}: ${what}`), { code });
 
@@ -41,6 +42,9 @@ export class FakeDisk {
   /** Whether the disk is full. */
   isFull = false;
   onLiveChange: (change: LiveChange) => void = () => undefined;
+  onLiveWrite: (write: LiveWrite) => void = () => undefined;
+  /** The owner of new files. */
+  uid = ROOT_RIGHTS.uid;
   /** Called for each name below `.safefile/` that a call has made or removed. */
   onControlChange: (place: DirectorySlot) => void = () => undefined;
   /**
@@ -130,7 +134,7 @@ export class FakeDisk {
 
   createFile(place: DirectorySlot, mode: number): FileInode {
     this.mustBeFree(place, "create");
-    const file = new FileInode(this.allocate(), "file", { ...ROOT_RIGHTS, mode }, this.nowNs());
+    const file = new FileInode(this.allocate(), "file", { ...ROOT_RIGHTS, uid: this.uid, mode }, this.nowNs());
     this.add(place, file, "create");
     return file;
   }

@@ -25,7 +25,11 @@ export class FakeHandle implements Handle {
     private readonly inode: FileInode,
     private readonly isWritable: boolean,
     private readonly name: string,
-  ) {}
+    /** Whether a live file was opened for writing. */
+    private readonly appends = false,
+  ) {
+    inode.appenders += Number(appends);
+  }
 
   private get disk(): FakeDisk {
     return this.volume.disk;
@@ -48,7 +52,19 @@ export class FakeHandle implements Handle {
   }
 
   write(bytes: Uint8Array, position: number): Promise<void> {
-    return this.writing(() => this.put(bytes, position));
+    return this.appends ? this.writeInHalves(bytes, position) : this.writing(() => this.put(bytes, position));
+  }
+
+  /** Readers and faults can come between the pages of one write. */
+  private async writeInHalves(bytes: Uint8Array, position: number): Promise<void> {
+    const half = bytes.length >> 1;
+    await this.writing(() => {
+      const text = Buffer.from(bytes).toString();
+      if (this.inode.links > 0)
+        this.disk.onLiveWrite({ path: this.name, before: this.inode.content.toString(), position, text });
+      this.put(bytes.subarray(0, half), position);
+    });
+    await this.writing(() => this.put(bytes.subarray(half), position + half));
   }
 
   writeAll(buffers: Uint8Array[], position: number): Promise<void> {
@@ -66,6 +82,13 @@ export class FakeHandle implements Handle {
       const { uid, gid } = owner ?? this.inode.rights;
       this.inode.rights = { mode: mode & 0o777, uid, gid, xattrs: { ...this.inode.rights.xattrs, ...xattrs } };
       this.inode.mtimeNs = (mtimeNs / 1000n) * 1000n;
+      this.inode.ctimeNs = this.disk.nowNs();
+    });
+  }
+
+  setTime(mtimeNs: bigint): Promise<void> {
+    return this.volume.step("setAttributes", this.name, () => {
+      this.inode.mtimeNs = mtimeNs;
       this.inode.ctimeNs = this.disk.nowNs();
     });
   }
@@ -123,5 +146,7 @@ export class FakeHandle implements Handle {
     );
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {}
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.inode.appenders -= Number(this.appends);
+  }
 }

@@ -202,7 +202,7 @@ export class FakeVolume implements Volume {
   }
 
   async openWrite(name: Name): Promise<Handle> {
-    return new FakeHandle(this, await this.plainFile(name), true, name.at);
+    return new FakeHandle(this, await this.plainFile(name), true, name.at, "path" in name);
   }
 
   async openRead(name: Name): Promise<Handle> {

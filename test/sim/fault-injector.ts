@@ -179,6 +179,7 @@ export class FaultInjector {
       const content = this.world.live(path);
       // The names may be those of a file that another program wrote without a sync.
       if (content === undefined || ledger.isWhole(path, content) || ledger.wasOutside(path)) continue;
+      if (this.world.liveWrites.explains(content)) continue;
       assert.fail(`I2: after a power cut ${path} holds a part of a file: ${JSON.stringify(content.slice(0, 60))}`);
     }
   }
@@ -204,7 +205,8 @@ export class FaultInjector {
       const isLink = (this.world.format === 3 || this.world.compacts) && this.world.chance(0.2);
       const content = `${isLink ? LINK : ""}outside ${this.world.scheduler.steps} ${"o".repeat(Math.floor(this.world.random() * 600))}`;
       this.world.ledger.fromOutside(path, content);
-      if (!isLink && found instanceof FileInode && this.world.chance(0.3)) {
+      // Nothing is promised of a file that another program rewrites during the write of an append in place.
+      if (!isLink && found instanceof FileInode && found.appenders === 0 && this.world.chance(0.3)) {
         if (this.world.moves) this.world.ledger.inPlace.add(content);
         found.resize(0);
         found.write(Buffer.from(content), 0);

@@ -92,6 +92,8 @@ function applied(content: Buffer, { position, bytes }: Change): Buffer {
 /** A plain file: the content that processes see, and the content that would survive a power cut. */
 export class FileInode extends Inode {
   content: Buffer = NOTHING;
+  /** How many handles have it open to append in place. */
+  appenders = 0;
   private durable: Buffer = NOTHING;
   private changes: Change[] = [];
 

@@ -117,6 +117,7 @@ async function look(world: Simulation, engine: Engine, last: Replica): Promise<v
     const operations = new Set(history.map(({ operation }) => operation));
     if (history.some(({ leader }) => leader && !operations.has(leader))) world.count("torn group replayed");
     ledger.checkPath(path, history, world.live(path));
+    world.liveWrites.checkPath(path, history);
     checkNames(world, path, history, !engine.batons.cold.isOn);
     checkIndex(world.redis.byUrl.get(engine.index.line.url)!, path, history);
   }

@@ -60,6 +60,7 @@ test(`I1 to I10, I17: ${seeds} simulated runs of several replicas from seed ${fr
   const happened = new Set(output.split("\n").flatMap((line) => /^ *[1-9]\d* {2}(.+)$/.exec(line)?.[1] ?? []));
   // A kind of fault that never happened proves nothing.
   if (process.env.DISKS === "2" && seeds > 1) for (const what of CUTS_OF_TWO) assert(happened.has(what), what);
+  if (process.env.LOGS === "1" && seeds > 1) assert(happened.has("written in place"));
   if (seeds >= SEEDS_FOR_ALL)
     for (const what of [...HAPPENINGS, ...FOLLOWING]) assert(happened.has(what), `no seed had this: ${what}`);
 });

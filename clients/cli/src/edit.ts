@@ -13,14 +13,17 @@ export async function append(
   { client, output, signal }: CommandContext,
   typed: string,
   local: string,
-  options: ChangeFlags & { readonly mode?: number },
+  options: ChangeFlags & { readonly mode?: number; readonly inPlace?: boolean },
 ): Promise<void> {
+  const { inPlace = false } = options;
   const path = filePath(typed);
   const data = await readContent(local, signal);
   const mode = options.mode === undefined ? {} : { mode: options.mode };
-  const { result, offset } = await client.append(path, data, { ...changeOptions(options), ...mode, signal });
+  const { result, offset } = await client.append(path, data, { ...changeOptions(options), ...mode, inPlace, signal });
   const line = `${changedLine(path, result)}; ${data.length} bytes were added at ${offset}`;
-  await output.result({ ...resultDocument(result), offset }, line);
+  const how = inPlace && { inPlace: result.inPlace, warnings: result.warnings };
+  await output.result({ ...resultDocument(result), offset, ...how }, line);
+  output.warn(result.warnings);
 }
 
 /** `patch PATH [EDITS]` */

@@ -1314,7 +1314,10 @@ type MutationResult struct {
 	AttributesNotKept int64 `protobuf:"varint,70,opt,name=attributes_not_kept,json=attributesNotKept,proto3" json:"attributes_not_kept,omitempty"`
 	// How many existing files a write has given a mode with more rights to read or write for the group or for others.
 	// Zero in the same cases, and for a caller that may not read the files.
-	ModesWidened  int64 `protobuf:"varint,71,opt,name=modes_widened,json=modesWidened,proto3" json:"modes_widened,omitempty"`
+	ModesWidened int64 `protobuf:"varint,71,opt,name=modes_widened,json=modesWidened,proto3" json:"modes_widened,omitempty"`
+	// True when an AppendFile with `in_place` has kept the file's inode, or has created the file. If it has replaced the
+	// file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
+	InPlace       bool `protobuf:"varint,72,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1438,6 +1441,13 @@ func (x *MutationResult) GetModesWidened() int64 {
 		return x.ModesWidened
 	}
 	return 0
+}
+
+func (x *MutationResult) GetInPlace() bool {
+	if x != nil {
+		return x.InPlace
+	}
+	return false
 }
 
 // The first message of a download: describes the content that follows.
@@ -2359,7 +2369,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +
 	"\vStageTiming\x12(\n" +
 	"\x05stage\x18\x01 \x01(\x0e2\x12.safefile.v1.StageR\x05stage\x125\n" +
-	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x82\x04\n" +
+	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x9d\x04\n" +
 	"\x0eMutationResult\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12'\n" +
@@ -2375,7 +2385,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	" \x01(\x03R\rownersNotKept\x12\x1a\n" +
 	"\bwarnings\x18\v \x03(\tR\bwarnings\x12.\n" +
 	"\x13attributes_not_kept\x18F \x01(\x03R\x11attributesNotKept\x12#\n" +
-	"\rmodes_widened\x18G \x01(\x03R\fmodesWidened\"\xe4\x03\n" +
+	"\rmodes_widened\x18G \x01(\x03R\fmodesWidened\x12\x19\n" +
+	"\bin_place\x18H \x01(\bR\ainPlace\"\xe4\x03\n" +
 	"\rContentHeader\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12\x16\n" +

@@ -1489,7 +1489,11 @@ type AppendFileRequest struct {
 	// The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own.
 	Mode *uint32 `protobuf:"varint,5,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// SHA-256 of `data`. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.
-	Sha256        []byte `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha256 []byte `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// Writes only the new bytes, into the existing file, which keeps its inode. A program that reads the volume directly
+	// may then see the beginning of these bytes before their end. Where that is not safe, the file is replaced as without
+	// this field. A server up to version 0.5.0 always replaces it. A retry may have another value.
+	InPlace       bool `protobuf:"varint,7,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1564,6 +1568,13 @@ func (x *AppendFileRequest) GetSha256() []byte {
 		return x.Sha256
 	}
 	return nil
+}
+
+func (x *AppendFileRequest) GetInPlace() bool {
+	if x != nil {
+		return x.InPlace
+	}
+	return false
 }
 
 // The file after the append.
@@ -4235,14 +4246,15 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunkB\x06\n" +
 	"\x04part\"I\n" +
 	"\x12UploadFileResponse\x123\n" +
-	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\"\xc5\x01\n" +
+	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\"\xe0\x01\n" +
 	"\x11AppendFileRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x126\n" +
 	"\aoptions\x18\x03 \x01(\v2\x1c.safefile.v1.MutationOptionsR\aoptions\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x17\n" +
 	"\x04mode\x18\x05 \x01(\rH\x00R\x04mode\x88\x01\x01\x12\x16\n" +
-	"\x06sha256\x18\x06 \x01(\fR\x06sha256B\a\n" +
+	"\x06sha256\x18\x06 \x01(\fR\x06sha256\x12\x19\n" +
+	"\bin_place\x18\a \x01(\bR\ainPlaceB\a\n" +
 	"\x05_mode\"a\n" +
 	"\x12AppendFileResponse\x123\n" +
 	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\x12\x16\n" +

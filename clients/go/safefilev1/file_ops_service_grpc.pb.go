@@ -75,7 +75,8 @@ type FileOpsServiceClient interface {
 	// changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
 	// server cannot otherwise tell a cancelled stream from one that has ended.
 	UploadFile(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadFileRequest, UploadFileResponse], error)
-	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none.
+	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
+	// file is written again, unless the request sets `in_place`.
 	AppendFile(ctx context.Context, in *AppendFileRequest, opts ...grpc.CallOption) (*AppendFileResponse, error)
 	// Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
 	PatchFile(ctx context.Context, in *PatchFileRequest, opts ...grpc.CallOption) (*PatchFileResponse, error)
@@ -365,7 +366,8 @@ type FileOpsServiceServer interface {
 	// changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
 	// server cannot otherwise tell a cancelled stream from one that has ended.
 	UploadFile(grpc.ClientStreamingServer[UploadFileRequest, UploadFileResponse]) error
-	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none.
+	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
+	// file is written again, unless the request sets `in_place`.
 	AppendFile(context.Context, *AppendFileRequest) (*AppendFileResponse, error)
 	// Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
 	PatchFile(context.Context, *PatchFileRequest) (*PatchFileResponse, error)

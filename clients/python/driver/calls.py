@@ -64,8 +64,9 @@ def update(args: Arguments) -> Call:
 
 def append(args: Arguments) -> Call:
     path, content, mode, options = args.needed("path"), args.content(), args.take("mode"), args.change()
+    in_place = args.take("inPlace", False)
     return Call(
-        lambda client: client.append(path, content.data(), mode=mode, **options),
+        lambda client: client.append(path, content.data(), mode=mode, in_place=in_place, **options),
         lambda answer: {"result": message(answer.result), "offset": answer.offset},
     )
 

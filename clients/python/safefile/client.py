@@ -212,13 +212,21 @@ class Client(Elections):
             yield from page.files
 
     def append(
-        self, path: StrPath, data: Data | str, *, mode: int | None = None, **options: Unpack[ChangeOptions]
+        self,
+        path: StrPath,
+        data: Data | str,
+        *,
+        mode: int | None = None,
+        in_place: bool = False,
+        **options: Unpack[ChangeOptions],
     ) -> AppendFileResponse:
         """Adds 1 byte to 1 MiB at the end of a file, which is created if missing. The answer has their offset.
 
-        Text is written as UTF-8.
+        Text is written as UTF-8. `in_place` writes only the new bytes, into the existing file, as a log needs. A
+        program that reads the volume directly may then see their beginning before their end. `result.in_place` is
+        false if the file had to be replaced all the same.
         """
-        request = requests.append(self._volume(options), path, data_of(data), mode, options)
+        request = requests.append(self._volume(options), path, data_of(data), mode, options, in_place=in_place)
         return self._connection.change(self._files.AppendFile, request, options)
 
     def patch(

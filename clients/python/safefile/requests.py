@@ -105,7 +105,9 @@ def upload_header(
     )
 
 
-def append(volume: str, path: StrPath, data: Data, mode: int | None, options: ChangeOptions) -> AppendFileRequest:
+def append(
+    volume: str, path: StrPath, data: Data, mode: int | None, options: ChangeOptions, *, in_place: bool = False
+) -> AppendFileRequest:
     carried = mutation_options(options)
     check_size(len(data), "data", carried.request_id)
     content = bytes(data)
@@ -116,6 +118,7 @@ def append(volume: str, path: StrPath, data: Data, mode: int | None, options: Ch
         data=content,
         mode=mode,
         sha256=hashlib.sha256(content).digest(),
+        in_place=in_place,
     )
 
 

@@ -238,12 +238,27 @@ impl Client {
 
     /// Adds 1 byte to 1 MiB at the end of a file, which is created if missing. Readers see all added bytes or none.
     pub async fn append(&self, path: &str, data: impl Into<Bytes>, options: AppendOptions) -> Result<Appended> {
-        let data = data.into();
+        self.add_bytes(path, data.into(), options, false).await
+    }
+
+    /// As [`append`](Self::append), but writes only the new bytes, into the existing file, as a log needs. A program
+    /// that reads the volume directly may see their beginning before their end. `result.in_place` is false if the file
+    /// had to be replaced all the same.
+    pub async fn append_in_place(
+        &self,
+        path: &str,
+        data: impl Into<Bytes>,
+        options: AppendOptions,
+    ) -> Result<Appended> {
+        self.add_bytes(path, data.into(), options, true).await
+    }
+
+    async fn add_bytes(&self, path: &str, data: Bytes, options: AppendOptions, in_place: bool) -> Result<Appended> {
         let AppendOptions { change, mode } = options;
         let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
         check_size(data.len(), "data", &sent.id)?;
         let sha256 = sha256(&data);
-        let request = v1::AppendFileRequest { volume, path: path.into(), options, data, mode, sha256 };
+        let request = v1::AppendFileRequest { volume, path: path.into(), options, data, mode, sha256, in_place };
         let stub = |channel, request| async move { files(channel).append_file(request).await };
         let answer = self.change(&change, &sent, request, stub).await?;
         let offset = u64::try_from(answer.offset).unwrap_or_default();

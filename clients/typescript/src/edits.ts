@@ -16,6 +16,11 @@ import { type ModifiedTime, updateTimeOf } from "./modified-time.js";
 export interface AppendOptions extends ChangeOptions {
   /** The permission bits of a file that the append creates, 0 to 0o777. Default 0644. */
   readonly mode?: number;
+  /**
+   * Writes only the new bytes, into the existing file, as a log needs. A program that reads the volume directly may see
+   * their beginning before their end. `result.inPlace` is false if the file had to be replaced all the same.
+   */
+  readonly inPlace?: boolean;
 }
 
 /** What an append did. */
@@ -64,7 +69,8 @@ export async function append(
   const mode = options.mode === undefined ? {} : { mode: options.mode };
   const { result, offset } = await change(FileOpsService.method.appendFile, options, (carried) => {
     checkSize(data.length, "data", carried.options);
-    return { ...carried, path, data, sha256: createHash("sha256").update(data).digest(), ...mode };
+    const sha256 = createHash("sha256").update(data).digest();
+    return { ...carried, path, data, sha256, inPlace: options.inPlace ?? false, ...mode };
   });
   return { result: present(result), offset: Number(offset) };
 }

@@ -12,7 +12,8 @@ export const appendFile =
     const asked = fromAppend(data, checkMode(request.mode));
     checkSha256(request.sha256, sha256Of(data), path);
     using _held = mutations.hold(data.length, context);
-    const result = await mutations.run({ path, ...asked, hasDigest: request.sha256.length > 0 }, options, context);
+    const intent = { path, ...asked, hasDigest: request.sha256.length > 0 };
+    const result = await mutations.run(request.inPlace ? { ...intent, inPlace: true } : intent, options, context);
     const offset = result.validatedOnly
       ? (result.file?.sizeBytes ?? 0n)
       : (result.revision?.sizeBytes ?? 0n) - BigInt(data.length);

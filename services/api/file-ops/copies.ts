@@ -60,20 +60,26 @@ export class CopySources {
    */
   private async read(path: FilePath, precondition: Precondition): Promise<Copied> {
     const { handle, info } = await this.files.open(path);
-    return await copiedFrom(handle, async () => {
+    const attributesOf = async () => {
       checkCondition({ path, precondition }, info);
       // `info.metadata` is set only for a file that matches no revision. If it is missing, the file has become a
       // revision since `stored` examined it, so take the attributes from that revision.
       return info.metadata ?? (await this.revision(path, info.revision)).attributes;
-    });
+    };
+    // The open file may grow by an append in place, of which the copy must not get a part (I2).
+    return await copiedFrom(handle, attributesOf, info.sizeBytes);
   }
 }
 
 /** The content of an open file. The handle is closed at the end of the read, or if `attributesOf` throws. */
-export async function copiedFrom(handle: Handle, attributesOf: () => Promise<Copied["attributes"]>): Promise<Copied> {
+export async function copiedFrom(
+  handle: Handle,
+  attributesOf: () => Promise<Copied["attributes"]>,
+  bytesMax = Number.MAX_SAFE_INTEGER,
+): Promise<Copied> {
   async function* read() {
     await using open = handle;
-    yield* readHandle(open, 0, Number.MAX_SAFE_INTEGER);
+    yield* readHandle(open, 0, bytesMax);
   }
   try {
     return { content: undefined, attributes: await attributesOf(), read };

@@ -184,6 +184,7 @@ export function toResult(
     ownersNotKept: BigInt(receipt.unowned?.size ?? 0),
     attributesNotKept: BigInt(receipt.stripped?.size ?? 0),
     modesWidened: BigInt(receipt.modesWidened ?? 0),
+    inPlace: receipt.inPlace ?? false,
     warnings: receipt.warnings?.sentences ?? [],
   });
 }

@@ -33,7 +33,7 @@ export const outlineOf = (record: OperationRecord): OperationRecord => ({
   requestSha256: new Uint8Array(),
   labels: {},
   traceId: "",
-  changes: record.changes.map(({ path, kind, revision, baseRevision, captured }) => ({
+  changes: record.changes.map(({ path, kind, revision, baseRevision, captured, inPlace }) => ({
     ...BLANK,
     path,
     kind,
@@ -41,6 +41,8 @@ export const outlineOf = (record: OperationRecord): OperationRecord => ({
     // Keep `baseRevision` for a large transaction. Such a transaction has no journal record, so a Redis index that lags
     // behind catches up from this receipt, and needs the field for that.
     ...(record.large && { baseRevision }),
+    // An append in place may still wait to be published, and must not pass for a deletion.
+    ...(inPlace && { inPlace: { offset: 0, mtimeNs: 0n } }),
     ...(captured && (captured.isMinor ? MINOR : CAPTURED)),
   })),
 });

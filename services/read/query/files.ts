@@ -180,14 +180,21 @@ export class Files {
   /** Opens the live file and finds out which revision it is. The caller has to close the handle. */
   async open(path: FilePath): Promise<{ handle: Handle; info: FileInfo }> {
     let handle: Handle | undefined;
+    let isFollowed = false;
     const open = async (live: LiveName): Promise<Stat | undefined> => {
       await handle?.[Symbol.asyncDispose]();
       handle = undefined;
-      handle = await unless(["ENOENT"], this.volume.openRead(live));
+      handle = await unless(["ENOENT"], isFollowed ? this.volume.openFollowed(live) : this.volume.openRead(live));
       return await handle?.stat();
     };
     try {
-      const info = await this.describe(path, open, true);
+      let info = await this.describe(path, open, true);
+      // This host's page cache may not notice what another host appends to a file.
+      if (info?.operation && this.volume.kind === "network") {
+        const head = await this.heads.headAt(path, info.operation, info.revision).catch(ignoreDamage);
+        isFollowed = head?.change.inPlace !== undefined;
+        if (isFollowed) info = await this.describe(path, open, true);
+      }
       if (handle && info) return { handle, info };
     } catch (error) {
       await handle?.[Symbol.asyncDispose]();
@@ -277,10 +284,8 @@ export class Files {
 
   private async probeOne(live: LiveName | undefined, probe: (live: LiveName) => Promise<Stat | undefined>) {
     const stats = live && (await probe(live));
-    return {
-      stats,
-      origin: live && stats && hasContent(stats.type) ? await this.lineage.originOf(live, stats) : undefined,
-    };
+    const origin = live && stats && hasContent(stats.type) ? await this.lineage.originOf(live, stats) : undefined;
+    return { stats: stats && origin?.whole ? { ...stats, ...origin.whole } : stats, origin };
   }
 }
 

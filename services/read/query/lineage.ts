@@ -3,7 +3,9 @@ import { typeOfContent } from "../../model/link.js";
 import { changeOf } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../../storage/protocol/batons.js";
+import { type InPlaceChange, isInPlace } from "../../storage/protocol/extend-file.js";
 import { type Head, type Heads, ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
+import { committedName } from "../../storage/protocol/names.js";
 import type { LiveName, Stat, Volume } from "../../volume/volume.js";
 
 /** How many past changes are searched for a file that was replaced while a reader examined it. */
@@ -15,11 +17,15 @@ const CHANGES_MAX = 256;
  * - SERVICE: the change `head` wrote it. `isNewest` means that this is certainly the path's newest change.
  * - OUTSIDE: another program wrote it. `isManaged` says that the path has a history.
  * - OVERTAKEN: the file has been replaced meanwhile, and matches no recent change. The reader must retry.
+ *
+ * `whole` is set if the file was found during an append in place. It has the size and time of the state to report, and
+ * a read must end at that size (I2).
  */
-export type FileOrigin =
+export type FileOrigin = (
   | { readonly by: "SERVICE"; readonly head: Head; readonly isNewest: boolean }
   | { readonly by: "OUTSIDE"; readonly isManaged: boolean }
-  | { readonly by: "OVERTAKEN" };
+  | { readonly by: "OVERTAKEN" }
+) & { readonly whole?: Pick<Stat, "sizeBytes" | "mtimeNs"> };
 
 /**
  * Finds out which change wrote the file that a reader found at a path.
@@ -57,6 +63,11 @@ export class FileLineage {
       return [];
     });
     if (!newest) return { by: "OVERTAKEN" };
+    const pending = isFinished(baton) ? undefined : newest.at(-1);
+    if (pending && isDuring(pending, stats)) {
+      const marker = this.volume.control(committedName(pending.record.operation));
+      if (await this.volume.isThere(marker)) return await this.during(pending, stats);
+    }
     // `newest` has up to two candidates. Try the one with the file's inode first. Both may have written the same bytes,
     // and then a comparison of contents would accept the wrong one.
     for (const head of newest[1]?.change.inode === stats.inode ? newest.toReversed() : newest)
@@ -66,6 +77,7 @@ export class FileLineage {
     // Search older changes only if the file has been replaced. If it is still at the path and does not match the newest
     // change, another program wrote it.
     const found = isThere ? undefined : await this.earlier(newest, stats);
+    if (found && isDuring(found, stats)) return await this.during(found, stats);
     if (found) return { by: "SERVICE", head: found, isNewest: false };
     return isThere ? { by: "OUTSIDE", isManaged: !isFinished(baton) || baton.last !== "-" } : { by: "OVERTAKEN" };
   }
@@ -89,15 +101,29 @@ export class FileLineage {
     return [...(last ? [last] : []), ...(record && change ? [{ record, change }] : [])];
   }
 
+  /** The origin of a file that the append `head` was being written to: that append if it is whole, or else its base. */
+  private async during(head: Head, stats: Stat): Promise<FileOrigin> {
+    const { content, inPlace, mtimeNs, external } = head.change as InPlaceChange;
+    const { sizeBytes } = content;
+    if (stats.sizeBytes === sizeBytes) return { by: "SERVICE", head, isNewest: false, whole: { sizeBytes, mtimeNs } };
+    const whole = { sizeBytes: inPlace.offset, mtimeNs: inPlace.mtimeNs };
+    let base = external ? undefined : await this.heads.before(head.change);
+    while (base?.record.leader === head.record.operation) base = await this.heads.before(base.change);
+    return base?.change.content?.sizeBytes === inPlace.offset
+      ? { by: "SERVICE", head: base, isNewest: false, whole }
+      : { by: "OUTSIDE", isManaged: true, whole };
+  }
+
   private async isThere(live: LiveName, stats: Stat): Promise<boolean> {
     await this.volume.refresh(live.path);
     const now = await this.volume.stat(live);
-    return now?.inode === stats.inode && now.mtimeNs === stats.mtimeNs && now.ctimeNs === stats.ctimeNs;
+    if (now?.sizeBytes !== stats.sizeBytes) return false;
+    return now.inode === stats.inode && now.mtimeNs === stats.mtimeNs && now.ctimeNs === stats.ctimeNs;
   }
 
   /** Searches the history backwards for the change whose record fits the file's attributes. */
   private async earlier(newest: readonly Head[], stats: Stat): Promise<Head | undefined> {
-    const made = newest.find((head) => isMadeBy(head, stats));
+    const made = newest.find((head) => isMadeBy(head, stats) || isDuring(head, stats));
     if (made) return made;
     let [at] = newest;
     for (let probed = 0; at && probed < CHANGES_MAX; probed++) {
@@ -105,7 +131,7 @@ export class FileLineage {
       // here. That file can have the same inode and times as an older revision, and would be mistaken for it.
       if (at.change.external?.deleted === false) return undefined;
       at = await this.heads.before(at.change);
-      if (at && isMadeBy(at, stats)) return at;
+      if (at && (isMadeBy(at, stats) || isDuring(at, stats))) return at;
     }
     return undefined;
   }
@@ -118,3 +144,11 @@ const isMadeBy = ({ change: { content, inode, mtimeNs } }: Head, stats: Stat): b
   mtimeNs === stats.mtimeNs &&
   content.sizeBytes === stats.sizeBytes &&
   sameStatFields(content, stats);
+
+/** Whether the file can have had `stats` while this change appended to it in place. */
+const isDuring = ({ change }: Head, stats: Stat): boolean =>
+  isInPlace(change) &&
+  change.inode === stats.inode &&
+  change.inPlace.offset <= stats.sizeBytes &&
+  stats.sizeBytes <= change.content.sizeBytes &&
+  sameStatFields(change.content, stats);

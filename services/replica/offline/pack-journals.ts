@@ -5,7 +5,6 @@ import { openPaired } from "../../history/pairing.js";
 import { TrustedTime } from "../../history/time/trusted-time.js";
 import { packUpToNow } from "../../mirror/packed-time.js";
 import { Scheduler } from "../../scheduler/scheduler.js";
-import { Resolver } from "../../storage/protocol/resolver.js";
 import { livingReplica, membersLeft } from "../../storage/recovery/living-replica.js";
 import { Survivor } from "../../storage/recovery/survivor.js";
 import type { SurvivorIndex, SurvivorTails } from "../../storage/recovery/survivor-index.js";
@@ -40,11 +39,10 @@ export async function packJournals(config: Config, warn: (what: string, error: u
   await OfflineSession.run(volume, config, async (session) => {
     const { incarnation } = session;
     const storage = await session.storage();
-    const { journals, checkpoints, batons, waiting } = storage;
+    const { journals, checkpoints, batons, resolver, waiting } = storage;
     const notes = new ExpendableFiles(volume, "clock");
     const time = new TrustedTime({ volume, incarnation: incarnation.id, notes, onHeld: nothing });
     await time.check();
-    const resolver = new Resolver(volume, journals);
     const survivor = new Survivor(
       volume,
       journals,

@@ -145,8 +145,8 @@ async function runRepair(work: Work, session: OfflineSession | undefined): Promi
       );
     },
     repairLostBatons: async () => {
-      const { journals, batons } = await writing().storage();
-      await new LostBatons(volume, journals, batons, writing().incarnation).repair();
+      const { journals, batons, resolver } = await writing().storage();
+      await new LostBatons(volume, journals, batons, resolver, writing().incarnation).repair();
     },
   };
   await fetchFromMirror(work, () => writing().incarnation.nextOperation());

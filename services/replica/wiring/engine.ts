@@ -14,6 +14,7 @@ import { Breaking } from "../../locks/client-locks/breaking.js";
 import { ClientLocks } from "../../locks/client-locks/client-locks.js";
 import { LockRecords } from "../../locks/client-locks/records.js";
 import type { Leases } from "../../locks/leases/leases.js";
+import { SingleFlight } from "../../model/async/serial.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import {
   DIRECTORY_MODE,
@@ -23,6 +24,7 @@ import {
   stagesLink,
 } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { tryFeature } from "../../old-formats/features.js";
 import { ManagedPaths } from "../../past/managed-paths.js";
 import { Files } from "../../read/query/files.js";
 import { FileLineage } from "../../read/query/lineage.js";
@@ -41,7 +43,6 @@ import { layoutOf } from "../../storage/protocol/format.js";
 import { DoubtError, SetAsideError } from "../../storage/protocol/found.js";
 import { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Part } from "../../storage/protocol/part.js";
-import { Resolver } from "../../storage/protocol/resolver.js";
 import { stagedNameIn } from "../../storage/protocol/staging.js";
 import { Takeover } from "../../storage/protocol/takeover.js";
 import { LostBatons } from "../../storage/recovery/lost-batons.js";
@@ -60,6 +61,9 @@ import { Contents } from "../../write/pipeline/contents.js";
 import { Execute } from "../../write/pipeline/execute.js";
 import { withReserve } from "../../write/pipeline/freeing.js";
 import { Grouping } from "../../write/pipeline/grouping.js";
+import { Appending } from "../../write/pipeline/in-place/appending.js";
+import { withFallback } from "../../write/pipeline/in-place/fallback.js";
+import { LogDigests } from "../../write/pipeline/in-place/log-digests.js";
 import { withLinks } from "../../write/pipeline/link-met.js";
 import { Lock } from "../../write/pipeline/lock.js";
 import { withNewNames } from "../../write/pipeline/new-names.js";
@@ -160,7 +164,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       return { revision, operation: (await index.revisions(path, revision, 1)).get(revision) };
     },
   });
-  const { writer, archive, journals, openOperations, checkpoints, batons, heads, store, waiting } = storage;
+  const { writer, archive, journals, openOperations, checkpoints, batons, heads, store, resolver, waiting } = storage;
   reserve.neededBytes.subscribe(() =>
     neededBytesOf(archive.manifests.known.manifest, Math.min(writer.end.bytes, SEGMENTS_IN_STEP * segmentBytesMax)),
   );
@@ -174,8 +178,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   // that from the files of dead incarnations, which recovery removes.
   if (dependencies.timeNotes) await time.check();
   index.restOn(journals);
-  const resolver = new Resolver(volume, journals);
-  const lostBatons = new LostBatons(volume, journals, batons, incarnation, listener.batonRepaired);
+  const lostBatons = new LostBatons(volume, journals, batons, resolver, incarnation, listener.batonRepaired);
   batons.seemsLost.subscribe((path, operation) => lostBatons.check(path, operation));
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
     listener.warn("committed changes could not be indexed; they are sent again", error),
@@ -202,12 +205,13 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
   const takeover: Takeover = new Takeover(batons, resolver, (path) => replay.redo(path));
   const protocol = { volume, journals, batons, resolver, takeover };
+  // An append in place stages no file. Like a capture, it holds its path's baton, and commits an empty directory.
   const begin = (operation: Operation): Attempt =>
     new Attempt(
       protocol,
       operation.id,
-      operation.intents.map(partOf),
-      operation.checks.map(({ path }) => path),
+      operation.intents.filter(({ inPlace }) => !inPlace).map(partOf),
+      (operation.intents[0]?.inPlace ? operation.intents : operation.checks).map(({ path }) => path),
       stagedNameIn(incarnation.layout, operation.id),
     );
   const fence = new Fence(
@@ -223,7 +227,13 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config), outcomes);
   const prepare = new Prepare(prefills, clientLocks);
   const backup = new Backup(volume, journals, heads, store, index.coverage, config);
-  const execute = new Execute(volume, store, config, contents);
+  const settling = new SingleFlight();
+  const digests = new LogDigests(volume, store, archive, () => {
+    // The periodic compaction reports a failure that lasts.
+    settling.run(() => history.settle(undefined)).catch(() => undefined);
+  });
+  const appending = new Appending(volume, store, heads, digests, config, contents);
+  const execute = new Execute(volume, store, config, contents, appending);
   const verify = new Verify(volume, contents);
   const clock = new Clock(
     volume,
@@ -329,6 +339,11 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   // Called when a delete finds the volume full, to free space by compaction. A volume without a manifest has storage
   // format 1, and is skipped. Compaction would upgrade its format, which must not be a side effect of a delete.
   const compact = async (): Promise<void> => (archive.manifests.known.name ? await history.compact() : undefined);
+  const submit = withFallback(
+    submitTo(pipeline, incarnation, resolver),
+    { isOn: () => store.allows("leanCommits"), enable: () => tryFeature({ volume, archive }, "leanCommits") },
+    contents,
+  );
   return {
     ...storage,
     volume,
@@ -344,14 +359,12 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     breaking: new Breaking(leases, lockRecords, fence),
     incarnation,
     lostBatons,
-    resolver,
     announcer,
     pipeline,
     pauses,
     large,
-    submit: withLinks(
-      withNewNames(withReserve(reserve, large.beside(submitTo(pipeline, incarnation, resolver)), compact), history),
-      (signal) => history.upgrade(signal),
+    submit: withLinks(withNewNames(withReserve(reserve, large.beside(submit), compact), history), (signal) =>
+      history.upgrade(signal),
     ),
     files,
     listing,

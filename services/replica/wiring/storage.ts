@@ -15,11 +15,13 @@ import { Journals } from "../../storage/journal/journals.js";
 import { OpenOperations } from "../../storage/journal/open-operations.js";
 import { JournalWriter } from "../../storage/journal/writer.js";
 import { Store } from "../../storage/objects/store.js";
+import { AppendPublisher } from "../../storage/protocol/append-publisher.js";
 import { Batons } from "../../storage/protocol/batons.js";
 import { openFastPath } from "../../storage/protocol/fast-path/fast-path.js";
 import { Heads } from "../../storage/protocol/heads.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { IndexedHead } from "../../storage/protocol/lost-changes.js";
+import { Resolver } from "../../storage/protocol/resolver.js";
 import { WaitingOperations } from "../../storage/protocol/waiting.js";
 import { RepairMark } from "../../storage/recovery/repair-mark.js";
 import { ignoreRefusal, type Volume } from "../../volume/volume.js";
@@ -80,6 +82,7 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
   const batons = new Batons(volume, cold, config.headsCachedMax, config.batonKeepMs);
   const store = new Store(volume, archive, new RecordedContents(journals));
+  const resolver = new Resolver(volume, journals, new AppendPublisher(volume, journals, store));
   manifests.erased.subscribe(() => {
     for (const each of [journals, store, archive.packs]) each.emptyCaches();
   });
@@ -96,7 +99,8 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     checkpoints,
     checkpointer,
     batons,
-    waiting: new WaitingOperations(volume, journals, batons),
+    resolver,
+    waiting: new WaitingOperations(volume, journals, batons, resolver),
     heads: new Heads(volume, journals, config.headsCachedMax, batons, options.indexedHead),
     store,
   };

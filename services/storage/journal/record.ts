@@ -198,6 +198,7 @@ const decodeChange = (change: stored.PathChange, operation: OperationId): PathCh
   ...(change.movedFrom && { movedFrom: decodeMoveEnd(change.movedFrom) }),
   ...(change.movedTo && { movedTo: decodeMoveEnd(change.movedTo) }),
   ...(change.captured && { captured: decodeCaptured(change.captured) }),
+  ...(change.inPlace && { inPlace: { offset: Number(change.inPlace.offset), mtimeNs: change.inPlace.mtimeNs } }),
 });
 
 const decodeCaptured = ({ sinceMs, ctimeNs, minor }: stored.Captured): Captured => ({
@@ -279,6 +280,11 @@ export const encodeChange = (change: PathChange): stored.PathChange => ({
   directoryModeBefore: change.directoryBefore?.mode ?? 0,
   movedFrom: change.movedFrom && encodeMoveEnd(change.movedFrom),
   movedTo: change.movedTo && encodeMoveEnd(change.movedTo),
+  inPlace: change.inPlace && {
+    $typeName: "safefile.storage.v1.InPlace",
+    offset: BigInt(change.inPlace.offset),
+    mtimeNs: change.inPlace.mtimeNs,
+  },
   captured: change.captured && {
     $typeName: "safefile.storage.v1.Captured",
     sinceMs: BigInt(change.captured.sinceMs),

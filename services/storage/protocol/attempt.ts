@@ -200,7 +200,7 @@ export class Attempt implements AsyncDisposable {
 
   /** The error that says this operation was stopped by a competitor. */
   fencedError(): LockFencedError {
-    return new LockFencedError({ path: this.parts[0]?.path ?? "", operationId: this.operation });
+    return new LockFencedError({ path: this.path ?? "", operationId: this.operation });
   }
 
   /** Makes the record durable (I1), after those of the followers in its group commit. */
@@ -354,7 +354,8 @@ export class Attempt implements AsyncDisposable {
     const left = isLeft ? await resolver.publishAll(this.operation, true) : undefined;
     const paths = this.paths.filter((path) => this.owned.has(path) && !left?.paths.includes(path));
     const release = async (): Promise<void> => {
-      if (isLeft && !left) await resolver.removeCommitted(this.operation);
+      // The publisher of an append in place has removed its directory already.
+      if (isLeft && !left && !this.record?.changes[0]?.inPlace) await resolver.removeCommitted(this.operation);
       await Promise.all(paths.map((path) => batons.move(this.batonOf(path), this.passedOn(path))));
       if (!left) onReleased?.();
     };

@@ -184,6 +184,9 @@ export class Heads {
    */
   async isFromBefore({ record, change }: Head, stats: Stat | undefined): Promise<boolean> {
     if (record.timeMs + CACHED_MS_MAX < Date.now()) return false;
+    // A cache may have any earlier size of a file that grows in place. An empty one has more likely been truncated.
+    const isGrowing = change.inPlace && stats?.inode === change.inode && stats.sizeBytes > 0;
+    if (isGrowing && stats.sizeBytes < (change.content?.sizeBytes ?? 0)) return true;
     const baseOf = (of: PathChange) => this.headAt(of.path, of.baseOperation).catch(ignoreDamage);
     let before = await baseOf(change);
     // A group commit makes several revisions, but writes only the last one (the leader's) to the live path. No cache
@@ -254,7 +257,7 @@ export class Heads {
     if (isTouched ?? needsProof) {
       const sha256 = await unless(
         ["ENOENT"],
-        untilFresh(() => this.digestAt(live, stats)),
+        untilFresh(() => this.digestAt(live, stats, head)),
       ).catch(ignoreNotPlain);
       if (!sha256) return false;
       const matches = sameBytes(sha256, content.sha256);
@@ -269,8 +272,8 @@ export class Heads {
    * The SHA-256 of the live file; undefined if it was replaced since `stats`. The mtime is compared, too, because the
    * new file may reuse the inode number.
    */
-  private async digestAt(live: Name, stats: Stat): Promise<Uint8Array | undefined> {
-    await using open = await this.volume.openRead(live);
+  private async digestAt(live: Name, stats: Stat, { change }: Head): Promise<Uint8Array | undefined> {
+    await using open = await (change.inPlace ? this.volume.openFollowed(live) : this.volume.openRead(live));
     const now = await open.stat();
     if (now.inode !== stats.inode || now.mtimeNs !== stats.mtimeNs) return undefined;
     return await digestOf(open, stats.sizeBytes);

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { eachOf } from "../../model/async/each.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, isBelow } from "../../model/paths/path.js";
@@ -14,6 +15,7 @@ import {
   type Volume,
 } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
+import type { AppendPublisher } from "./append-publisher.js";
 import { type Baton, isFinished } from "./batons.js";
 import { lastNameOf } from "./deleted-files.js";
 import { changeInPlace, locksOwnerOut } from "./directory-change.js";
@@ -51,6 +53,7 @@ export type Resolution = "COMMITTED" | "STOPPED" | "CLOSED";
  * - No change without a record. The record is durable before the commit point, an abort before the response.
  * - Idempotent requests. The baton's owner searches all earlier commits for its request id.
  * - Readers see whole files. A live path changes by one rename or link of a file that is verified and on the disk.
+ *   Only an append in place writes into a live file (`AppendPublisher`).
  *
  * docs/internals/commit-protocol.md lists the steps.
  */
@@ -60,6 +63,8 @@ export class Resolver {
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
+    /** May be left out where no append is made in place. */
+    private readonly appends?: AppendPublisher,
   ) {
     this.outside = new OutsideFiles(volume, journals);
   }
@@ -143,6 +148,10 @@ export class Resolver {
     if (!isFresh && !(await this.volume.stat(this.volume.control(directory)))) return undefined;
     const record = await this.journals.find(operation).catch(ignoreDamage);
     if (!record) return await this.giveUp(operation);
+    if (record.changes[0]?.inPlace) {
+      assert(this.appends, "an append in place needs its publisher");
+      return await this.appends.publish(record, isFresh);
+    }
     const steps = await this.stepsOf(record);
     const goThrough = (some: Iterable<Step>, parallel: number, take: (step: Step) => Promise<void>): Promise<void> =>
       eachOf(some, parallel, (step) => take(step).catch((error: unknown) => failures.set(step.path, error)));

@@ -18,6 +18,8 @@ export class UnpublishedError extends Error {
     cause: unknown,
     /** One sentence that tells an operator how to fix the cause; empty if no fix is known. */
     readonly remedy = "",
+    /** The other records of its group commit, which wait with it. */
+    readonly followers: readonly OperationRecord[] = [],
   ) {
     super(`${record.operation} is committed, but not published at ${JSON.stringify(paths[0])}: ${cause}`, { cause });
     this.name = "UnpublishedError";

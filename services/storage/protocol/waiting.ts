@@ -8,7 +8,7 @@ import { type Baton, isFinished, isWaiting, waitingBaton } from "./baton.js";
 import type { Batons } from "./batons.js";
 import { ignoreDamage } from "./heads.js";
 import { namesIn } from "./names.js";
-import { Resolver } from "./resolver.js";
+import type { Resolver } from "./resolver.js";
 import type { UnpublishedError } from "./unpublished.js";
 
 const PARALLEL = 16;
@@ -21,15 +21,12 @@ const PARALLEL = 16;
  * `committed/`, and any replica may publish them (docs/internals/commit-protocol.md).
  */
 export class WaitingOperations {
-  private readonly resolver: Resolver;
-
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
     private readonly batons: Batons,
-  ) {
-    this.resolver = new Resolver(volume, journals);
-  }
+    private readonly resolver: Resolver,
+  ) {}
 
   /**
    * Marks the batons of the unpublished paths as waiting. Returns false and does nothing on a volume with an old

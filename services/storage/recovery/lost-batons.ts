@@ -12,7 +12,7 @@ import type { UnpackedChange } from "../journal/unpacked.js";
 import type { Baton, Batons } from "../protocol/batons.js";
 import { ignoreDamage } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
-import { Resolver } from "../protocol/resolver.js";
+import type { Resolver } from "../protocol/resolver.js";
 import { Generations } from "./generations.js";
 
 const PARALLEL = 16;
@@ -29,17 +29,14 @@ export const EPOCH_MARGIN = 2 ** 20;
  * its state can be derived from the journals.
  */
 export class LostBatons {
-  private readonly resolver: Resolver;
-
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
     private readonly batons: Batons,
+    private readonly resolver: Resolver,
     private readonly incarnation: Incarnation,
     private readonly onRepaired: (path: FilePath) => void = () => undefined,
-  ) {
-    this.resolver = new Resolver(volume, journals);
-  }
+  ) {}
 
   /**
    * Recreates the baton of `path` if it is lost. Called when the path has no baton, but a cache or the Redis index

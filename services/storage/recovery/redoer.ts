@@ -6,9 +6,11 @@ import type { Left } from "../../model/record.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
+import { addedBytes } from "../protocol/append-publisher.js";
 import type { Claim } from "../protocol/baton-files.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../protocol/batons.js";
 import { passCommitPoint } from "../protocol/commit-point.js";
+import { extendFile, isInPlace } from "../protocol/extend-file.js";
 import type { Head, Heads } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import { DELETED, directoryLeaf, removeTree, stagedName } from "../protocol/names.js";
@@ -92,15 +94,16 @@ export class Redoer {
       if (await this.isFromAfterPowerCut(seen)) return false;
       const operation = known.head;
       const left = await leftOf();
-      // `isLive` means that the file needs no rewrite. That includes a head made by a capture, which only backs up
+      // `wasLive` means that the file needs no rewrite. That includes a head made by a capture, which only backs up
       // another program's file: the service never wrote that file, so it has no write to redo.
-      const isLive =
+      const wasLive =
         !left ||
         left.captured !== undefined ||
         (await this.live.holds(path, left)) ||
         (await this.live.hasGrown(path, known, left));
+      const isLive = wasLive || (await this.extend(path, operation, left));
       const isBatonRight = isFinished(seen) && seen.last === operation && seen.epoch >= known.epoch;
-      if (isLive && isBatonRight) return false;
+      if (isLive && isBatonRight) return !wasLive;
       if (this.obstacle) throw this.obstacle;
       // The baton's owner may be another replica's redo. Fence it by renaming its temporary (staged) file away.
       // Otherwise it could still rename that file to the live path, over a later change.
@@ -108,9 +111,21 @@ export class Redoer {
       const isDone = isLive
         ? this.take(path, seen, { owner: operation, last: operation, aboveEpoch: known.epoch })
         : this.redoUnder({ path, known, left, seen });
-      if (await isDone) return !isLive;
+      if (await isDone) return !wasLive;
     }
     throw new Error(`the ownership record of ${hash} moved away ${REDO_ATTEMPTS_MAX} times during its redo`);
+  }
+
+  /** Completes an append in place without a copy of its file. False if the file lacks more than that append. */
+  private async extend(path: FilePath, head: OperationId, left: Left): Promise<boolean> {
+    const change = left.kind === "APPEND" && !this.obstacle ? (await this.heads.headAt(path, head))?.change : undefined;
+    if (!isInPlace(change)) return false;
+    const isDue = async () => {
+      const seen = await this.see(path);
+      return seen !== undefined && !(await this.isFromAfterPowerCut(seen));
+    };
+    const bytes = await addedBytes(this.store, change);
+    return (await extendFile(this.volume, { change, bytes, isDue })) && (await this.live.holds(path, left));
   }
 
   /** One attempt; false if another replica has moved the baton or fenced this redo. */

@@ -3,6 +3,7 @@
  * *spares*: preallocated files and directories (spares.ts).
  */
 import { dirname } from "node:path";
+import { isLive } from "../network/stale-names.js";
 import type { Handle, Name, Volume } from "../volume.js";
 import { MEDIUM_BYTES } from "./reserve-size.js";
 import { isFull, mayUseReserve } from "./reserve-use.js";
@@ -87,7 +88,8 @@ export class ReserveCalls {
 
   async openWrite(name: Name): Promise<Handle> {
     const handle = await this.volume.openWrite(name);
-    return (await handle.stat()).sizeBytes === 0 ? this.growing(name, handle) : handle;
+    // A log cannot be deleted before its last append is published, so that write may release spares, too (I20).
+    return isLive(name) || (await handle.stat()).sizeBytes === 0 ? this.growing(name, handle) : handle;
   }
 
   /**
@@ -96,7 +98,7 @@ export class ReserveCalls {
    */
   private growing(name: Name, first: Handle): Handle {
     let handle = first;
-    let mayMove = MOVABLE.test(name.at);
+    let mayMove = !isLive(name) && MOVABLE.test(name.at);
     const write = (position: number, sizeBytes: number, call: () => Promise<void>): Promise<void> => {
       const inLarger = async () => {
         const moved = mayMove && (await this.move(name, handle, position + sizeBytes));
@@ -118,7 +120,7 @@ export class ReserveCalls {
       },
       [Symbol.asyncDispose]: async () => {
         // A file made from a spare may have unused blocks beyond its end. Free them for a pack, which stays for long.
-        if (isPack(name)) await trim(handle).then(this.onFree, () => undefined);
+        if (!isLive(name) && isPack(name)) await trim(handle).then(this.onFree, () => undefined);
         await handle[Symbol.asyncDispose]();
       },
     };

@@ -279,14 +279,18 @@ export class Backup {
     // For a single file, the rename to the live path is the commit, so a refusal is a clean failure. All other
     // operations commit first and change the live paths afterwards, when it is too late to fail. For those, check the
     // permissions now by a dry run.
-    const commitsFirst = !intent.source || stagesLink(intent) || locked.plan.operation.intents.length > 1;
+    const commitsFirst =
+      !intent.source || intent.inPlace || stagesLink(intent) || locked.plan.operation.intents.length > 1;
     if (commitsFirst && !intent.keepsDirectory && !prepared.paths[part]?.probe?.isChangeable)
       await this.volume.dryRun(path, directionOf(intent), dryRunOptionsOf(intent, locked.plan.operation));
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
     // The live file needs no backup if it matches the head and the store still has the head's bytes. If the store has
     // lost them, save the live file as if it were an external change (I18).
-    const isStored = seen.isHead && (!content || (await this.store.holds(content).catch(ignoreDamage)) === true);
+    // For a log that grows in place, `LogDigests` asks the store, at a cost that does not grow with the log.
+    const isLog = intent.inPlace && head?.change.inPlace !== undefined;
+    const isStored =
+      seen.isHead && (!content || isLog || (await this.store.holds(content).catch(ignoreDamage)) === true);
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
     if (!isStored) {
       // A group commit cannot save an external change, so dissolve the group, and let its members run alone. The backup

@@ -78,11 +78,15 @@ export class Commit {
       announcement.committed();
       throw error;
     }
+    const [first] = verified.files;
+    if (first?.statLive) published = [await first.statLive()];
     if (isKept || isLate) announcement.committed();
     else announcement.finished();
     locked.committed();
     for (const [part, file] of verified.files.entries()) if (file) this.remember(file, operation.id, published[part]);
-    const caveats = caveatsOf(base, verified);
+    // A copy with the record's time shows that the publisher had to replace the file.
+    const isReplaced = first?.inPlace && published[0]?.mtimeNs === first.mtimeNs && published[0].inode !== first.inode;
+    const caveats = { ...caveatsOf(base, verified), ...(isReplaced && { inPlace: false }) };
     return { operation: operation.id, requestId: operation.requestId, record, replayed: false, ...caveats };
   }
 
@@ -152,6 +156,7 @@ export class Commit {
         backupRevision: path.content ? path.revision : 0,
         directoryMode: made?.mode ?? (intent.kind === "REMOVE_DIRECTORY" ? (intent.mode ?? 0) : 0),
         directoryRights: made?.rights,
+        ...(file?.inPlace && { inPlace: file.inPlace }),
         ...(made?.before && { directoryBefore: made.before }),
       };
     });

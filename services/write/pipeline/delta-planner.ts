@@ -46,7 +46,7 @@ export class DeltaPlanner {
     private readonly limits: { readonly inlineBytesMax: number; readonly recordBytesMax: number },
   ) {}
 
-  /** Call this after the delta base has been read and verified. Undefined for a content that is stored in full. */
+  /** Undefined for a content that is stored in full. The caller verifies the base, unless its live file stays. */
   async of(
     operation: OperationId,
     source: Source,
@@ -69,7 +69,9 @@ export class DeltaPlanner {
     const links = await this.store.linksOf(content);
     if (links === "scattered") return undefined;
     const linksMax = Math.min(LINKS_MAX, Math.max(LINKS_MIN, content.sizeBytes / LINK_BYTES));
-    const isInRecord = replaced !== undefined && links < linksMax && own.length <= space;
+    // Compaction bounds the chain of a log that grows in place, so its rotation needs no copy.
+    const isRotation = source.from === "path" && replaced?.head?.change.inPlace !== undefined;
+    const isInRecord = replaced !== undefined && (links < linksMax || isRotation) && own.length <= space;
     return { delta: { deltaBase, baseSha256: content.sha256, runs }, own: isInRecord ? own : undefined };
   }
 }
@@ -83,7 +85,10 @@ export function replacedBy(source: Source, base: PathBase, bases: readonly PathB
   return source.from === "base" || source.from === "append" || source.from === "patch" ? base : undefined;
 }
 
-function idOf({ intent: { path }, head, external, revision }: PathBase, own: OperationId): RevisionId | undefined {
+export function idOf(
+  { intent: { path }, head, external, revision }: PathBase,
+  own: OperationId,
+): RevisionId | undefined {
   const operation = external ? own : head?.record.operation;
   return operation && { operation, path, revision };
 }

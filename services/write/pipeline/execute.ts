@@ -18,6 +18,8 @@ import { DeltaPlanner, replacedBy } from "./delta-planner.js";
 import { Digests } from "./digests.js";
 import { readLive, writeChunks } from "./filling.js";
 import { type Group, intentOf } from "./group.js";
+import type { Appending } from "./in-place/appending.js";
+import { OtherWayError } from "./in-place/other-way.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import { Moving } from "./moving.js";
@@ -71,6 +73,7 @@ export class Execute {
       readonly uploadBytesMax: number;
     },
     private readonly contents: Contents | undefined,
+    private readonly appending: Appending,
   ) {
     this.rights = new FilePermissions(volume);
     this.deltaPlanner = new DeltaPlanner(store, limits);
@@ -79,6 +82,10 @@ export class Execute {
 
   async run(locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
     const timeMs = Math.max(locked.timeMs, ...base.paths.map(({ head }) => (head?.record.timeMs ?? 0) + 1));
+    const [first] = base.paths;
+    if (first?.intent.inPlace) return { files: [await this.appending.stage(locked, first, timeMs)], directories: [] };
+    if (first?.intent.replacesOnly && first.intent.replacesOnly !== locked.attempt.batonOf(first.intent.path).last)
+      throw new OtherWayError();
     const directories: (NewDirectory | undefined)[] = [];
     const files: (StagedFile | undefined)[] = [];
     const paths = locked.group ? [await this.admit(locked.group, base.paths[0] as PathBase)] : base.paths;

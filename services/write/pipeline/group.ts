@@ -41,8 +41,17 @@ export class GroupFollower {
     return this.outcome.promise;
   }
 
-  committed(record: OperationRecord): void {
-    this.outcome.resolve({ operation: record.operation, requestId: record.requestId, record, replayed: false });
+  /** The leader's receipt says how the group was published. */
+  committed(record: OperationRecord, { unpublished, inPlace }: Receipt): void {
+    const { operation, requestId } = record;
+    this.outcome.resolve({
+      operation,
+      requestId,
+      record,
+      replayed: false,
+      inPlace,
+      ...(unpublished && { unpublished }),
+    });
   }
 
   failed(error: Error): void {
@@ -104,7 +113,8 @@ export class Group {
   /** Waits for the leader's stages, and tells the followers their outcomes. */
   async awaitLeader(stages: Promise<Receipt>, { attempt }: { readonly attempt: Attempt }): Promise<Receipt> {
     const receipt = await stages.catch((error: unknown) => Promise.reject(this.failed(error)));
-    for (const [at, follower] of this.followers.entries()) follower.committed(attempt.followers[at] as OperationRecord);
+    for (const [at, follower] of this.followers.entries())
+      follower.committed(attempt.followers[at] as OperationRecord, receipt);
     return receipt;
   }
 

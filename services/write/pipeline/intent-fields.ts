@@ -14,7 +14,7 @@ interface FieldRules {
    *
    * - `hashed`: `canonicalFormOf` has it.
    * - `derived`: the service sets it, from the volume or from the kind of call. A retry may find another value.
-   * - `neutral`: it can only let the change be refused, and never alters what is written.
+   * - `neutral`: it never alters the revision that the change makes.
    */
   readonly digest: "hashed" | "derived" | "neutral";
 }
@@ -37,6 +37,8 @@ export const INTENT_FIELDS = {
   isLink: { group: "unset", digest: "derived" },
   hardLink: { group: "unset", digest: "derived" },
   replacesLink: { group: "equal", digest: "derived" },
+  inPlace: { group: "equal", digest: "neutral" },
+  replacesOnly: { group: "unset", digest: "derived" },
   createOnly: { group: "unset", digest: "hashed" },
   precondition: { group: "own", digest: "hashed" },
 } as const satisfies Record<keyof Intent, FieldRules>;

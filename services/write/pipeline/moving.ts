@@ -87,9 +87,9 @@ export class Moving {
     if (!isSmall && (content.sizeBytes <= this.limits.inlineBytesMax || !this.store.allows("loans"))) return undefined;
     const chunks: Uint8Array[] = [];
     try {
-      // Read the stored content even if it is large and its bytes are not needed. The read verifies its checksum, so
-      // that the delta does not reference a corrupt base.
-      for await (const chunk of this.store.read(content)) if (isSmall) chunks.push(chunk);
+      // A large content is not read. The stage `backup` has found that the store holds it, and that the live file is
+      // unchanged. That file stays, so a verification can still repair a damaged base from it.
+      if (isSmall) for await (const chunk of this.store.read(content)) chunks.push(chunk);
     } catch (error) {
       if (error instanceof ContentCorruptError) return undefined;
       throw error;

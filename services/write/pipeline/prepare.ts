@@ -49,7 +49,8 @@ export class Prepare {
     // outcome.
     if (locked.isRepeated) return { paths: [], areProbesProven: false };
     const { intents, checks } = operation;
-    const prefills = await this.prefills.of(locked.group ? [locked.group.intent] : intents, locked.timeMs);
+    const staged = intents[0]?.inPlace ? [] : locked.group ? [locked.group.intent] : intents;
+    const prefills = await this.prefills.of(staged, locked.timeMs);
     // Looks up a path's last operation in the answer of the Redis index. It serves only to detect a lost baton file, so
     // ignore an error of the index here. The stage `backup` reports it.
     const indexed = (path: FilePath) =>
@@ -62,8 +63,9 @@ export class Prepare {
       .catch((error: unknown) => {
         // A committed operation that could not be published blocks the path. If it is an earlier attempt of this same
         // request, return its outcome instead of an error (I5).
-        const isOwn = error instanceof UnpublishedError && isSameRequest(error.record, operation);
-        throw isOwn ? new EarlierOutcome(error.record) : error;
+        const waiting = error instanceof UnpublishedError ? [error.record, ...error.followers] : [];
+        const own = waiting.find((record) => isSameRequest(record, operation));
+        throw own ? new EarlierOutcome(own) : error;
       });
     for (const { live } of probes) locked.held.use(live);
     // Check that the lease lasted until the batons were taken. From here on the batons protect the paths: a competitor

@@ -1,5 +1,6 @@
 import type { Content } from "../../model/content.js";
-import type { Handle, Inspected, LiveName } from "../../volume/volume.js";
+import type { InPlace } from "../../model/record.js";
+import type { Handle, Inspected, LiveName, Stat } from "../../volume/volume.js";
 import type { PathBase } from "./base.js";
 import type { NewDirectory } from "./rights.js";
 
@@ -30,6 +31,10 @@ export interface StagedFile {
    * Set if several appends commit together in this file: the SHA-256 of the content after each append except the last.
    */
   readonly prefixes?: readonly Uint8Array[] | undefined;
+  /** Set for an append in place, which stages no file. `inode` is then that of the live file. */
+  readonly inPlace?: InPlace;
+  /** With `inPlace`: stats the live file. Undefined after a failure. */
+  readonly statLive?: () => Promise<Stat | undefined>;
   /** The file could not be given the intended owner or group. */
   readonly isUnowned: boolean;
   /** The file lacks an attribute of its source other than the owner, such as an xattr or a setuid bit. */

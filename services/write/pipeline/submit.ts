@@ -8,6 +8,7 @@ import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import { HiddenFileError } from "./hidden-file.js";
+import { OtherWayError } from "./in-place/other-way.js";
 import type { Finished, Pipeline } from "./pipeline.js";
 import { notPublished } from "./published.js";
 import { requestSha256 } from "./request-digest.js";
@@ -57,6 +58,7 @@ export const submitTo =
         if (unpublished || !record?.changes.some(({ movedTo }) => movedTo)) return finished;
         return { ...finished, receipt: { ...finished.receipt, warnings: await resolver.warningsOf(record) } };
       } catch (error) {
+        if (error instanceof OtherWayError) throw error;
         if (error instanceof NotGroupedError) {
           isAlone = true;
           continue;
@@ -79,7 +81,7 @@ const hasMetMove = (error: unknown): boolean =>
 /** For a retried request: tries to finish publishing the original operation, and notes in the receipt if that fails. */
 async function withPublication({ receipt, timings }: Finished, resolver: Resolver): Promise<Finished> {
   // Ignore errors of the volume. The original operation has committed, and its retry must report that (I5).
-  const left = await resolver.publishAll(receipt.operation).catch(() => undefined);
+  const left = await resolver.publishAll(receipt.record?.leader ?? receipt.operation).catch(() => undefined);
   return { receipt: left ? { ...receipt, unpublished: notPublished(left) } : receipt, timings };
 }
 

@@ -33,7 +33,8 @@ export class Verify {
     for (const { intent, content } of paths)
       if (content?.link) demandLinkTree(intent, locked.plan.operation.linkRights);
     await eachOf(staged.files, PARALLEL, async (file) => {
-      if (!file) return;
+      // An append in place has written nothing yet, and `execute` has applied the rules that it allows.
+      if (!file || file.inPlace) return;
       await this.check(file, locked.plan.operation.signal);
       const { link } = file.content;
       if (link) await checkLink(this.volume, file.base.intent, link, locked.plan.operation.linkRights);

@@ -177,6 +177,19 @@
   plants:
     - { on: AppendFile, set: { offset: "5" } }
 
+- name: append-in-place
+  shows: an append in place says that it has replaced no file
+  steps:
+    - { do: write, with: { path: log, content: { text: "one\n" } } }
+    - {
+        do: append,
+        with: { path: log, content: { text: "two\n" }, inPlace: true },
+        expect: { offset: 4, result: { inPlace: true, revision: { revision: 2, kind: REVISION_KIND_APPEND } } },
+      }
+    - { file: { path: log, text: "one\ntwo\n" } }
+  plants:
+    - { on: AppendFile, set: { offset: "5" } }
+
 - name: patch
   shows: patch replaces, inserts and removes parts at once
   steps:

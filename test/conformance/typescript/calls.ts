@@ -35,7 +35,7 @@ export type Call = (party: Party, args: Args, options: CallOptions) => Promise<o
 /** Turns arguments into options of the client. Arguments that were not given are not set. */
 function change(args: Args, options: CallOptions): ChangeOptions {
   const names = ["requestId", "validateOnly", "etag", "ifRevision", "lockWaitMs", "priority", "labels", "lockId"];
-  const given = [...names, "mode"].filter((name) => name in args).map((name) => [name, args[name]]);
+  const given = [...names, "mode", "inPlace"].filter((name) => name in args).map((name) => [name, args[name]]);
   if ("updateTime" in args) given.push(["modifiedTime", new Date(args.updateTime)]);
   return { ...options, ...Object.fromEntries(given) };
 }

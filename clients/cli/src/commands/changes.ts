@@ -116,6 +116,7 @@ export function addChanges(program: Command, { connected, around }: Invocation):
   changing(program.command("append <path> [local]"))
     .description("add a local file or stdin (-, the default) at the end; at most 1 MiB")
     .option("--mode <octal>", "permission bits of a new file", octal)
+    .option("--in-place", "write only the new bytes, into the existing file, as a log needs")
     .action(
       connected((context, path: string, local: string | undefined, options) =>
         edit.append(context, path, local ?? "-", options),

@@ -182,6 +182,7 @@ func appendBytes(c *call) (any, error) {
 		Path    string   `json:"path"`
 		Content *content `json:"content"`
 		Mode    *uint32  `json:"mode"`
+		InPlace bool     `json:"inPlace"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
@@ -193,6 +194,9 @@ func appendBytes(c *call) (any, error) {
 	var with options[safefile.WriteOption]
 	with.change(args.changeArgs)
 	with.mode(args.Mode)
+	if args.InPlace {
+		with.add(safefile.InPlace())
+	}
 	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := c.client.Append(ctx, args.Path, data, with.list...)

@@ -226,20 +226,22 @@ class UploadFileResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ...) -> None: ...
 
 class AppendFileRequest(_message.Message):
-    __slots__ = ("volume", "path", "options", "data", "mode", "sha256")
+    __slots__ = ("volume", "path", "options", "data", "mode", "sha256", "in_place")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     OPTIONS_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     MODE_FIELD_NUMBER: _ClassVar[int]
     SHA256_FIELD_NUMBER: _ClassVar[int]
+    IN_PLACE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     options: _common_pb2.MutationOptions
     data: bytes
     mode: int
     sha256: bytes
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., options: _Optional[_Union[_common_pb2.MutationOptions, _Mapping]] = ..., data: _Optional[bytes] = ..., mode: _Optional[int] = ..., sha256: _Optional[bytes] = ...) -> None: ...
+    in_place: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., options: _Optional[_Union[_common_pb2.MutationOptions, _Mapping]] = ..., data: _Optional[bytes] = ..., mode: _Optional[int] = ..., sha256: _Optional[bytes] = ..., in_place: _Optional[bool] = ...) -> None: ...
 
 class AppendFileResponse(_message.Message):
     __slots__ = ("result", "offset")

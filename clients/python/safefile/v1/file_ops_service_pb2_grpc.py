@@ -201,7 +201,8 @@ class FileOpsServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def AppendFile(self, request, context):
-        """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none.
+        """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
+        file is written again, unless the request sets `in_place`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -67,7 +67,9 @@ class FileOpsServiceStub:
     server cannot otherwise tell a cancelled stream from one that has ended.
     """
     AppendFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]
-    """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none."""
+    """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
+    file is written again, unless the request sets `in_place`.
+    """
     PatchFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.PatchFileRequest, _file_ops_service_pb2.PatchFileResponse]
     """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file."""
     DeleteFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.DeleteFileRequest, _file_ops_service_pb2.DeleteFileResponse]
@@ -144,7 +146,9 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     server cannot otherwise tell a cancelled stream from one that has ended.
     """
     AppendFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]  # type: ignore[assignment]
-    """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none."""
+    """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
+    file is written again, unless the request sets `in_place`.
+    """
     PatchFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.PatchFileRequest, _file_ops_service_pb2.PatchFileResponse]  # type: ignore[assignment]
     """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file."""
     DeleteFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.DeleteFileRequest, _file_ops_service_pb2.DeleteFileResponse]  # type: ignore[assignment]
@@ -266,7 +270,9 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _file_ops_service_pb2.AppendFileRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_file_ops_service_pb2.AppendFileResponse, _abc.Awaitable[_file_ops_service_pb2.AppendFileResponse]]:
-        """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none."""
+        """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
+        file is written again, unless the request sets `in_place`.
+        """
 
     @_abc_1.abstractmethod
     def PatchFile(

@@ -99,9 +99,14 @@ pub async fn update(client: &Client, mut args: Args) -> Done {
 pub async fn append(client: &Client, mut args: Args) -> Done {
     let path = args.text_or_empty("path")?;
     let content = Content::take_or_empty(&mut args, "content")?;
+    let in_place = args.flag("inPlace")?;
     let options = AppendOptions { change: change_options(&mut args)?, mode: args.number("mode")? };
     args.end()?;
-    let appended = client.append(&path, content.bytes().await?, options).await?;
+    let appended = if in_place {
+        client.append_in_place(&path, content.bytes().await?, options).await?
+    } else {
+        client.append(&path, content.bytes().await?, options).await?
+    };
     Ok(json!({"result": result(&appended.result)?, "offset": appended.offset}))
 }
 

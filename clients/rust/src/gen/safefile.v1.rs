@@ -284,6 +284,10 @@ pub struct MutationResult {
     /// Zero in the same cases, and for a caller that may not read the files.
     #[prost(int64, tag="71")]
     pub modes_widened: i64,
+    /// True when an AppendFile with `in_place` has kept the file's inode, or has created the file. If it has replaced the
+    /// file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
+    #[prost(bool, tag="72")]
+    pub in_place: bool,
 }
 /// The first message of a download: describes the content that follows.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2869,6 +2873,11 @@ pub struct AppendFileRequest {
     /// SHA-256 of `data`. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.
     #[prost(bytes="bytes", tag="6")]
     pub sha256: ::prost::bytes::Bytes,
+    /// Writes only the new bytes, into the existing file, which keeps its inode. A program that reads the volume directly
+    /// may then see the beginning of these bytes before their end. Where that is not safe, the file is replaced as without
+    /// this field. A server up to version 0.5.0 always replaces it. A retry may have another value.
+    #[prost(bool, tag="7")]
+    pub in_place: bool,
 }
 /// The file after the append.
 #[derive(Clone, PartialEq, ::prost::Message)]

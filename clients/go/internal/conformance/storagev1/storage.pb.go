@@ -364,7 +364,9 @@ type PathChange struct {
 	MovedTo *MoveEnd `protobuf:"bytes,25,opt,name=moved_to,json=movedTo,proto3" json:"moved_to,omitempty"`
 	// Set when another program made this change, and a capture found it. Nothing publishes it, not even a replay. Only in
 	// format 3.
-	Captured      *Captured `protobuf:"bytes,32,opt,name=captured,proto3" json:"captured,omitempty"`
+	Captured *Captured `protobuf:"bytes,32,opt,name=captured,proto3" json:"captured,omitempty"`
+	// Set for an APPEND that is published by a write into the live file `inode`. Only with the feature lean-commits.
+	InPlace       *InPlace `protobuf:"bytes,33,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -546,6 +548,68 @@ func (x *PathChange) GetCaptured() *Captured {
 	return nil
 }
 
+func (x *PathChange) GetInPlace() *InPlace {
+	if x != nil {
+		return x.InPlace
+	}
+	return nil
+}
+
+// The live file as an append in place found it. All records of a group have the same values.
+type InPlace struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its size in bytes, and so the offset of the write.
+	Offset int64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
+	// Its modification time, in nanoseconds since the Unix epoch, modulo 2^64.
+	MtimeNs       int64 `protobuf:"varint,2,opt,name=mtime_ns,json=mtimeNs,proto3" json:"mtime_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InPlace) Reset() {
+	*x = InPlace{}
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InPlace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InPlace) ProtoMessage() {}
+
+func (x *InPlace) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InPlace.ProtoReflect.Descriptor instead.
+func (*InPlace) Descriptor() ([]byte, []int) {
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *InPlace) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *InPlace) GetMtimeNs() int64 {
+	if x != nil {
+		return x.MtimeNs
+	}
+	return 0
+}
+
 // What a capture knows of a change that it found.
 type Captured struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -563,7 +627,7 @@ type Captured struct {
 
 func (x *Captured) Reset() {
 	*x = Captured{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[3]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +639,7 @@ func (x *Captured) String() string {
 func (*Captured) ProtoMessage() {}
 
 func (x *Captured) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[3]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +652,7 @@ func (x *Captured) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Captured.ProtoReflect.Descriptor instead.
 func (*Captured) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{3}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Captured) GetSinceMs() int64 {
@@ -627,7 +691,7 @@ type MoveEnd struct {
 
 func (x *MoveEnd) Reset() {
 	*x = MoveEnd{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +703,7 @@ func (x *MoveEnd) String() string {
 func (*MoveEnd) ProtoMessage() {}
 
 func (x *MoveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +716,7 @@ func (x *MoveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveEnd.ProtoReflect.Descriptor instead.
 func (*MoveEnd) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{4}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MoveEnd) GetPath() string {
@@ -702,7 +766,7 @@ type DirectoryRights struct {
 
 func (x *DirectoryRights) Reset() {
 	*x = DirectoryRights{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -714,7 +778,7 @@ func (x *DirectoryRights) String() string {
 func (*DirectoryRights) ProtoMessage() {}
 
 func (x *DirectoryRights) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -727,7 +791,7 @@ func (x *DirectoryRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRights.ProtoReflect.Descriptor instead.
 func (*DirectoryRights) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{5}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DirectoryRights) GetUid() uint32 {
@@ -797,7 +861,7 @@ type SystemXattrs struct {
 
 func (x *SystemXattrs) Reset() {
 	*x = SystemXattrs{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +873,7 @@ func (x *SystemXattrs) String() string {
 func (*SystemXattrs) ProtoMessage() {}
 
 func (x *SystemXattrs) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +886,7 @@ func (x *SystemXattrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemXattrs.ProtoReflect.Descriptor instead.
 func (*SystemXattrs) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{6}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SystemXattrs) GetValues() map[string][]byte {
@@ -883,7 +947,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +959,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +972,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{7}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Content) GetSha256() []byte {
@@ -1090,7 +1154,7 @@ type RevisionId struct {
 
 func (x *RevisionId) Reset() {
 	*x = RevisionId{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1166,7 @@ func (x *RevisionId) String() string {
 func (*RevisionId) ProtoMessage() {}
 
 func (x *RevisionId) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1179,7 @@ func (x *RevisionId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionId.ProtoReflect.Descriptor instead.
 func (*RevisionId) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{8}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RevisionId) GetOperationId() string {
@@ -1155,7 +1219,7 @@ type Loan struct {
 
 func (x *Loan) Reset() {
 	*x = Loan{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1231,7 @@ func (x *Loan) String() string {
 func (*Loan) ProtoMessage() {}
 
 func (x *Loan) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1244,7 @@ func (x *Loan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loan.ProtoReflect.Descriptor instead.
 func (*Loan) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{9}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Loan) GetLender() *RevisionId {
@@ -1224,7 +1288,7 @@ type ExternalChange struct {
 
 func (x *ExternalChange) Reset() {
 	*x = ExternalChange{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1236,7 +1300,7 @@ func (x *ExternalChange) String() string {
 func (*ExternalChange) ProtoMessage() {}
 
 func (x *ExternalChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1249,7 +1313,7 @@ func (x *ExternalChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalChange.ProtoReflect.Descriptor instead.
 func (*ExternalChange) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{10}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExternalChange) GetDeleted() bool {
@@ -1300,7 +1364,7 @@ type AbortRecord struct {
 
 func (x *AbortRecord) Reset() {
 	*x = AbortRecord{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1376,7 @@ func (x *AbortRecord) String() string {
 func (*AbortRecord) ProtoMessage() {}
 
 func (x *AbortRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1389,7 @@ func (x *AbortRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRecord.ProtoReflect.Descriptor instead.
 func (*AbortRecord) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{11}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AbortRecord) GetOperationId() string {
@@ -1368,7 +1432,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1380,7 +1444,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1393,7 +1457,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{12}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Checkpoint) GetSegment() uint32 {
@@ -1470,7 +1534,7 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\fchange_count\x18\x02 \x01(\rR\vchangeCount\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x14\n" +
-	"\x05trees\x18\x04 \x03(\tR\x05trees\"\xcd\a\n" +
+	"\x05trees\x18\x04 \x03(\tR\x05trees\"\x86\b\n" +
 	"\n" +
 	"PathChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
@@ -1496,7 +1560,11 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\n" +
 	"moved_from\x18\x18 \x01(\v2\x1c.safefile.storage.v1.MoveEndR\tmovedFrom\x127\n" +
 	"\bmoved_to\x18\x19 \x01(\v2\x1c.safefile.storage.v1.MoveEndR\amovedTo\x129\n" +
-	"\bcaptured\x18  \x01(\v2\x1d.safefile.storage.v1.CapturedR\bcaptured\"V\n" +
+	"\bcaptured\x18  \x01(\v2\x1d.safefile.storage.v1.CapturedR\bcaptured\x127\n" +
+	"\bin_place\x18! \x01(\v2\x1c.safefile.storage.v1.InPlaceR\ainPlace\"<\n" +
+	"\aInPlace\x12\x16\n" +
+	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x19\n" +
+	"\bmtime_ns\x18\x02 \x01(\x03R\amtimeNs\"V\n" +
 	"\bCaptured\x12\x19\n" +
 	"\bsince_ms\x18\x01 \x01(\x03R\asinceMs\x12\x19\n" +
 	"\bctime_ns\x18\x02 \x01(\x03R\actimeNs\x12\x14\n" +
@@ -1608,52 +1676,54 @@ func file_safefile_storage_v1_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_storage_v1_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_safefile_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_safefile_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_safefile_storage_v1_storage_proto_goTypes = []any{
 	(ChangeKind)(0),         // 0: safefile.storage.v1.ChangeKind
 	(*OperationRecord)(nil), // 1: safefile.storage.v1.OperationRecord
 	(*ReceiptPart)(nil),     // 2: safefile.storage.v1.ReceiptPart
 	(*PathChange)(nil),      // 3: safefile.storage.v1.PathChange
-	(*Captured)(nil),        // 4: safefile.storage.v1.Captured
-	(*MoveEnd)(nil),         // 5: safefile.storage.v1.MoveEnd
-	(*DirectoryRights)(nil), // 6: safefile.storage.v1.DirectoryRights
-	(*SystemXattrs)(nil),    // 7: safefile.storage.v1.SystemXattrs
-	(*Content)(nil),         // 8: safefile.storage.v1.Content
-	(*RevisionId)(nil),      // 9: safefile.storage.v1.RevisionId
-	(*Loan)(nil),            // 10: safefile.storage.v1.Loan
-	(*ExternalChange)(nil),  // 11: safefile.storage.v1.ExternalChange
-	(*AbortRecord)(nil),     // 12: safefile.storage.v1.AbortRecord
-	(*Checkpoint)(nil),      // 13: safefile.storage.v1.Checkpoint
-	nil,                     // 14: safefile.storage.v1.OperationRecord.LabelsEntry
-	nil,                     // 15: safefile.storage.v1.DirectoryRights.XattrsEntry
-	nil,                     // 16: safefile.storage.v1.SystemXattrs.ValuesEntry
-	nil,                     // 17: safefile.storage.v1.Content.XattrsEntry
+	(*InPlace)(nil),         // 4: safefile.storage.v1.InPlace
+	(*Captured)(nil),        // 5: safefile.storage.v1.Captured
+	(*MoveEnd)(nil),         // 6: safefile.storage.v1.MoveEnd
+	(*DirectoryRights)(nil), // 7: safefile.storage.v1.DirectoryRights
+	(*SystemXattrs)(nil),    // 8: safefile.storage.v1.SystemXattrs
+	(*Content)(nil),         // 9: safefile.storage.v1.Content
+	(*RevisionId)(nil),      // 10: safefile.storage.v1.RevisionId
+	(*Loan)(nil),            // 11: safefile.storage.v1.Loan
+	(*ExternalChange)(nil),  // 12: safefile.storage.v1.ExternalChange
+	(*AbortRecord)(nil),     // 13: safefile.storage.v1.AbortRecord
+	(*Checkpoint)(nil),      // 14: safefile.storage.v1.Checkpoint
+	nil,                     // 15: safefile.storage.v1.OperationRecord.LabelsEntry
+	nil,                     // 16: safefile.storage.v1.DirectoryRights.XattrsEntry
+	nil,                     // 17: safefile.storage.v1.SystemXattrs.ValuesEntry
+	nil,                     // 18: safefile.storage.v1.Content.XattrsEntry
 }
 var file_safefile_storage_v1_storage_proto_depIdxs = []int32{
 	3,  // 0: safefile.storage.v1.OperationRecord.changes:type_name -> safefile.storage.v1.PathChange
-	14, // 1: safefile.storage.v1.OperationRecord.labels:type_name -> safefile.storage.v1.OperationRecord.LabelsEntry
+	15, // 1: safefile.storage.v1.OperationRecord.labels:type_name -> safefile.storage.v1.OperationRecord.LabelsEntry
 	2,  // 2: safefile.storage.v1.OperationRecord.large:type_name -> safefile.storage.v1.ReceiptPart
 	0,  // 3: safefile.storage.v1.PathChange.kind:type_name -> safefile.storage.v1.ChangeKind
-	8,  // 4: safefile.storage.v1.PathChange.content:type_name -> safefile.storage.v1.Content
-	11, // 5: safefile.storage.v1.PathChange.external:type_name -> safefile.storage.v1.ExternalChange
-	6,  // 6: safefile.storage.v1.PathChange.directory_rights:type_name -> safefile.storage.v1.DirectoryRights
-	6,  // 7: safefile.storage.v1.PathChange.directory_rights_before:type_name -> safefile.storage.v1.DirectoryRights
-	5,  // 8: safefile.storage.v1.PathChange.moved_from:type_name -> safefile.storage.v1.MoveEnd
-	5,  // 9: safefile.storage.v1.PathChange.moved_to:type_name -> safefile.storage.v1.MoveEnd
-	4,  // 10: safefile.storage.v1.PathChange.captured:type_name -> safefile.storage.v1.Captured
-	15, // 11: safefile.storage.v1.DirectoryRights.xattrs:type_name -> safefile.storage.v1.DirectoryRights.XattrsEntry
-	7,  // 12: safefile.storage.v1.DirectoryRights.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
-	16, // 13: safefile.storage.v1.SystemXattrs.values:type_name -> safefile.storage.v1.SystemXattrs.ValuesEntry
-	17, // 14: safefile.storage.v1.Content.xattrs:type_name -> safefile.storage.v1.Content.XattrsEntry
-	7,  // 15: safefile.storage.v1.Content.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
-	10, // 16: safefile.storage.v1.Content.loan:type_name -> safefile.storage.v1.Loan
-	9,  // 17: safefile.storage.v1.Loan.lender:type_name -> safefile.storage.v1.RevisionId
-	8,  // 18: safefile.storage.v1.ExternalChange.content:type_name -> safefile.storage.v1.Content
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	9,  // 4: safefile.storage.v1.PathChange.content:type_name -> safefile.storage.v1.Content
+	12, // 5: safefile.storage.v1.PathChange.external:type_name -> safefile.storage.v1.ExternalChange
+	7,  // 6: safefile.storage.v1.PathChange.directory_rights:type_name -> safefile.storage.v1.DirectoryRights
+	7,  // 7: safefile.storage.v1.PathChange.directory_rights_before:type_name -> safefile.storage.v1.DirectoryRights
+	6,  // 8: safefile.storage.v1.PathChange.moved_from:type_name -> safefile.storage.v1.MoveEnd
+	6,  // 9: safefile.storage.v1.PathChange.moved_to:type_name -> safefile.storage.v1.MoveEnd
+	5,  // 10: safefile.storage.v1.PathChange.captured:type_name -> safefile.storage.v1.Captured
+	4,  // 11: safefile.storage.v1.PathChange.in_place:type_name -> safefile.storage.v1.InPlace
+	16, // 12: safefile.storage.v1.DirectoryRights.xattrs:type_name -> safefile.storage.v1.DirectoryRights.XattrsEntry
+	8,  // 13: safefile.storage.v1.DirectoryRights.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
+	17, // 14: safefile.storage.v1.SystemXattrs.values:type_name -> safefile.storage.v1.SystemXattrs.ValuesEntry
+	18, // 15: safefile.storage.v1.Content.xattrs:type_name -> safefile.storage.v1.Content.XattrsEntry
+	8,  // 16: safefile.storage.v1.Content.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
+	11, // 17: safefile.storage.v1.Content.loan:type_name -> safefile.storage.v1.Loan
+	10, // 18: safefile.storage.v1.Loan.lender:type_name -> safefile.storage.v1.RevisionId
+	9,  // 19: safefile.storage.v1.ExternalChange.content:type_name -> safefile.storage.v1.Content
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_safefile_storage_v1_storage_proto_init() }
@@ -1661,19 +1731,19 @@ func file_safefile_storage_v1_storage_proto_init() {
 	if File_safefile_storage_v1_storage_proto != nil {
 		return
 	}
-	file_safefile_storage_v1_storage_proto_msgTypes[7].OneofWrappers = []any{
+	file_safefile_storage_v1_storage_proto_msgTypes[8].OneofWrappers = []any{
 		(*Content_Inline)(nil),
 		(*Content_Object)(nil),
 		(*Content_Own)(nil),
 	}
-	file_safefile_storage_v1_storage_proto_msgTypes[10].OneofWrappers = []any{}
+	file_safefile_storage_v1_storage_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_storage_v1_storage_proto_rawDesc), len(file_safefile_storage_v1_storage_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

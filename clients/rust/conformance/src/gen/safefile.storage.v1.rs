@@ -123,6 +123,19 @@ pub struct PathChange {
     /// format 3.
     #[prost(message, optional, tag="32")]
     pub captured: ::core::option::Option<Captured>,
+    /// Set for an APPEND that is published by a write into the live file `inode`. Only with the feature lean-commits.
+    #[prost(message, optional, tag="33")]
+    pub in_place: ::core::option::Option<InPlace>,
+}
+/// The live file as an append in place found it. All records of a group have the same values.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct InPlace {
+    /// Its size in bytes, and so the offset of the write.
+    #[prost(int64, tag="1")]
+    pub offset: i64,
+    /// Its modification time, in nanoseconds since the Unix epoch, modulo 2^64.
+    #[prost(int64, tag="2")]
+    pub mtime_ns: i64,
 }
 /// What a capture knows of a change that it found.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/storage/v1/storage.proto.
  */
 export const file_safefile_storage_v1_storage: GenFile = /*@__PURE__*/
-  fileDesc("CiFzYWZlZmlsZS9zdG9yYWdlL3YxL3N0b3JhZ2UucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEi+gIKD09wZXJhdGlvblJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCRIWCg5yZXF1ZXN0X3NoYTI1NhgDIAEoDBIPCgd0aW1lX21zGAQgASgDEjAKB2NoYW5nZXMYBSADKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhdGhDaGFuZ2USQAoGbGFiZWxzGAYgAygLMjAuc2FmZWZpbGUuc3RvcmFnZS52MS5PcGVyYXRpb25SZWNvcmQuTGFiZWxzRW50cnkSEAoIdHJhY2VfaWQYByABKAwSEAoIaWRlbnRpdHkYCCABKAkSHAoUY2Fycmllcl9vcGVyYXRpb25faWQYCSABKAkSLwoFbGFyZ2UYECABKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlJlY2VpcHRQYXJ0Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiVAoLUmVjZWlwdFBhcnQSDAoEcGFydBgBIAEoDRIUCgxjaGFuZ2VfY291bnQYAiABKA0SEgoKc2l6ZV9ieXRlcxgDIAEoBBINCgV0cmVlcxgEIAMoCSLOBQoKUGF0aENoYW5nZRIMCgRwYXRoGAEgASgJEi0KBGtpbmQYAiABKA4yHy5zYWZlZmlsZS5zdG9yYWdlLnYxLkNoYW5nZUtpbmQSDQoFZXBvY2gYAyABKAQSGQoRYmFzZV9vcGVyYXRpb25faWQYBCABKAkSFQoNYmFzZV9yZXZpc2lvbhgFIAEoAxIQCghyZXZpc2lvbhgGIAEoAxItCgdjb250ZW50GAcgASgLMhwuc2FmZWZpbGUuc3RvcmFnZS52MS5Db250ZW50EjUKCGV4dGVybmFsGAggASgLMiMuc2FmZWZpbGUuc3RvcmFnZS52MS5FeHRlcm5hbENoYW5nZRITCgtjcmVhdGVfb25seRgJIAEoCBINCgVpbm9kZRgKIAEoBBIQCghtdGltZV9ucxgLIAEoAxIXCg9zb3VyY2VfcmV2aXNpb24YDCABKAMSFwoPYmFja3VwX3JldmlzaW9uGA0gASgDEhYKDmRpcmVjdG9yeV9tb2RlGA4gASgNEj4KEGRpcmVjdG9yeV9yaWdodHMYDyABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIRCgltdGltZV9lcmEYECABKBISRQoXZGlyZWN0b3J5X3JpZ2h0c19iZWZvcmUYESABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIdChVkaXJlY3RvcnlfbW9kZV9iZWZvcmUYEiABKA0SMAoKbW92ZWRfZnJvbRgYIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuTW92ZUVuZBIuCghtb3ZlZF90bxgZIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuTW92ZUVuZBIvCghjYXB0dXJlZBggIAEoCzIdLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ2FwdHVyZWQiPQoIQ2FwdHVyZWQSEAoIc2luY2VfbXMYASABKAMSEAoIY3RpbWVfbnMYAiABKAMSDQoFbWlub3IYAyABKAgiOAoHTW92ZUVuZBIMCgRwYXRoGAEgASgJEhAKCHJldmlzaW9uGAIgASgDEg0KBWRlcHRoGAMgASgNIpgCCg9EaXJlY3RvcnlSaWdodHMSCwoDdWlkGAEgASgNEgsKA2dpZBgCIAEoDRIOCgZzZXRnaWQYAyABKAgSCwoDYWNsGAQgASgMEhMKC2RlZmF1bHRfYWNsGAUgASgMEg4KBnN0aWNreRgGIAEoCBJACgZ4YXR0cnMYByADKAsyMC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cy5YYXR0cnNFbnRyeRI4Cg1zeXN0ZW1feGF0dHJzGAggASgLMiEuc2FmZWZpbGUuc3RvcmFnZS52MS5TeXN0ZW1YYXR0cnMaLQoLWGF0dHJzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgMOgI4ASJ8CgxTeXN0ZW1YYXR0cnMSPQoGdmFsdWVzGAEgAygLMi0uc2FmZWZpbGUuc3RvcmFnZS52MS5TeXN0ZW1YYXR0cnMuVmFsdWVzRW50cnkaLQoLVmFsdWVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgMOgI4ASLkAwoHQ29udGVudBIOCgZzaGEyNTYYASABKAwSEgoKc2l6ZV9ieXRlcxgCIAEoAxIMCgRtb2RlGAMgASgNEhAKBmlubGluZRgEIAEoDEgAEhAKBm9iamVjdBgFIAEoCUgAEg0KA293bhgRIAEoDEgAEjgKBnhhdHRycxgGIAMoCzIoLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudC5YYXR0cnNFbnRyeRILCgN1aWQYByABKA0SCwoDZ2lkGAggASgNEgsKA2FjbBgJIAEoDBITCgtsaW5rX3RhcmdldBgKIAEoDBI4Cg1zeXN0ZW1feGF0dHJzGAsgASgLMiEuc2FmZWZpbGUuc3RvcmFnZS52MS5TeXN0ZW1YYXR0cnMSEwoLYmxvY2tfYnl0ZXMYDiABKA0SFAoMYmxvY2tfY3JjMzJjGA8gASgMEicKBGxvYW4YECABKAsyGS5zYWZlZmlsZS5zdG9yYWdlLnYxLkxvYW4SFAoMc3BlY2lhbF9iaXRzGBIgASgNEhAKCHVuc3RlYWR5GBMgASgIEhEKCWhhcmRfbGluaxgUIAEoBBotCgtYYXR0cnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAw6AjgBQgYKBGJvZHkiQgoKUmV2aXNpb25JZBIUCgxvcGVyYXRpb25faWQYASABKAkSDAoEcGF0aBgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAyJcCgRMb2FuEi8KBmxlbmRlchgBIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUmV2aXNpb25JZBIVCg1sZW5kZXJfc2hhMjU2GAIgASgMEgwKBHJ1bnMYAyADKAQimAEKDkV4dGVybmFsQ2hhbmdlEg8KB2RlbGV0ZWQYASABKAgSLQoHY29udGVudBgCIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudBIPCgd0aW1lX21zGAMgASgDEhUKCG10aW1lX25zGAQgASgDSACIAQESEQoJbXRpbWVfZXJhGAUgASgSQgsKCV9tdGltZV9ucyIzCgtBYm9ydFJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSDgoGcmVhc29uGAIgASgJIpMBCgpDaGVja3BvaW50Eg8KB3NlZ21lbnQYASABKA0SDgoGb2Zmc2V0GAIgASgEEhAKCGlzX2ZpbmFsGAMgASgIEhYKDmZvcmVpZ25fYWJvcnRzGAQgAygJEg8KB2JhcnJpZXIYBSABKAQSDwoHaW5zdGFudBgGIAEoBBIYChBpbnN0YW50X3NlcXVlbmNlGAcgASgEKsQCCgpDaGFuZ2VLaW5kEhsKF0NIQU5HRV9LSU5EX1VOU1BFQ0lGSUVEEAASFQoRQ0hBTkdFX0tJTkRfV1JJVEUQARIWChJDSEFOR0VfS0lORF9ERUxFVEUQAhIYChRDSEFOR0VfS0lORF9ST0xMQkFDSxADEhcKE0NIQU5HRV9LSU5EX1JFU1RPUkUQBBIUChBDSEFOR0VfS0lORF9NT1ZFEAUSFAoQQ0hBTkdFX0tJTkRfQ09QWRAGEhYKEkNIQU5HRV9LSU5EX0FQUEVORBAHEhUKEUNIQU5HRV9LSU5EX1BBVENIEAgSGgoWQ0hBTkdFX0tJTkRfQVRUUklCVVRFUxAJEh4KGkNIQU5HRV9LSU5EX01BS0VfRElSRUNUT1JZEAoSIAocQ0hBTkdFX0tJTkRfUkVNT1ZFX0RJUkVDVE9SWRALYgZwcm90bzM");
+  fileDesc("CiFzYWZlZmlsZS9zdG9yYWdlL3YxL3N0b3JhZ2UucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEi+gIKD09wZXJhdGlvblJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCRIWCg5yZXF1ZXN0X3NoYTI1NhgDIAEoDBIPCgd0aW1lX21zGAQgASgDEjAKB2NoYW5nZXMYBSADKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhdGhDaGFuZ2USQAoGbGFiZWxzGAYgAygLMjAuc2FmZWZpbGUuc3RvcmFnZS52MS5PcGVyYXRpb25SZWNvcmQuTGFiZWxzRW50cnkSEAoIdHJhY2VfaWQYByABKAwSEAoIaWRlbnRpdHkYCCABKAkSHAoUY2Fycmllcl9vcGVyYXRpb25faWQYCSABKAkSLwoFbGFyZ2UYECABKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlJlY2VpcHRQYXJ0Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiVAoLUmVjZWlwdFBhcnQSDAoEcGFydBgBIAEoDRIUCgxjaGFuZ2VfY291bnQYAiABKA0SEgoKc2l6ZV9ieXRlcxgDIAEoBBINCgV0cmVlcxgEIAMoCSL+BQoKUGF0aENoYW5nZRIMCgRwYXRoGAEgASgJEi0KBGtpbmQYAiABKA4yHy5zYWZlZmlsZS5zdG9yYWdlLnYxLkNoYW5nZUtpbmQSDQoFZXBvY2gYAyABKAQSGQoRYmFzZV9vcGVyYXRpb25faWQYBCABKAkSFQoNYmFzZV9yZXZpc2lvbhgFIAEoAxIQCghyZXZpc2lvbhgGIAEoAxItCgdjb250ZW50GAcgASgLMhwuc2FmZWZpbGUuc3RvcmFnZS52MS5Db250ZW50EjUKCGV4dGVybmFsGAggASgLMiMuc2FmZWZpbGUuc3RvcmFnZS52MS5FeHRlcm5hbENoYW5nZRITCgtjcmVhdGVfb25seRgJIAEoCBINCgVpbm9kZRgKIAEoBBIQCghtdGltZV9ucxgLIAEoAxIXCg9zb3VyY2VfcmV2aXNpb24YDCABKAMSFwoPYmFja3VwX3JldmlzaW9uGA0gASgDEhYKDmRpcmVjdG9yeV9tb2RlGA4gASgNEj4KEGRpcmVjdG9yeV9yaWdodHMYDyABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIRCgltdGltZV9lcmEYECABKBISRQoXZGlyZWN0b3J5X3JpZ2h0c19iZWZvcmUYESABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIdChVkaXJlY3RvcnlfbW9kZV9iZWZvcmUYEiABKA0SMAoKbW92ZWRfZnJvbRgYIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuTW92ZUVuZBIuCghtb3ZlZF90bxgZIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuTW92ZUVuZBIvCghjYXB0dXJlZBggIAEoCzIdLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ2FwdHVyZWQSLgoIaW5fcGxhY2UYISABKAsyHC5zYWZlZmlsZS5zdG9yYWdlLnYxLkluUGxhY2UiKwoHSW5QbGFjZRIOCgZvZmZzZXQYASABKAMSEAoIbXRpbWVfbnMYAiABKAMiPQoIQ2FwdHVyZWQSEAoIc2luY2VfbXMYASABKAMSEAoIY3RpbWVfbnMYAiABKAMSDQoFbWlub3IYAyABKAgiOAoHTW92ZUVuZBIMCgRwYXRoGAEgASgJEhAKCHJldmlzaW9uGAIgASgDEg0KBWRlcHRoGAMgASgNIpgCCg9EaXJlY3RvcnlSaWdodHMSCwoDdWlkGAEgASgNEgsKA2dpZBgCIAEoDRIOCgZzZXRnaWQYAyABKAgSCwoDYWNsGAQgASgMEhMKC2RlZmF1bHRfYWNsGAUgASgMEg4KBnN0aWNreRgGIAEoCBJACgZ4YXR0cnMYByADKAsyMC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cy5YYXR0cnNFbnRyeRI4Cg1zeXN0ZW1feGF0dHJzGAggASgLMiEuc2FmZWZpbGUuc3RvcmFnZS52MS5TeXN0ZW1YYXR0cnMaLQoLWGF0dHJzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgMOgI4ASJ8CgxTeXN0ZW1YYXR0cnMSPQoGdmFsdWVzGAEgAygLMi0uc2FmZWZpbGUuc3RvcmFnZS52MS5TeXN0ZW1YYXR0cnMuVmFsdWVzRW50cnkaLQoLVmFsdWVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgMOgI4ASLkAwoHQ29udGVudBIOCgZzaGEyNTYYASABKAwSEgoKc2l6ZV9ieXRlcxgCIAEoAxIMCgRtb2RlGAMgASgNEhAKBmlubGluZRgEIAEoDEgAEhAKBm9iamVjdBgFIAEoCUgAEg0KA293bhgRIAEoDEgAEjgKBnhhdHRycxgGIAMoCzIoLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudC5YYXR0cnNFbnRyeRILCgN1aWQYByABKA0SCwoDZ2lkGAggASgNEgsKA2FjbBgJIAEoDBITCgtsaW5rX3RhcmdldBgKIAEoDBI4Cg1zeXN0ZW1feGF0dHJzGAsgASgLMiEuc2FmZWZpbGUuc3RvcmFnZS52MS5TeXN0ZW1YYXR0cnMSEwoLYmxvY2tfYnl0ZXMYDiABKA0SFAoMYmxvY2tfY3JjMzJjGA8gASgMEicKBGxvYW4YECABKAsyGS5zYWZlZmlsZS5zdG9yYWdlLnYxLkxvYW4SFAoMc3BlY2lhbF9iaXRzGBIgASgNEhAKCHVuc3RlYWR5GBMgASgIEhEKCWhhcmRfbGluaxgUIAEoBBotCgtYYXR0cnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAw6AjgBQgYKBGJvZHkiQgoKUmV2aXNpb25JZBIUCgxvcGVyYXRpb25faWQYASABKAkSDAoEcGF0aBgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAyJcCgRMb2FuEi8KBmxlbmRlchgBIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUmV2aXNpb25JZBIVCg1sZW5kZXJfc2hhMjU2GAIgASgMEgwKBHJ1bnMYAyADKAQimAEKDkV4dGVybmFsQ2hhbmdlEg8KB2RlbGV0ZWQYASABKAgSLQoHY29udGVudBgCIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudBIPCgd0aW1lX21zGAMgASgDEhUKCG10aW1lX25zGAQgASgDSACIAQESEQoJbXRpbWVfZXJhGAUgASgSQgsKCV9tdGltZV9ucyIzCgtBYm9ydFJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSDgoGcmVhc29uGAIgASgJIpMBCgpDaGVja3BvaW50Eg8KB3NlZ21lbnQYASABKA0SDgoGb2Zmc2V0GAIgASgEEhAKCGlzX2ZpbmFsGAMgASgIEhYKDmZvcmVpZ25fYWJvcnRzGAQgAygJEg8KB2JhcnJpZXIYBSABKAQSDwoHaW5zdGFudBgGIAEoBBIYChBpbnN0YW50X3NlcXVlbmNlGAcgASgEKsQCCgpDaGFuZ2VLaW5kEhsKF0NIQU5HRV9LSU5EX1VOU1BFQ0lGSUVEEAASFQoRQ0hBTkdFX0tJTkRfV1JJVEUQARIWChJDSEFOR0VfS0lORF9ERUxFVEUQAhIYChRDSEFOR0VfS0lORF9ST0xMQkFDSxADEhcKE0NIQU5HRV9LSU5EX1JFU1RPUkUQBBIUChBDSEFOR0VfS0lORF9NT1ZFEAUSFAoQQ0hBTkdFX0tJTkRfQ09QWRAGEhYKEkNIQU5HRV9LSU5EX0FQUEVORBAHEhUKEUNIQU5HRV9LSU5EX1BBVENIEAgSGgoWQ0hBTkdFX0tJTkRfQVRUUklCVVRFUxAJEh4KGkNIQU5HRV9LSU5EX01BS0VfRElSRUNUT1JZEAoSIAocQ0hBTkdFX0tJTkRfUkVNT1ZFX0RJUkVDVE9SWRALYgZwcm90bzM");
 
 /**
  * The payload of an OPERATION frame of the journal. It has everything to publish the operation again, and to decide
@@ -300,6 +300,13 @@ export type PathChange = Message<"safefile.storage.v1.PathChange"> & {
    * @generated from field: safefile.storage.v1.Captured captured = 32;
    */
   captured?: Captured | undefined;
+
+  /**
+   * Set for an APPEND that is published by a write into the live file `inode`. Only with the feature lean-commits.
+   *
+   * @generated from field: safefile.storage.v1.InPlace in_place = 33;
+   */
+  inPlace?: InPlace | undefined;
 };
 
 /**
@@ -308,6 +315,34 @@ export type PathChange = Message<"safefile.storage.v1.PathChange"> & {
  */
 export const PathChangeSchema: GenMessage<PathChange> = /*@__PURE__*/
   messageDesc(file_safefile_storage_v1_storage, 2);
+
+/**
+ * The live file as an append in place found it. All records of a group have the same values.
+ *
+ * @generated from message safefile.storage.v1.InPlace
+ */
+export type InPlace = Message<"safefile.storage.v1.InPlace"> & {
+  /**
+   * Its size in bytes, and so the offset of the write.
+   *
+   * @generated from field: int64 offset = 1;
+   */
+  offset: bigint;
+
+  /**
+   * Its modification time, in nanoseconds since the Unix epoch, modulo 2^64.
+   *
+   * @generated from field: int64 mtime_ns = 2;
+   */
+  mtimeNs: bigint;
+};
+
+/**
+ * Describes the message safefile.storage.v1.InPlace.
+ * Use `create(InPlaceSchema)` to create a new message.
+ */
+export const InPlaceSchema: GenMessage<InPlace> = /*@__PURE__*/
+  messageDesc(file_safefile_storage_v1_storage, 3);
 
 /**
  * What a capture knows of a change that it found.
@@ -344,7 +379,7 @@ export type Captured = Message<"safefile.storage.v1.Captured"> & {
  * Use `create(CapturedSchema)` to create a new message.
  */
 export const CapturedSchema: GenMessage<Captured> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 3);
+  messageDesc(file_safefile_storage_v1_storage, 4);
 
 /**
  * The other end of a move.
@@ -379,7 +414,7 @@ export type MoveEnd = Message<"safefile.storage.v1.MoveEnd"> & {
  * Use `create(MoveEndSchema)` to create a new message.
  */
 export const MoveEndSchema: GenMessage<MoveEnd> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 4);
+  messageDesc(file_safefile_storage_v1_storage, 5);
 
 /**
  * Owner and ACLs of a directory.
@@ -450,7 +485,7 @@ export type DirectoryRights = Message<"safefile.storage.v1.DirectoryRights"> & {
  * Use `create(DirectoryRightsSchema)` to create a new message.
  */
 export const DirectoryRightsSchema: GenMessage<DirectoryRights> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 5);
+  messageDesc(file_safefile_storage_v1_storage, 6);
 
 /**
  * Extended attributes outside of the namespace `user`, without POSIX ACLs.
@@ -471,7 +506,7 @@ export type SystemXattrs = Message<"safefile.storage.v1.SystemXattrs"> & {
  * Use `create(SystemXattrsSchema)` to create a new message.
  */
 export const SystemXattrsSchema: GenMessage<SystemXattrs> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 6);
+  messageDesc(file_safefile_storage_v1_storage, 7);
 
 /**
  * Bytes and attributes of a file, or of a symbolic link.
@@ -625,7 +660,7 @@ export type Content = Message<"safefile.storage.v1.Content"> & {
  * Use `create(ContentSchema)` to create a new message.
  */
 export const ContentSchema: GenMessage<Content> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 7);
+  messageDesc(file_safefile_storage_v1_storage, 8);
 
 /**
  * Names a revision.
@@ -660,7 +695,7 @@ export type RevisionId = Message<"safefile.storage.v1.RevisionId"> & {
  * Use `create(RevisionIdSchema)` to create a new message.
  */
 export const RevisionIdSchema: GenMessage<RevisionId> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 8);
+  messageDesc(file_safefile_storage_v1_storage, 9);
 
 /**
  * What a content takes from an earlier revision.
@@ -696,7 +731,7 @@ export type Loan = Message<"safefile.storage.v1.Loan"> & {
  * Use `create(LoanSchema)` to create a new message.
  */
 export const LoanSchema: GenMessage<Loan> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 9);
+  messageDesc(file_safefile_storage_v1_storage, 10);
 
 /**
  * What another program had done to a path without the service. It is kept as the revision base_revision + 1.
@@ -746,7 +781,7 @@ export type ExternalChange = Message<"safefile.storage.v1.ExternalChange"> & {
  * Use `create(ExternalChangeSchema)` to create a new message.
  */
 export const ExternalChangeSchema: GenMessage<ExternalChange> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 10);
+  messageDesc(file_safefile_storage_v1_storage, 11);
 
 /**
  * The payload of an ABORT frame. The operation did not commit, even if a journal has its OperationRecord.
@@ -774,7 +809,7 @@ export type AbortRecord = Message<"safefile.storage.v1.AbortRecord"> & {
  * Use `create(AbortRecordSchema)` to create a new message.
  */
 export const AbortRecordSchema: GenMessage<AbortRecord> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 11);
+  messageDesc(file_safefile_storage_v1_storage, 12);
 
 /**
  * The payload of the only frame in `checkpoints/<incarnation>`, a CHECKPOINT frame. The frame's sequence is that of the
@@ -840,7 +875,7 @@ export type Checkpoint = Message<"safefile.storage.v1.Checkpoint"> & {
  * Use `create(CheckpointSchema)` to create a new message.
  */
 export const CheckpointSchema: GenMessage<Checkpoint> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 12);
+  messageDesc(file_safefile_storage_v1_storage, 13);
 
 /**
  * The kind of change that made a revision.

@@ -101,6 +101,7 @@ abstract class Changes extends Reads {
         checkSize(bytes.length, "data", given.requestId);
         request.setData(Protos.view(bytes)).setSha256(Protos.sha256(bytes));
         if (given.mode != null) request.setMode(given.mode);
+        request.setInPlace(given.inPlace);
         return change(FileOpsServiceGrpc.getAppendFileMethod(), request.build(), given);
     }
 

@@ -56,7 +56,7 @@ final class ChangeVerbs {
                 "pauseMs",
                 "failAfterBytes");
         change("changeTree", new TreeVerbs(verbs)::changeTree, "steps");
-        change("append", this::append, "content", "mode");
+        change("append", this::append, "content", "mode", "inPlace");
         change("patch", this::patch, "edits");
         change("setAttributes", this::setAttributes, "mode", "updateTime", "setXattrs", "removeXattrs");
         change("move", this::move, "target", "overwrite", "targetIfRevision", "targetEtag");
@@ -163,6 +163,7 @@ final class ChangeVerbs {
         AppendFileResponse appended = verbs.client(args).append(args.text("path"), bytes, options -> {
             fill(args, options);
             args.ifNumber("mode", mode -> options.mode((int) mode));
+            options.inPlace(args.flag("inPlace"));
         });
         JsonObject value = result(appended.getResult());
         value.addProperty("offset", appended.getOffset());

@@ -1,0 +1,149 @@
+import assert from "node:assert/strict";
+import { LimitExceededError, VolumeFullError } from "../../../errors/index.js";
+import { isPrivilege } from "../../../model/attributes/xattrs.js";
+import { type Content, sameBytes } from "../../../model/content.js";
+import { baseRange, DELTA_CONTENT_BYTES_MIN, type RevisionId } from "../../../model/delta.js";
+import { digestOf, type Store } from "../../../storage/objects/store.js";
+import { isInPlace, openToExtend } from "../../../storage/protocol/extend-file.js";
+import { type Heads, ignoreDamage } from "../../../storage/protocol/heads.js";
+import { NotGroupedError } from "../../../storage/protocol/not-grouped.js";
+import { volumeUser } from "../../../volume/user.js";
+import type { Handle, LiveName, Volume } from "../../../volume/volume.js";
+import type { PathBase } from "../base.js";
+import type { Contents } from "../contents.js";
+import { idOf } from "../delta-planner.js";
+import { intentOf, payloadOf } from "../group.js";
+import type { LockedOperation } from "../locked-operation.js";
+import type { StagedFile } from "../staged.js";
+import type { LogDigests } from "./log-digests.js";
+import { OtherWayError, RULE_READS } from "./other-way.js";
+
+/** How many captures and moves of one inode are searched for an append in place. With more, the file is replaced. */
+const CHANGES_MAX = 64;
+/** An append within the file's last block needs no space. No file system in use has smaller blocks. */
+const BLOCK_BYTES = 1024;
+
+/**
+ * The stage `execute` for an append in place (docs/internals/appends.md). It decides whether that is safe, and works out
+ * the new content for the record. It writes nothing: the bytes reach the file after the commit point.
+ */
+export class Appending {
+  constructor(
+    private readonly volume: Volume,
+    private readonly store: Store,
+    private readonly heads: Heads,
+    private readonly digests: LogDigests,
+    private readonly limits: { readonly inlineBytesMax: number; readonly uploadBytesMax: number },
+    private readonly contents: Contents | undefined,
+  ) {}
+
+  /** Throws OtherWayError if the file has to be replaced. */
+  async stage(locked: LockedOperation, base: PathBase, timeMs: number): Promise<StagedFile> {
+    const { volume, limits } = this;
+    const { intent, live, content: before, revision, inode } = base;
+    const { operation } = locked.plan;
+    const refusal = (reason: string) => new OtherWayError({ reason, last: locked.attempt.batonOf(intent.path).last });
+    if (!before || !live) throw refusal("another program has just created it");
+    const reason = await this.obstacleOf(base, live, before, operation.signal);
+    if (reason) throw refusal(reason);
+    const hash = await this.digests.of({ live, content: before, revision }, operation.signal);
+    if (!hash) throw refusal("the history has to store it anew");
+
+    const members = [...(locked.group?.followers.map((follower) => follower.operation) ?? []), operation];
+    const bytes = Buffer.concat(members.map(payloadOf));
+    const sizeBytes = before.sizeBytes + bytes.length;
+    if (sizeBytes > limits.uploadBytesMax)
+      throw new LimitExceededError({ field: "data", limit: `${limits.uploadBytesMax} bytes in one file` });
+    // A rule that refuses one member dissolves the group, and each member then gets its own answer.
+    const rules = this.contents?.rulesOf(intent);
+    if (rules?.needsBytes) throw refusal(RULE_READS);
+    rules?.checkSize(sizeBytes);
+    if (members.some((member) => !intentOf(member).hasDigest)) rules?.checkWithoutDigest();
+    await this.checkSpace(before.sizeBytes, sizeBytes);
+
+    const prefixes = members.map((member) => hash.update(payloadOf(member)).copy().digest());
+    const sha256 = prefixes.pop();
+    assert(sha256);
+    const { isUnsteady: _, hardLink: __, ...attributes } = before;
+    return {
+      base,
+      live,
+      handle: undefined,
+      inspected: undefined,
+      isUnowned: false,
+      content: { ...attributes, sha256, sizeBytes, body: await this.bodyOf(locked, base, before, bytes) },
+      prefixes,
+      inode,
+      mtimeNs: BigInt(timeMs) * 1_000_000n,
+      inPlace: { offset: before.sizeBytes, mtimeNs: BigInt.asIntN(64, base.mtimeNs) },
+      statLive: () => volume.stat(live).catch(() => undefined),
+    };
+  }
+
+  private async obstacleOf(base: PathBase, live: LiveName, before: Content, signal: AbortSignal) {
+    const { volume } = this;
+    // Only its owner can set a file's time, and the kernel drops these privileges at a write.
+    if (![0, before.owner.uid].includes(volumeUser().uid)) return "it belongs to another user";
+    if (before.specialBits || Object.keys(before.systemXattrs ?? {}).some(isPrivilege))
+      return "it has a special mode bit or a capability";
+    await using file = await openToExtend(volume, live);
+    if (!file) return "the service may not write to it";
+    let stat = await file.stat();
+    if (stat.links > 1) stat = (await volume.statOpen?.(live, file)) ?? stat;
+    if (stat.links > 1) return "it has a second hard link";
+    if (stat.inode !== base.inode || stat.sizeBytes !== before.sizeBytes || (base.external && before.isUnsteady))
+      return "another program is writing to it";
+    return (await this.hasKeptAppends(base, before, file, signal))
+      ? undefined
+      : "another program may have truncated or rewritten it";
+  }
+
+  /**
+   * Whether the file still begins with all that was appended in place to its inode. If not, a publisher of such an
+   * append could wake up, and write over the new bytes (I3). Only captures and moves hand an inode on.
+   */
+  private async hasKeptAppends({ head, inode }: PathBase, before: Content, file: Handle, signal: AbortSignal) {
+    let at = head;
+    for (let searched = 0; searched < CHANGES_MAX; searched++) {
+      if (at?.change.inode !== inode) return !at?.change.isLost;
+      const { change, record } = at;
+      if (isInPlace(change)) {
+        const { sha256, sizeBytes } = change.content;
+        if (sizeBytes >= before.sizeBytes) return sameBytes(sha256, before.sha256);
+        return sameBytes(sha256, await digestOf(file, sizeBytes, signal));
+      }
+      const { captured, movedFrom } = change;
+      if (!captured && !movedFrom) return true;
+      const source = movedFrom ? await this.heads.headAt(movedFrom.path, record.operation).catch(ignoreDamage) : at;
+      if (!source) return false;
+      at = await this.heads.before(source.change);
+    }
+    return false;
+  }
+
+  /** Refuses an append that would commit and then have to wait for space (I11). Its record takes as much again. */
+  private async checkSpace(fromBytes: number, toBytes: number): Promise<void> {
+    const blocks = Math.ceil(toBytes / BLOCK_BYTES) - Math.ceil(fromBytes / BLOCK_BYTES);
+    const capacity = blocks > 0 ? await this.volume.space?.().capacity() : undefined;
+    if (capacity && capacity.freeBytes < 2 * blocks * BLOCK_BYTES) throw new VolumeFullError(undefined);
+  }
+
+  private async bodyOf(
+    locked: LockedOperation,
+    base: PathBase,
+    before: Content,
+    own: Buffer,
+  ): Promise<Content["body"]> {
+    if (before.sizeBytes < DELTA_CONTENT_BYTES_MIN) {
+      // Each record of a group would repeat the bytes of those before it.
+      if (locked.group && own.length > this.limits.inlineBytesMax) throw new NotGroupedError();
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of this.store.read(before)) chunks.push(chunk);
+      return { inline: Buffer.concat([...chunks, own]) };
+    }
+    const { id } = locked.plan.operation;
+    const runs = [...baseRange(0, before.sizeBytes), { source: "own" as const, offset: 0, length: own.length }];
+    const delta = { deltaBase: idOf(base, id) as RevisionId, baseSha256: before.sha256, runs };
+    return { own, delta, of: { operation: id, path: base.intent.path, revision: base.revision + 1 } };
+  }
+}

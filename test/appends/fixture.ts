@@ -1,0 +1,55 @@
+import { readFileSync, statSync } from "node:fs";
+import type { TestContext } from "node:test";
+import type { Intent } from "../../services/model/operation-request.js";
+import type { Handle } from "../../services/volume/volume.js";
+import { type Core, type CoreOptions, type Tamper, World } from "../support/core.js";
+import { LOG, toAppend } from "../write/pipeline/queued.js";
+
+/** Long enough for the next revision to be a delta. */
+export const START = "an old line\n".repeat(30);
+
+export const inPlace = (line: string): Intent => ({ ...toAppend(line), inPlace: true });
+export const append = (core: Core, line: string, requestId = "") => core.changeAll([inPlace(line)], requestId);
+
+/** Appends as a replica does after the lease of another one has run out. */
+export function appendUnleased(core: Core, line: string) {
+  const { signal } = new AbortController();
+  const usual = {
+    requestId: "",
+    identity: "",
+    validateOnly: false,
+    lockWaitMs: 0,
+    priority: 0,
+    labels: {},
+    traceId: "",
+  };
+  return core.submit({
+    ...usual,
+    signal,
+    intents: [inPlace(line)],
+    standing: { lost: signal, assertHeld: () => undefined },
+  });
+}
+
+/** Lets a test act in the place of each write into a live file. */
+export function hookedWrites() {
+  const hook: { write?: ((file: Handle, bytes: Uint8Array, position: number) => Promise<void>) | undefined } = {};
+  const tamper: Tamper = {
+    openWrite: async (real, name) => {
+      const file = await real.openWrite(name);
+      const write: Handle["write"] = (...values) => hook.write?.(file, ...values) ?? file.write(...values);
+      return "path" in name ? Object.assign(Object.create(file), { write }) : file;
+    },
+  };
+  return { hook, tamper };
+}
+
+/** A core with a log that holds START. */
+export async function withLog(t: TestContext, options: CoreOptions = {}) {
+  const world = await World.start(t);
+  const { hook, tamper } = hookedWrites();
+  const core = await world.core({ tamper, config: { compactBytesPerSecond: 0 }, ...options });
+  await core.write(LOG, START);
+  const file = `${world.root}/${LOG}`;
+  return { world, core, hook, file, text: () => readFileSync(file, "utf8"), inode: () => statSync(file).ino };
+}
