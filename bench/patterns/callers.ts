@@ -44,6 +44,8 @@ export class Callers {
       await run({ command: [NODE, MAIN, "--address", String(addresses[0]), "--timeout", "10m", "prune"] });
       if (addresses.length > 1) await sleep(BARRIER_MS);
     }
+    // Compaction has emptied the caches of listings. Without this, the short turns would measure only their refill.
+    await this.send("list", { callers, count: (3 * addresses.length * files) / 100, for: "1m" });
   }
 
   /** Throws if a call fails. A file is rested only once, so that pattern ends after `restedMax` files. */

@@ -27,9 +27,9 @@ export async function cluster(cleanup: Cleanup, directory: string): Promise<stri
   const patterns = Object.keys(PATTERNS) as Pattern[];
   const rounds = new Rounds(patterns, CLUSTER_COLUMNS);
   await rounds.run({
-    one: await prepared(await startReplicas(environment, 1), WARM_MS),
+    one: await prepared(await startReplicas(environment, 1), WARM_MS / 2),
     // V8 compiles the code in each of the three processes.
-    three: await prepared(await startReplicas(environment, 3), 2 * WARM_MS),
+    three: await prepared(await startReplicas(environment, 3), (3 * WARM_MS) / 2),
     etcd: await prepared({ peer: "etcd", addresses, pids }, WARM_MS / 10),
   });
   const ratiosOf = (pattern: Pattern, column: keyof typeof CLUSTER_COLUMNS): number[] =>

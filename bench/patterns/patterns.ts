@@ -6,7 +6,7 @@ export const LATENCY = "Volume with latency";
 /** The patterns of callers/main.go, with their titles. The first three need rested files, so they run in this order. */
 export const PATTERNS = {
   read: "read",
-  list: "list 100 files",
+  list: "list 100 files again",
   rested: "overwrite rested files",
   busy: "overwrite 200 busy files",
   create: "create",
