@@ -38,6 +38,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["storage/protocol"],
   ["old-formats/format-2-batons.ts"],
   ["storage/protocol/baton-files.ts"],
+  ["storage/protocol/birth.ts"],
   ["storage/protocol/baton.ts"],
   ["storage/journal", "storage/objects"],
   ["volume", "access"],
