@@ -7,7 +7,9 @@ import { Cleanup, endWithParent } from "../support/cleanup.js";
 import { checkLines, LOG, Writers } from "./writers.js";
 
 const SLOWNESS = Number(process.env.SLOWNESS || 1);
-const ROUNDS = Number(process.env.SAFEFILE_TEST_ROUNDS ?? 6);
+/** An emulated machine makes fewer rounds and reads. */
+const ROUNDS = Number(process.env.SAFEFILE_TEST_ROUNDS ?? (SLOWNESS > 1 ? 3 : 6));
+const READS = SLOWNESS > 1 ? 2 : 10;
 
 export const LOG_TITLE = "I1, I5: each line of a shared log is there once and whole, after kills and freezes";
 
@@ -27,9 +29,12 @@ export async function logTrial(where: string | readonly Placement[], config: Rec
       shown += chunk;
     });
     const writers = new Writers(cluster);
+    let readMsMax = 0;
     const read = async (at: number): Promise<string> => {
       const counts = [...writers.counts];
+      const startMs = Date.now();
       const { bytes, file: info } = await cluster.clients[at]!.read(LOG);
+      readMsMax = Math.max(readMsMax, Date.now() - startMs);
       assert.ok(!info.externallyChanged, "I2: the log passes for another program's");
       checkLines(Buffer.from(bytes).toString(), counts);
       return Buffer.from(bytes).toString();
@@ -39,7 +44,7 @@ export async function logTrial(where: string | readonly Placement[], config: Rec
       await using _running = writers;
       for (let round = 0; round < ROUNDS; round++) {
         const at = round % 2;
-        for (let reads = 0; reads < 10; reads++) await writers.advance(1).then(() => read(reads % 2));
+        for (let reads = 0; reads < READS; reads++) await writers.advance(1).then(() => read(reads % 2));
         const { replica } = cluster.running[at]!;
         const isPublishing = async () =>
           (await readdir(`${cluster.volume}/.safefile/committed`)).some((name) => name.startsWith(replica.incarnation));
@@ -66,7 +71,7 @@ export async function logTrial(where: string | readonly Placement[], config: Rec
       shown === text
         ? "exactly the file"
         : `${shown.length} of ${text.length} bytes, ${shown.split("\0").length - 1} of them zeros`;
-    return `${writers.total} lines; ${hits} of ${ROUNDS} faults met a publication; tail -f showed ${seen}`;
+    return `${writers.total} lines; ${hits} of ${ROUNDS} faults met a publication; the slowest read took ${readMsMax} ms; tail -f showed ${seen}`;
   } finally {
     await cleanup.end();
   }

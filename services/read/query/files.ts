@@ -102,7 +102,7 @@ export class Files {
    * called if the file is that of the last operation that has taken the path's baton.
    */
   async peek(path: FilePath, onNewest?: OnNewest): Promise<FileInfo | undefined> {
-    return await this.describe(path, (live) => this.volume.stat(live), false, onNewest).catch(ignoreNotPlain);
+    return await this.describe(path, (live) => this.volume.stat(live), false, { onNewest }).catch(ignoreNotPlain);
   }
 
   /** Like `peek` for each path, in batches that need few round trips to the I/O thread. */
@@ -181,6 +181,12 @@ export class Files {
   async open(path: FilePath): Promise<{ handle: Handle; info: FileInfo }> {
     let handle: Handle | undefined;
     let isFollowed = false;
+    // This host's page cache may not notice what another host appends to a file.
+    const probesAgain = ({ change }: Head): boolean => {
+      if (isFollowed || !change.inPlace || this.volume.kind === "local") return false;
+      isFollowed = true;
+      return true;
+    };
     const open = async (live: LiveName): Promise<Stat | undefined> => {
       await handle?.[Symbol.asyncDispose]();
       handle = undefined;
@@ -188,13 +194,7 @@ export class Files {
       return await handle?.stat();
     };
     try {
-      let info = await this.describe(path, open, true);
-      // This host's page cache may not notice what another host appends to a file.
-      if (info?.operation && this.volume.kind === "network") {
-        const head = await this.heads.headAt(path, info.operation, info.revision).catch(ignoreDamage);
-        isFollowed = head?.change.inPlace !== undefined;
-        if (isFollowed) info = await this.describe(path, open, true);
-      }
+      const info = await this.describe(path, open, true, { probesAgain });
       if (handle && info) return { handle, info };
     } catch (error) {
       await handle?.[Symbol.asyncDispose]();
@@ -239,14 +239,16 @@ export class Files {
     path: FilePath,
     probe: (live: LiveName) => Promise<Stat | undefined>,
     withXattrs: boolean,
-    onNewest?: OnNewest,
+    { onNewest, probesAgain }: { onNewest?: OnNewest | undefined; probesAgain?: (found: Head) => boolean } = {},
   ): Promise<FileInfo | undefined> {
     for (let attempts = 1; ; attempts++) {
       await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path));
       const found = await this.probeOne(live, probe).catch((error: unknown) => againIfStale(error, attempts));
       if (found === "replaced") continue;
       const { stats, origin } = found;
-      if (attempts === 1 && this.volume.kind === "network" && !(origin?.by === "SERVICE" && origin.isNewest)) {
+      const isNewest = origin?.by === "SERVICE" && origin.isNewest;
+      const isAgain = origin?.by === "SERVICE" && probesAgain?.(origin.head);
+      if (isAgain || (attempts === 1 && this.volume.kind === "network" && !isNewest)) {
         await this.volume.refresh(path);
         continue;
       }

@@ -52,7 +52,7 @@ export class FileLineage {
     // service wrote that file, the baton read here names either that change or a later one.
     const baton = await this.batons.see(live.path);
     if (!baton) return { by: "OUTSIDE", isManaged: false };
-    const newest = await this.newest(baton, live).catch(async (error: unknown): Promise<Head[] | undefined> => {
+    const newest = await this.newest(baton, live, stats).catch(async (error: unknown): Promise<Head[] | undefined> => {
       // A missing record need not be real damage. Since the baton was read, the path may have changed, and retention
       // may have removed its former newest record (H6).
       if (!isDamage(error)) throw error;
@@ -86,13 +86,16 @@ export class FileLineage {
    * The changes that may have written the live file, oldest first. Usually that is just the last finished change. While
    * a change is in progress, the file may be from that change or from the one before it, so both are returned.
    */
-  private async newest(baton: Baton, { path }: LiveName): Promise<Head[]> {
+  private async newest(baton: Baton, { path }: LiveName, stats: Stat): Promise<Head[]> {
     const last = await this.heads.headAt(path, baton.last);
     // The last change may have committed without its file being renamed into place yet. `isWaiting` shows that for an
     // ordinary change, and `isPublishing` for a large transaction. The live file may then be from the change before.
     const isAhead = isWaiting(baton) || this.batons.cold.claims?.isPublishing(path);
     const before = last && isAhead && (await this.heads.before(last.change));
     if (last && before) return [before, last];
+    // The owner has not written to this log. Its record may not exist yet, and a search for it reads a whole journal.
+    if (last && isInPlace(last.change) && last.change.inode === stats.inode)
+      if (stats.sizeBytes < last.change.content.sizeBytes || isMadeBy(last, stats)) return [last];
     const record =
       isFinished(baton) || isWaiting(baton)
         ? undefined
