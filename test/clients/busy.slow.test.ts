@@ -153,6 +153,16 @@ test("an update outlasts its turn lock, but not an enclosing lock", async (t) =>
   assert.equal(await other.leader("turn"), undefined);
 });
 
+test("the generator of a failed upload does not empty a file", async () => {
+  const source = (async function* () {
+    yield Buffer.from("once");
+  })();
+  await other.write("spent", "before");
+  await assert.rejects(other.upload("spent", source, { sizeBytes: 5 }));
+  await assert.rejects(other.upload("spent", source), /read by an earlier upload/);
+  assert.equal((await other.readText("spent")).text, "before");
+});
+
 test("a stream that has been read to its end does not empty a file", async () => {
   const source = Readable.from([Buffer.from("once")]);
   await other.upload("used", source);

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import inspect
 import unicodedata
 from collections.abc import Callable, Mapping
 from typing import TypeVar, Unpack
@@ -56,6 +57,9 @@ class Elections(StateReads):
                 with held:
                     bind(cancel, held.cancellation.cancel)
                     result = work(held)
+                    if inspect.iscoroutine(result):
+                        result.close()
+                        raise TypeError("work returned a coroutine that never ran: it, with safefile")
             except Exception as error:
                 if not held.is_cause_of(error):
                     raise

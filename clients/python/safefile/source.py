@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import io
 import os
-from collections.abc import Callable, Generator, Iterable, Iterator
+import weakref
+from collections.abc import AsyncIterator, Callable, Generator, Iterable, Iterator
 from pathlib import Path
 from typing import Any, Protocol, TypeAlias, runtime_checkable
 
@@ -26,6 +28,19 @@ UploadSource: TypeAlias = "Data | os.PathLike[str] | Opened | Callable[[], Opene
 """The source of an upload: bytes, a path, a binary file, an iterable of bytes, or a function that opens one of the last
 two.
 """
+
+
+_spent: weakref.WeakValueDictionary[int, object] = weakref.WeakValueDictionary()
+
+
+def spend(source: object) -> None:
+    """Refuses an iterator or stream that an upload has read before. It would commit only what that one has left."""
+    if id(source) in _spent:
+        raise ValueError("the source was read by an earlier upload: open it again. Nothing was changed.")
+    if isinstance(source, Iterator | AsyncIterator):
+        # Some built-in iterators, such as that of a list, allow no weak reference.
+        with contextlib.suppress(TypeError):
+            _spent[id(source)] = source
 
 
 class Source:
@@ -51,6 +66,8 @@ class Source:
     def pieces(self, start: int) -> Generator[Data, None, None]:
         """Yields the bytes from `start` on. `start` is 0 unless the source can seek."""
         given: Any = self._given
+        if not self.can_repeat:
+            spend(given)
         if isinstance(given, bytes | bytearray | memoryview):
             yield memoryview(given).cast("B")[start:]
         elif isinstance(given, os.PathLike):

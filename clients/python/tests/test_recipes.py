@@ -45,6 +45,13 @@ def test_a_damaged_state_is_an_error(data: bytes, summed: bytes, ends: bool) -> 
     assert raised.value.code is grpc.StatusCode.DATA_LOSS
 
 
+def test_the_blocking_client_refuses_asynchronous_work(real: Client, folder: str) -> None:
+    work: Any = asyncio.sleep
+    with pytest.raises(TypeError, match="never ran"):
+        real.lead(folder, work)
+    assert real.leader(folder) is None
+
+
 def test_a_leader_stands_again_after_a_wrapped_loss_but_not_after_that_of_another_lock(
     real: Client, folder: str
 ) -> None:

@@ -32,6 +32,16 @@ def test_a_file_is_read_once(real: Client, folder: str) -> None:
     assert sum(sizes) == len(data)
 
 
+def test_the_generator_of_a_failed_upload_does_not_empty_a_file(real: Client, folder: str) -> None:
+    source = (piece for piece in [b"once"])
+    real.write(folder, b"before")
+    with pytest.raises(SafefileError):
+        real.upload(folder, source, if_revision=99)
+    with pytest.raises(ValueError, match="earlier upload"):
+        real.upload(folder, source)
+    assert real.stat(folder).size_bytes == len(b"before")
+
+
 def test_a_piece_that_is_a_chunk_is_not_copied() -> None:
     piece = bytes(CHUNK_BYTES)
     assert next(Chunker().feed(piece)) is piece

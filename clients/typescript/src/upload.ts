@@ -117,6 +117,9 @@ export async function upload(
   }
 }
 
+/** The iterators and streams that an upload has taken. A second upload would commit only what the first has left. */
+const spent = new WeakSet<object>();
+
 /** Uploads a source that can be read only once. Each attempt begins at the first byte that the client still has. */
 async function uploadOneShot(
   source: UploadSource,
@@ -126,6 +129,8 @@ async function uploadOneShot(
   // A stream that was read to its end yields nothing, which would empty the file.
   const { readableEnded, readableDidRead } = source as { readableEnded?: boolean; readableDidRead?: boolean };
   if (readableEnded && readableDidRead) throw refusal("source", "is a stream that has been read to its end");
+  if (spent.has(source)) throw refusal("source", "was read by an earlier upload: open it again");
+  if ("next" in source || "pipe" in source || "getReader" in source) spent.add(source);
   // Under a caller's own id the service keeps the bytes for a later process, which `replayBytes` would cut short.
   const isOwn = options.uploadId === undefined;
   const resumable = { uploadId: options.uploadId ?? randomUUID(), replayBytes: isOwn ? BigInt(REPLAY_BYTES) : 0n };

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import unicodedata
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TypeVar, Unpack
@@ -56,6 +57,9 @@ class Elections(StateReads):
                 async with held, interrupted(held.cancellation):
                     bind(cancel, held.cancellation.cancel)
                     result = await work(held)
+                    if inspect.iscoroutine(result):
+                        result.close()
+                        raise TypeError("work returned a coroutine that never ran: await it, with safefile.aio")
             except Exception as error:
                 if not held.is_cause_of(error):
                     raise

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Protocol, TypeAlias, cast, runtime_checkable
 
 from safefile.content import CHUNK_BYTES, Data
-from safefile.source import Opened, Readable, Source, read_bytes
+from safefile.source import Opened, Readable, Source, read_bytes, spend
 from safefile.source import UploadSource as BlockingSource
 
 # Marks the end of the source. No value that a source yields by mistake can be equal to it.
@@ -56,6 +56,7 @@ class AsyncSource:
             async for piece in _in_threads(Source(opened), 0, getattr(opened, "close", None)):
                 yield piece
             return
+        spend(opened)
         try:
             async for piece in _read(opened):
                 yield piece
