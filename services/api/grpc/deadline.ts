@@ -1,5 +1,5 @@
-/** A wait ends this long before the deadline of its call, so that the answer reaches the caller in time. */
-const ANSWER_MS = 500;
+/** A wait ends this long before the deadline of its call, so that the answer is in time even during a burst. */
+const ANSWER_MS = 2_000;
 /** With a short deadline, the answer gets only this part of the time that is left. */
 const ANSWER_PART = 1 / 5;
 

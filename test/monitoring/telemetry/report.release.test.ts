@@ -130,7 +130,7 @@ test("the report equals the count of a known workload, through a kill, a restart
   const run = (...args: string[]) => safefile(args, { address: three.address });
   const { stdout } = await run("report");
   assert.match(stdout, new RegExp(`^Calls +${WRITES + 7} +3 +1 +9\\d`, "m"));
-  assert.match(stdout, /^Redis .*NO ANSWER$.*^WARNING +The locks are not counted/ms);
+  assert.match(stdout, /^Redis .*TAKES NO WRITES$.*^WARNING +The locks are not counted/ms);
   const { activity } = JSON.parse((await run("report", "--window", "week", "--json")).stdout);
   assert.deepEqual([activity.calls.failed, activity.calls.successRate], [1, (WRITES + 7) / (WRITES + 8)]);
   assert.match((await run("top", "--count", "1")).stdout, new RegExp(`${three.address} +serving`));

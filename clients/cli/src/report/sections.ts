@@ -66,7 +66,7 @@ export function stateLines(report: GetReportResponse): string[] {
     : "";
   const servers = redis.map((each) => {
     const vote = each.role.includes("lock") && !each.voting ? ", NO VOTE" : "";
-    const state = each.reachable ? latency(each.latency) + vote : "NO ANSWER";
+    const state = each.reachable ? latency(each.latency) + vote : "TAKES NO WRITES";
     return ["Redis", `${shownName(each.address)} (${shownName(each.role)}): ${state}`];
   });
   const now = `${count(Number(locksHeld), "lock")} held, ${locksWaiting} waiting, ${count(Number(restoresActive), "restore")}, ${count(Number(incidentsUnresolved), "open incident")}`;
