@@ -10,7 +10,9 @@ import { CONTENTS, LOG } from "./contents.js";
 import { assertExactTrees } from "./exact-trees.js";
 import { unpacked } from "./unpacked.js";
 
-for (const name of ["1", "1-spread-staging", "2", "3", "3-exact-trees", "3-path-order", "3-history-root"])
+const WITH_FEATURES = ["3-exact-trees", "3-path-order", "3-history-root", "3-lean-commits"];
+
+for (const name of ["1", "1-spread-staging", "2", "3", ...WITH_FEATURES])
   for (const volumeKind of ["local", "network"])
     test(`a volume of format ${name} opens whole as a ${volumeKind} volume, and keeps its format`, async (t) => {
       const site = await unpacked(Cleanup.of(t), name);

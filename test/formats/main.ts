@@ -1,6 +1,7 @@
 /**
  * Writes a volume for formats.slow.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [KIND]`, as root.
- * KIND is `first`, `exact-trees`, `path-order`, or `history-root` for an archive with the directories `tree` and
+ * KIND is `first`, `exact-trees`, `path-order`, `lean-commits`,
+ * or `history-root` for an archive with the directories `tree` and
  * `history`. With `first`, version 0.1 writes it. The replica is killed in the end, so that the next one has something
  * to recover.
  */
@@ -38,14 +39,15 @@ try {
   const { client } = connect(cleanup, replica);
   if (version && !main) await fillExactTrees(client, volume);
   if (version === "path-order") await beginPathOrder(volume);
+  const inPlace = version === "lean-commits";
   const changes = Object.entries(CONTENTS).flatMap(([path, texts]) => texts.map((text) => ({ path, text })));
-  for (const part of main ? [] : LOG.parts.slice(0, -1)) await client.append(LOG.path, Buffer.from(part));
+  for (const part of main ? [] : LOG.parts.slice(0, -1)) await client.append(LOG.path, Buffer.from(part), { inPlace });
   for (const [at, { path, text }] of changes.entries()) {
     // So the volume has cold paths, and one with a baton and a record in a journal.
     if (!main && at === changes.length - 1) await compacted(volume).then(() => allCold(volume));
     await (text === undefined ? client.remove(path) : client.write(path, Buffer.from(text)));
   }
-  if (!main) await client.append(LOG.path, Buffer.from(LOG.parts.at(-1) ?? ""));
+  if (!main) await client.append(LOG.path, Buffer.from(LOG.parts.at(-1) ?? ""), { inPlace });
   await replica.kill();
   if (version === "history-root") {
     mkdirSync(`${top}/history`);
