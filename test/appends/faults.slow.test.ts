@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { appendFileSync, existsSync, globSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  globSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { test } from "node:test";
 import { snap, textIn } from "../history/snapshots/fixture.js";
 import { findingsOf } from "../integrity/verify/store.js";
@@ -68,6 +77,23 @@ test("I4: what another program writes after the commit point is kept, and the ap
     assert.ok(!theirs || found.includes(theirs));
   }
 });
+
+for (const creates of [false, true])
+  test(`a log that another program rotates during an append repeats no line; create: ${creates}`, async (t) => {
+    const { core, file, text } = await withLog(t);
+    const publishAll = core.resolver.publishAll.bind(core.resolver);
+    const rotating: typeof publishAll = (...values) => {
+      renameSync(file, `${file}.1`);
+      if (creates) writeFileSync(file, "");
+      return publishAll(...values);
+    };
+    await append(core, "one\n");
+    t.mock.method(core.resolver, "publishAll", rotating, { times: 1 });
+    await append(core, "two\n");
+    await append(core, "three\n");
+    assert.deepEqual([readFileSync(`${file}.1`, "utf8"), text()], [`${START}one\ntwo\n`, "three\n"]);
+    assert.deepEqual(await findingsOf(core), []);
+  });
 
 test("beside an older replica, an append replaces the file", async (t) => {
   const { world, core } = await withLog(t);

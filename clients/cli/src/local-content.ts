@@ -10,7 +10,12 @@ const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Reads a local file, or stdin for "-", into memory. */
 export function readContent(local: string, signal: AbortSignal): Promise<Buffer> {
-  return readUpTo(local, signal, CONTENT_BYTES_MAX, "write larger files with `safefile put`");
+  return readUpTo(
+    local,
+    signal,
+    CONTENT_BYTES_MAX,
+    "append in smaller pieces, or write larger files with `safefile put`",
+  );
 }
 
 /** Reads a local JSON document, or stdin for "-". */

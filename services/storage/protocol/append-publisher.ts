@@ -6,10 +6,18 @@ import { sameBytes } from "../../model/content.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import { appendWithHoles } from "../../volume/holes.js";
-import { codeOf, ignoreNotPlain, NotPlainError, succeeded, unless, type Volume } from "../../volume/volume.js";
+import {
+  codeOf,
+  type Handle,
+  ignoreNotPlain,
+  NotPlainError,
+  succeeded,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
-import { extendFile, type InPlaceChange, isInPlace } from "./extend-file.js";
+import { extendFile, extendRenamed, type InPlaceChange, isInPlace } from "./extend-file.js";
 import { ignoreDamage } from "./heads.js";
 import { committedName, removeTree } from "./names.js";
 import { OutsideFiles } from "./outside-files.js";
@@ -32,6 +40,8 @@ export class AppendPublisher {
   private readonly outside: OutsideFiles;
   /** Appends whose files were compared. One that waits for space is retried at each heartbeat. */
   private readonly compared = new LRUCache<OperationId, true>({ max: COMPARED_MAX });
+  /** The files that this replica's running appends have found at their paths. */
+  private readonly opened = new Map<OperationId, Handle>();
 
   constructor(
     private readonly volume: Volume,
@@ -39,6 +49,18 @@ export class AppendPublisher {
     private readonly store: Store,
   ) {
     this.outside = new OutsideFiles(volume, journals);
+  }
+
+  /** Keeps the file that an append has found open until disposal, in case another program renames it. */
+  keepOpen(operation: OperationId, file: Handle): AsyncDisposable {
+    this.opened.set(operation, file);
+    return { [Symbol.asyncDispose]: async () => await this.takeOpened(operation)?.[Symbol.asyncDispose]() };
+  }
+
+  private takeOpened(operation: OperationId): Handle | undefined {
+    const file = this.opened.get(operation);
+    this.opened.delete(operation);
+    return file;
   }
 
   /** Returns the error if the live file still lacks the bytes. `isOwn` is set for the operation's own call. */
@@ -63,6 +85,10 @@ export class AppendPublisher {
       const cause = codeOf(error) === "EISDIR" ? new NotPlainError(path, "directory") : error;
       return new UnpublishedError(record, [path], cause, await remedyOf(this.volume, path, cause), group.slice(0, -1));
     }
+  }
+
+  private async isAtPath({ path, inode }: PathChange): Promise<boolean> {
+    return (await unless(["ENOENT"], this.volume.peek(path)).catch(ignoreNotPlain))?.inode === inode;
   }
 
   private isMarked(operation: OperationId): Promise<boolean> {
@@ -99,7 +125,9 @@ export class AppendPublisher {
       isCompared: this.compared.has(operation),
     };
     try {
+      await using found = this.takeOpened(operation);
       if (await extendFile(this.volume, extension)) return;
+      if (found && !(await this.isAtPath(change)) && (await extendRenamed(found, extension))) return;
     } finally {
       if (extension.isCompared) this.compared.set(operation, true);
     }

@@ -75,6 +75,7 @@ export class Attempt implements AsyncDisposable {
   private readonly owned: OwnedBatons;
   /** Whether the mode of a read-only parent directory may be overridden to publish a single file. */
   private overridesMode = false;
+  private log: AsyncDisposable | undefined;
   private pass: Disposable | undefined;
   private readonly volume: Volume;
   /** Whether the parts are staged in a directory, whose rename commits them all. A single file needs none. */
@@ -414,6 +415,12 @@ export class Attempt implements AsyncDisposable {
     this.pass?.[Symbol.dispose]();
     this.pass = undefined;
     await this.closeFiles();
+    if (this.log) await this.log[Symbol.asyncDispose]();
+  }
+
+  /** Takes over the open live file of an append in place. */
+  keepLog(file: Handle): void {
+    this.log = this.shared.resolver.appends?.keepOpen(this.operation, file) ?? file;
   }
 
   private async closeFiles(): Promise<void> {

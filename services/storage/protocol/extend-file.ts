@@ -59,6 +59,20 @@ export async function extendFile(volume: Volume, extension: Extension): Promise<
   return true;
 }
 
+/**
+ * Writes into the file that the append has found, if another program has only renamed it since, as logrotate does. The
+ * append then precedes that rename. A copy of the revision at the old path would repeat all lines of the rotated log.
+ */
+export async function extendRenamed(file: Handle, { change, bytes, isDue }: Extension): Promise<boolean> {
+  const { offset, mtimeNs } = change.inPlace;
+  const stat = (await isDue()) ? await unless(["ENOENT", "ESTALE"], file.stat()) : undefined;
+  if (stat?.links !== 1 || stat.sizeBytes !== offset || BigInt.asIntN(64, stat.mtimeNs) !== mtimeNs) return false;
+  await file.write(bytes, offset);
+  await succeeded(file.setTime(change.mtimeNs), ["EPERM"]);
+  await file.sync();
+  return true;
+}
+
 async function hasBase(file: Handle, { change, bytes }: Extension): Promise<boolean> {
   const digest = createHash("sha256");
   for await (const chunk of readHandle(file, 0, change.inPlace.offset)) digest.update(chunk);

@@ -64,7 +64,7 @@ export class Resolver {
     private readonly volume: Volume,
     private readonly journals: Journals,
     /** May be left out where no append is made in place. */
-    private readonly appends?: AppendPublisher,
+    readonly appends?: AppendPublisher,
   ) {
     this.outside = new OutsideFiles(volume, journals);
   }

@@ -43,8 +43,8 @@ export class Appending {
     const { intent, live, content: before, revision, inode } = base;
     const { operation } = locked.plan;
     const refusal = (reason: string) => new OtherWayError({ reason, last: locked.attempt.batonOf(intent.path).last });
-    if (!before || !live) throw refusal("another program has just created it");
-    const reason = await this.obstacleOf(base, live, before, operation.signal);
+    if (!before || !live) throw refusal("it was created or removed at that moment");
+    const reason = await this.obstacleOf(locked, base, live, before);
     if (reason) throw refusal(reason);
     const hash = await this.digests.of({ live, content: before, revision }, operation.signal);
     if (!hash) throw refusal("the history has to store it anew");
@@ -80,20 +80,21 @@ export class Appending {
     };
   }
 
-  private async obstacleOf(base: PathBase, live: LiveName, before: Content, signal: AbortSignal) {
+  private async obstacleOf({ attempt, plan }: LockedOperation, base: PathBase, live: LiveName, before: Content) {
     const { volume } = this;
     // Only its owner can set a file's time, and the kernel drops these privileges at a write.
     if (![0, before.owner.uid].includes(volumeUser().uid)) return "it belongs to another user";
     if (before.specialBits || Object.keys(before.systemXattrs ?? {}).some(isPrivilege))
       return "it has a special mode bit or a capability";
-    await using file = await openToExtend(volume, live);
+    const file = await openToExtend(volume, live);
     if (!file) return "the service may not write to it";
+    attempt.keepLog(file);
     let stat = await file.stat();
     if (stat.links > 1) stat = (await volume.statOpen?.(live, file)) ?? stat;
     if (stat.links > 1) return "it has a second hard link";
     if (stat.inode !== base.inode || stat.sizeBytes !== before.sizeBytes || (base.external && before.isUnsteady))
       return "another program is writing to it";
-    return (await this.hasKeptAppends(base, before, file, signal))
+    return (await this.hasKeptAppends(base, before, file, plan.operation.signal))
       ? undefined
       : "another program may have truncated or rewritten it";
   }
