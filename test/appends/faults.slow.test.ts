@@ -7,6 +7,7 @@ import {
   renameSync,
   rmSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { test } from "node:test";
@@ -76,6 +77,16 @@ test("I4: what another program writes after the commit point is kept, and the ap
     const found = globSync(`${world.root}/.safefile/found/*`).map((name) => readFileSync(name, "utf8"));
     assert.ok(!theirs || found.includes(theirs));
   }
+});
+
+test("I3: the time that a late publisher sets during a comparison is no change from outside", async (t) => {
+  const { core, file } = await withLog(t);
+  await append(core, "one\n");
+  utimesSync(file, 1, 1);
+  await using live = await core.volume.locate(LOG);
+  const stat = await core.volume.stat(live);
+  utimesSync(file, 2, 2);
+  assert.ok(await core.heads.isLive(await core.revisions.head(LOG), live, stat));
 });
 
 for (const creates of [false, true])

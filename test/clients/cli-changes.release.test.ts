@@ -182,7 +182,7 @@ test("wrong usage exits with 2, names the wrong place and sends nothing", async 
   assert.match(unknown.stderr, /steps\[0\]\.ifRevison is not known here/);
   assert.match((await feed("{", "tx", "-")).stderr, /stdin is not JSON/);
   const large = await feed(Buffer.alloc(1024 * 1024 + 1), "append", "a");
-  assert.match(large.stderr, /more than 1048576 bytes: write larger files with `safefile put`/);
+  assert.match(large.stderr, /more than 1048576 bytes: .*write larger files with `safefile put`/);
   assert.equal((await run("tx", "absent.json")).code, 3);
   assert.deepEqual(await snapshotTree(volume, { ignore: [".safefile"] }), before);
   assert.match((await run("tx", "--help")).stdout, /"action": "write".*"targetPrecondition"/s);

@@ -275,8 +275,13 @@ export class Heads {
   private async digestAt(live: Name, stats: Stat, { change }: Head): Promise<Uint8Array | undefined> {
     await using open = await (change.inPlace ? this.volume.openFollowed(live) : this.volume.openRead(live));
     const now = await open.stat();
-    if (now.inode !== stats.inode || now.mtimeNs !== stats.mtimeNs) return undefined;
-    return await digestOf(open, stats.sizeBytes);
+    if (now.inode !== stats.inode) return undefined;
+    if (now.mtimeNs === stats.mtimeNs) return await digestOf(open, stats.sizeBytes);
+    // The late publisher of an append in place changes the time of the head's inode, and none of its bytes.
+    const mayBeLog = (change.inPlace ?? change.movedFrom ?? change.captured) !== undefined;
+    if (!mayBeLog || now.inode !== change.inode || now.sizeBytes !== stats.sizeBytes) return undefined;
+    const sha256 = await digestOf(open, stats.sizeBytes);
+    return change.content && sameBytes(sha256, change.content.sha256) ? sha256 : undefined;
   }
 
   /**
