@@ -89,6 +89,20 @@ test("I3: the time that a late publisher sets during a comparison is no change f
   assert.ok(await core.heads.isLive(await core.revisions.head(LOG), live, stat));
 });
 
+test("I3: a capture that has read a log before an append was published does not take the append back", async (t) => {
+  const { core, hook } = await withLog(t);
+  await append(core, "one\n");
+  hook.write = () => Promise.reject(ioError("ENOSPC"));
+  assert.ok((await append(core, "two\n")).unpublished);
+  const beforeCommit = async (items: readonly { readonly path: string }[]) => {
+    if (items.some(({ path }) => path === LOG)) hook.write = undefined;
+  };
+  await core.captures.capture({ tree: "", beforeCommit });
+  assert.equal(hook.write, undefined);
+  assert.equal(await textIn(core, await snap(core, "s"), LOG), `${START}one\ntwo\n`);
+  assert.equal((await historyOf(core)).length, 3);
+});
+
 for (const creates of [false, true])
   test(`a log that another program rotates during an append repeats no line; create: ${creates}`, async (t) => {
     const { core, file, text } = await withLog(t);

@@ -274,7 +274,8 @@ export class Journaling {
     //
     // A minor (metadata only) change does not qualify for the second case. The "change" may be just a temporary hard
     // link that the service made while writing the file, and only the full check notices that this link is gone.
-    const mayChange = !head || (head.inode === probed.stat.inode && !item.isMinor);
+    // Nor does an append in place, whose inode was at the path before its bytes were.
+    const mayChange = !head || (head.inode === probed.stat.inode && !item.isMinor && !item.record?.change.inPlace);
     return mayChange ? now.stat.inode === probed.stat.inode : isUnchanged(probed.stat, now.stat);
   }
 
