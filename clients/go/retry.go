@@ -2,6 +2,7 @@ package safefile
 
 import (
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -91,11 +92,13 @@ func (r *retry) after(ctx context.Context, failure *Error, requestID string) err
 		return nil
 	}
 	pause, ok := r.pause(ctx, failure)
-	if !ok {
+	// A caller that cancels just as its replica goes away gets CANCELLED, as it would a moment later.
+	isCancelled := failure.Code == codes.Unavailable && errors.Is(ctx.Err(), context.Canceled)
+	if !ok && !isCancelled {
 		return failure
 	}
 	r.attempts++
-	if r.sleep(ctx, pause) {
+	if ok && r.sleep(ctx, pause) {
 		r.noteMoves()
 		return nil
 	}

@@ -112,3 +112,12 @@ func TestCancelEndsAPause(t *testing.T) {
 		}
 	})
 }
+
+func TestRetryReportsCancellationOverUnavailable(t *testing.T) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	err := newRetry(RetryPolicy{}.withDefaults()).after(ctx, &Error{Code: codes.Unavailable, Outcome: Unknown}, "id")
+	if failure := errorFrom(ctx, err); failure.Code != codes.Canceled || failure.Outcome != Unknown {
+		t.Fatal(err)
+	}
+}
