@@ -55,8 +55,8 @@ test("I14: no kind of call exceeds the budget, whether that is set or not", () =
 });
 
 test("I14: at a replica's limit a diff is refused, an upload waits for its turn, and small calls go on", async (t) => {
-  // Calls then have 56 MiB, and each upload counts 20.
-  const env = { SAFEFILE_MEMORY_BYTES_MAX: `${256 * MIB}`, SAFEFILE_RECEIVE_WINDOW_BYTES: `${16 * MIB}` };
+  // Calls then have 56 MiB, and each upload counts 21.
+  const env = { SAFEFILE_MEMORY_BYTES_MAX: `${256 * MIB}`, SAFEFILE_RECEIVE_WINDOW_BYTES: `${12 * MIB}` };
   const { client } = await startWorld(Cleanup.of(t), env);
   for (const text of ["one\n", "two\n"]) {
     await client.upload("large", Buffer.alloc(8 * MIB, `${text.repeat(1_000)}`));
