@@ -14,7 +14,7 @@ export const APPEND_PLANTS: readonly Plant[] = [
     suite: "late publishers",
     name: "an append in place goes into a truncated file",
     file: "services/write/pipeline/in-place/appending.js",
-    text: "this.hasKeptAppends(base, before, file, signal)",
+    text: "this.hasKeptAppends(base, before, file, plan.operation.signal)",
     planted: "true",
     says: /I3: a late publisher/,
   },
