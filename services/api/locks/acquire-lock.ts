@@ -19,7 +19,7 @@ export const acquireLock =
     const ttlMs = fromTtl(request.ttl, limits);
     const { firstTtl } = request;
     const hasFirstTerm = firstTtl !== undefined && (firstTtl.seconds !== 0n || firstTtl.nanos !== 0);
-    const firstTtlMs = hasFirstTerm ? Math.min(ttlMs, fromTtl(firstTtl, limits, "first_ttl")) : ttlMs;
+    const firstTtlMs = hasFirstTerm ? fromTtl(firstTtl, limits, "first_ttl") : ttlMs;
     const waitMs = beforeDeadline(checkLockWait(request.lockWait, limits, "lock_wait"), deadlineMs);
     const priority = checkPriority(request.priority, "priority");
     const given = checkRequestId(request.requestId, "request_id");
@@ -38,7 +38,8 @@ export const acquireLock =
     const { lock, waitedMs } = await acrossMove(waitMs, signal, (leftMs) =>
       clientLocks.acquire(
         {
-          ...{ targets, ttlMs: firstTtlMs, waitMs: leftMs, priority, requestId, labels, traceId, signal },
+          ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, labels, traceId, signal },
+          ...(firstTtlMs < ttlMs && { firstTtlMs }),
           name: name || processName,
           requestSha256: createHash("sha256").update(canonical).digest("hex"),
           identity: caller.identity,

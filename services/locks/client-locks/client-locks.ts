@@ -25,11 +25,9 @@ import type { LockRecords } from "./records.js";
 const ESTABLISHING_MAX = 32;
 
 /** A client's request for a lock. */
-export interface ClientLockRequest {
+export interface ClientLockRequest extends Pick<LockRecord, "ttlMs" | "firstTtlMs"> {
   /** The paths and subtrees to lock. No two targets overlap. */
   readonly targets: readonly Target[];
-  /** How long the lock lasts until its first renewal. */
-  readonly ttlMs: number;
   readonly waitMs: number;
   readonly priority: number;
   /** Empty when the caller gave none: then a repeated call is a new lock. */
@@ -145,7 +143,7 @@ export class ClientLocks {
   private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
     wanted.signal.throwIfAborted();
     const { entry } = hold;
-    const { ttlMs } = wanted;
+    const ttlMs = wanted.firstTtlMs ?? wanted.ttlMs;
     const over = await this.records.conflicting(entry.targets, entry.id);
     // Check the lease before removing anything. If this process was paused until its lease expired, the files in `over`
     // may belong to newer locks that are still held.
@@ -163,7 +161,7 @@ export class ClientLocks {
 
   /** Raises the epochs of the paths, and returns the new lock's record. */
   private async withTokens(wanted: ClientLockRequest, { entry }: HeldLease): Promise<LockRecord> {
-    const { ttlMs, requestId, identity, requestSha256, labels } = wanted;
+    const { ttlMs, firstTtlMs, requestId, identity, requestSha256, labels } = wanted;
     const exclusive = entry.targets.filter(({ mode }) => mode === "exclusive").map(({ path }) => path);
     const { tokens } = await this.fence.raiseTogether(exclusive);
     const rising = tokens[Symbol.iterator]();
@@ -171,6 +169,7 @@ export class ClientLocks {
       entry,
       tokens: entry.targets.map(({ mode }) => (mode === "exclusive" ? (rising.next().value ?? 0) : 0)),
       ttlMs,
+      firstTtlMs,
       requestId,
       requestSha256,
       labels,

@@ -22,6 +22,7 @@ const LockText = z.object({
   owner: OwnerText,
   targets: z.array(z.tuple([z.string(), z.enum(["path", "subtree"]), z.enum(["exclusive", "shared"]), z.number()])),
   ttlMs: z.number(),
+  firstTtlMs: z.number().optional(),
   requestId: z.string(),
   requestSha256: z.string(),
   labels: z.record(z.string(), z.string()),
@@ -39,6 +40,8 @@ export interface LockRecord {
   /** The fencing token for each of `entry.targets`, in the same order. A target in shared mode has 0. */
   readonly tokens: readonly number[];
   readonly ttlMs: number;
+  /** A shorter time to live, which holds until the first renewal. */
+  readonly firstTtlMs?: number | undefined;
   readonly requestId: string;
   /** Digest of the whole request, in hex. */
   readonly requestSha256: string;

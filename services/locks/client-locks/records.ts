@@ -19,6 +19,16 @@ const DRAFT_MS_MAX = 3_600_000;
 /** Most files of locks are smaller, and a local volume reads them by one call. */
 const PIECE_BYTES = 8 * 1024;
 const READS_PARALLEL = 16;
+/**
+ * The mtime of a lock's file during its short first term. A renewal by any version replaces it, and changes no name in
+ * the directory that all locks share. If the volume loses this time, the longer term counts.
+ */
+const UNRENEWED_NS = 1_000_000_000n;
+
+interface Draft {
+  readonly text: string;
+  readonly hasFirstTerm?: boolean;
+}
 
 const markersAmong = (leaves: readonly string[]) => Map.groupBy(leaves, (leaf) => TERM.exec(leaf)?.[1]);
 
@@ -26,11 +36,13 @@ const markersAmong = (leaves: readonly string[]) => Map.groupBy(leaves, (leaf) =
 export interface Kept {
   readonly record: LockRecord;
   readonly touchedMs: number;
+  /** The time to live, counted from `touchedMs`. */
+  readonly ttlMs: number;
   /**
-   * The time to live, counted from `touchedMs`. A renewal with a different value records it in a marker file,
+   * The time to live after a renewal. One with another value than the record's notes it in a marker file,
    * `<id>.<ttl>`. If a crash left several markers, the longest value is used.
    */
-  readonly ttlMs: number;
+  readonly renewedTtlMs: number;
 }
 
 /**
@@ -103,13 +115,14 @@ export class LockRecords {
    * its name.
    */
   async add(id: LeaseId, coming: Promise<LockRecord>): Promise<LockRecord> {
-    await this.create(id, coming.then(toText));
+    const draft = coming.then((record) => ({ text: toText(record), hasFirstTerm: record.firstTtlMs !== undefined }));
+    await this.create(id, draft);
     const record = await coming;
     this.read.set(id, record);
     return record;
   }
 
-  private async create(leaf: string, coming: Promise<string>): Promise<void> {
+  private async create(leaf: string, coming: Promise<Draft>): Promise<void> {
     const draft = this.name(`${DRAFT}${ulid()}`);
     try {
       await allOf([coming, this.writeDraft(draft, coming)]);
@@ -121,20 +134,21 @@ export class LockRecords {
     await this.volume.syncDirectory(this.volume.control(DIRECTORY));
   }
 
-  private async writeDraft(draft: Name, coming: Promise<string>): Promise<void> {
+  private async writeDraft(draft: Name, coming: Promise<Draft>): Promise<void> {
     if (!this.made) {
       await succeeded(this.volume.makeDirectory(this.volume.control(DIRECTORY)), ["EEXIST"]);
       await this.volume.syncDirectory(this.volume.control("."));
       this.made = true;
     }
     await using file = await this.volume.create(draft);
-    await file.write(Buffer.from(await coming), 0);
-    await file.sync();
+    const { text, hasFirstTerm } = await coming;
+    await file.write(Buffer.from(text), 0);
+    await allOf([file.sync(), ...(hasFirstTerm ? [succeeded(file.setTime(UNRENEWED_NS), ["EPERM"])] : [])]);
   }
 
   /** Stores the result of a BreakLock call, so that a retry gets the same answer. */
   async mark(id: LeaseId, text: string): Promise<void> {
-    if (isLeaseId(id)) await this.create(`${id}${BROKEN}`, Promise.resolve(text));
+    if (isLeaseId(id)) await this.create(`${id}${BROKEN}`, Promise.resolve({ text }));
   }
 
   /** Reads what `mark` has kept. */
@@ -178,17 +192,19 @@ export class LockRecords {
     const stats = record && (await this.volume.stat(this.name(id)));
     if (!record || !stats) return undefined;
     const terms = ((await this.markers()).get(id) ?? []).map((leaf) => Number(TERM.exec(leaf)?.[2]));
+    const renewedTtlMs = terms.length > 0 ? Math.max(...terms) : record.ttlMs;
     return {
       record,
       touchedMs: Number(stats.ctimeNs / 1_000_000n),
-      ttlMs: terms.length > 0 ? Math.max(...terms) : record.ttlMs,
+      ttlMs: stats.mtimeNs === UNRENEWED_NS ? (record.firstTtlMs ?? renewedTtlMs) : renewedTtlMs,
+      renewedTtlMs,
     };
   }
 
   /** Notes a renewal: the lock lasts for `ttlMs` from here on. Returns false when its file is gone. */
-  async touch({ record: { entry }, ttlMs: knownMs }: Kept, ttlMs: number): Promise<boolean> {
+  async touch({ record: { entry }, renewedTtlMs }: Kept, ttlMs: number): Promise<boolean> {
     if (!(await succeeded(this.volume.touch(this.name(entry.id)), ["ENOENT"]))) return false;
-    if (ttlMs === knownMs) return true;
+    if (ttlMs === renewedTtlMs) return true;
     const term = `${entry.id}.${ttlMs}`;
     await succeeded(this.volume.createWith(this.name(term), "", false), ["EEXIST"]);
     for (const leaf of (await this.markers()).get(entry.id) ?? [])

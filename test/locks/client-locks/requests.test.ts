@@ -7,8 +7,9 @@ import type { Name, Volume } from "../../../services/volume/volume.js";
 import { type Tamper, World } from "../../support/core.js";
 
 const COUNTED = ["list", "create", "createWith", "rename", "link", "unlink", "syncDirectory", "openRead"] as const;
+const CALLER = { identity: "", requestSha256: "", name: "", party: "", labels: {}, traceId: "" };
 
-test("the requests of a client lock and its release", async (t) => {
+test("the requests of a client lock, its first renewal and its release", async (t) => {
   const calls: string[] = [];
   const counting =
     (call: (typeof COUNTED)[number]) =>
@@ -20,9 +21,16 @@ test("the requests of a client lock and its release", async (t) => {
   const tamper: Tamper = Object.fromEntries(COUNTED.map((call) => [call, counting(call)]));
   const { clientLocks, leases } = await (await World.start(t)).core({ config: { volumeKind: "network" }, tamper });
   const lockAndRelease = async (requestId: string) => {
-    const terms = { targets: [pathTarget("a" as FilePath)], ttlMs: 60_000, waitMs: 0, priority: 0, requestId };
-    const caller = { identity: "", requestSha256: "", name: "", party: "", labels: {}, traceId: "", signal: t.signal };
-    const { lock } = await clientLocks.acquire({ ...terms, ...caller }, OWN_WORK);
+    const terms = {
+      targets: [pathTarget("a" as FilePath)],
+      ttlMs: 60_000,
+      firstTtlMs: 30_000,
+      waitMs: 0,
+      priority: 0,
+      requestId,
+    };
+    const { lock } = await clientLocks.acquire({ ...terms, ...CALLER, signal: t.signal }, OWN_WORK);
+    await clientLocks.renew(lock.record.entry.id, terms.ttlMs, "");
     assert.ok(await clientLocks.release(lock.record.entry.id, ""));
   };
   await lockAndRelease("first");
@@ -35,10 +43,24 @@ test("the requests of a client lock and its release", async (t) => {
     ...["list locks", "list locks", "create locks"],
     ...["list batons", "rename batons", "syncDirectory batons"],
     ...["rename locks", "syncDirectory locks"],
+    "list locks",
     ...["unlink locks", "syncDirectory locks"],
   ]);
   assert.deepEqual(
     asks.calls.map((call) => call.arguments[0]),
-    ["acquire", "renew", "look", "release"],
+    ["acquire", "renew", "renew", "look", "release"],
   );
+});
+
+test("another replica learns each term of a lock from the volume", async (t) => {
+  const world = await World.start(t);
+  const [{ clientLocks }, other] = [await world.core(), await world.core()];
+  const terms = { targets: [pathTarget("a" as FilePath)], ttlMs: 60_000, firstTtlMs: 30_000, waitMs: 20_000 };
+  const asked = { ...terms, ...CALLER, priority: 0, requestId: "", signal: t.signal };
+  const { id } = (await clientLocks.acquire(asked, OWN_WORK)).lock.record.entry;
+  assert.equal((await other.clientLocks.records.kept(id))?.ttlMs, 30_000);
+  for (const ttlMs of [60_000, 30_000, 90_000, 60_000]) {
+    await clientLocks.renew(id, ttlMs, "");
+    assert.equal((await other.clientLocks.records.kept(id))?.ttlMs, ttlMs);
+  }
 });
