@@ -188,7 +188,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a reader believes its cache while the baton is unfinished",
     file: "services/read/query/lineage.js",
-    text: "isNewest: head.record.operation === baton.owner",
+    text: "isNewest: hasCommitted && head.record.operation === baton.owner",
     planted: "isNewest: true",
     suite: "kept batons",
     says: /2 !== 3/,

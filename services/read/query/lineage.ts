@@ -71,8 +71,11 @@ export class FileLineage {
     // `newest` has up to two candidates. Try the one with the file's inode first. Both may have written the same bytes,
     // and then a comparison of contents would accept the wrong one.
     for (const head of newest[1]?.change.inode === stats.inode ? newest.toReversed() : newest)
-      if (head.change.content && (await this.heads.isLive(head, live, stats)))
-        return { by: "SERVICE", head, isNewest: head.record.operation === baton.owner };
+      if (head.change.content && (await this.heads.isLive(head, live, stats))) {
+        // An unfinished change may only have the same bytes as the file, and may still be aborted.
+        const hasCommitted = head !== pending || head.change.inode === stats.inode;
+        return { by: "SERVICE", head, isNewest: hasCommitted && head.record.operation === baton.owner };
+      }
     const isThere = await this.isThere(live, stats);
     // Search older changes only if the file has been replaced. If it is still at the path and does not match the newest
     // change, another program wrote it.

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { LiveName, Stat } from "../../../services/volume/volume.js";
 import { retire } from "../../history/cold/fixture.js";
-import { type Tamper, toWrite, World } from "../../support/core.js";
+import { ioError, type Tamper, toWrite, World } from "../../support/core.js";
 
 const PATHS = Array.from({ length: 20 }, (_, at) => `d/${10 + at}` as FilePath);
 
@@ -35,12 +35,12 @@ for (const volumeKind of ["local", "network"] as const)
     const reader = await world.core({ config: { volumeKind }, tamper });
     const headAt = t.mock.method(reader.heads, "headAt").mock;
     const expected = PATHS.map(() => 1);
+    const page = () => reader.listing.page("d" as FilePath, { recursive: false, after: new Uint8Array(), count: 100 });
     /** Returns the paths whose records were needed. */
     const list = async (): Promise<string[]> => {
       requests.length = 0;
       headAt.resetCalls();
-      const options = { recursive: false, after: new Uint8Array(), count: 100 };
-      const { files } = await reader.listing.page("d" as FilePath, options);
+      const { files } = await page();
       assert.deepEqual(
         files.map(({ revision }) => revision),
         expected,
@@ -82,4 +82,13 @@ for (const volumeKind of ["local", "network"] as const)
     cached.clear();
     expected[3] = 0;
     assert.deepEqual(await list(), ["d/13"]);
+
+    // Nor may it remember a write of the same bytes, which then fails.
+    beforeCommit = async () => {
+      await page();
+      await page();
+      throw ioError("EIO");
+    };
+    await assert.rejects(writer.write("d/13", "1by another program"));
+    await list();
   });
