@@ -3,8 +3,9 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { DiffTreeRequestSchema } from "#gen/history_service_pb.js";
 import { comparedTrees } from "../../services/api/deployed/diff.js";
-import { resolve } from "../../services/api/deployed/resolution.js";
+import { inReleaseUnlessKnown, resolve } from "../../services/api/deployed/resolution.js";
 import { UnknownThenError } from "../../services/past/errors.js";
+import { deploymentOf } from "../../services/read/query/link-above.js";
 import { ioError, toLink, World } from "../support/core.js";
 
 test("only missing history makes a call take a deployed path for a plain link", async (t) => {
@@ -23,4 +24,12 @@ test("only missing history makes a call take a deployed path for a plain link", 
   await core.remove("www");
   await assert.rejects(resolve(broken, "www/page", sent.base, context), /EIO/);
   assert.equal(await resolve(pruned, "www/page", sent.base, context), undefined);
+});
+
+test("an error of the volume does not make a watch, a schedule or a restore take a path for undeployed", async () => {
+  const failingWith = (code: string) => ({ peekAnyway: () => Promise.reject(ioError(code)) }) as never;
+  await assert.rejects(deploymentOf(failingWith("EIO"), "www/page"), /EIO/);
+  assert.equal(await deploymentOf(failingWith("EACCES"), "www/page"), undefined);
+  const on = { mutations: { files: failingWith("EIO") } } as never;
+  await assert.rejects(inReleaseUnlessKnown(on, { path: "www/page" }, {} as never), /EIO/);
 });

@@ -112,8 +112,7 @@ export async function inReleaseUnlessKnown<Request extends Paths>(
   sent: Request,
   context: CallContext,
 ) {
-  // Ignore errors here. If the path is inaccessible, the handler reports that.
-  const { path, rest } = (await resolve(on, sent.path, undefined, context).catch(() => undefined)) ?? {};
+  const { path, rest } = (await resolve(on, sent.path, undefined, context).catch(ignoreUnresolvable)) ?? {};
   if (!path || !rest || (await on.restores.isKnown(sent.path as FilePath))) return sent;
   return redirected(sent, { path }, context);
 }

@@ -1,5 +1,7 @@
+import { SafeOperationError } from "../../errors/index.js";
 import { ancestorsOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { releaseOf } from "../../model/paths/release.js";
+import { codeOf } from "../../volume/volume.js";
 import type { Files } from "./files.js";
 
 /**
@@ -36,8 +38,14 @@ export interface Deployment extends LinkAbove {
   readonly served: FilePath;
 }
 
-/** Resolves a path at or below the link of a deploy. Undefined for any other path, and if the lookup fails. */
+const LASTING = ["NOT_FOUND", "DATA_LOSS", "INVALID_ARGUMENT", "PERMISSION_DENIED"];
+
+/** Whether the history lacks what was looked up, or the request or the replica's rights do not reach it. */
+export const isLasting = (error: unknown): boolean =>
+  error instanceof SafeOperationError ? LASTING.includes(error.status) : codeOf(error) === "EACCES";
+
+/** Resolves a path at or below the link of a deploy. Undefined for any other path, and after a lasting error. */
 export async function deploymentOf(files: Files, path: string): Promise<Deployment | undefined> {
-  const above = await linkAbove(files, path).catch(() => undefined);
+  const above = await linkAbove(files, path).catch((error) => (isLasting(error) ? undefined : Promise.reject(error)));
   return above?.current ? { ...above, current: above.current, served: inRelease(above, above.current) } : undefined;
 }
