@@ -8,6 +8,8 @@ import type { Index } from "../redis/index.js";
 import { Announcement } from "./announcement.js";
 
 const RETRY_MS = 200;
+/** An outage of Redis is reported when it begins, and then at most once a minute. */
+const FAILURES_A_WARNING = 60_000 / RETRY_MS;
 const BATCH_MAX = 256;
 
 const keysOf = ({ operation, changes }: OperationRecord): string[] => changes.map(({ path }) => `${operation} ${path}`);
@@ -121,6 +123,7 @@ export class Announcer {
   }
 
   private async send(): Promise<void> {
+    let failures = 0;
     while (this.waiting.length > 0) {
       const earlyMs = this.sentMs + this.limits.indexGatherMs - performance.now();
       if (earlyMs > 0 && this.waiting.length < BATCH_MAX) await pause(earlyMs, undefined, false);
@@ -130,13 +133,14 @@ export class Announcer {
       const sequence = this.waiting.length > batch.length ? 0 : this.journal.end.sequence;
       try {
         await this.sendNext(batch, sequence);
+        failures = 0;
         this.waiting.splice(0, batch.length);
         for (const key of batch.flatMap(keysOf)) this.keys.delete(key);
         this.sentMs = performance.now();
         this.batchSent.resolve();
         this.batchSent = Promise.withResolvers();
       } catch (error) {
-        this.onError(error);
+        if (failures++ % FAILURES_A_WARNING === 0) this.onError(error);
         await pause(RETRY_MS, undefined, false);
       }
     }

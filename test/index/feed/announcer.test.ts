@@ -219,7 +219,7 @@ test("changes that Redis did not take are announced again after a pause", async 
   assert.equal(index.told.length, 1);
   t.mock.timers.tick(1);
   await new Promise(setImmediate);
-  assert.deepEqual([index.told.length, announcer.backlog], [2, 1]);
+  assert.deepEqual([index.told.length, announcer.backlog, errors], [2, 1, [error]]);
   index.fail = undefined;
   t.mock.timers.tick(200);
   await done;
