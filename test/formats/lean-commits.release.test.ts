@@ -3,6 +3,7 @@ import fs from "node:fs";
 import { test } from "node:test";
 import { releasedVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
+import { safefile } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
@@ -40,6 +41,8 @@ test("version 0.5.0 shares a network volume, which gets lean-commits when it has
   }
   const isLean = () => fs.readdirSync(`${volume}/.safefile/births`).some((name) => name.length === 1);
   assert(!isLean());
+  const appended = await safefile(["append", "--in-place", "new/0", "-"], { address: old.address, stdin: "x" });
+  assert.match(appended.stderr, /needs a replica of 0\.6\.0/);
 
   await old.stop();
   let count = 0;

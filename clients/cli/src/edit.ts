@@ -21,9 +21,15 @@ export async function append(
   const mode = options.mode === undefined ? {} : { mode: options.mode };
   const { result, offset } = await client.append(path, data, { ...changeOptions(options), ...mode, inPlace, signal });
   const line = `${changedLine(path, result)}; ${data.length} bytes were added at ${offset}`;
-  const how = inPlace && { inPlace: result.inPlace, warnings: result.warnings };
+  // A replica that knows the option says why it has replaced the file.
+  const isIgnored =
+    inPlace && !(result.inPlace || result.validatedOnly || result.replayed) && result.warnings.length === 0;
+  const warnings = isIgnored
+    ? [`${path} was written as a new file: an append in place needs a replica of 0.6.0 or later`]
+    : result.warnings;
+  const how = inPlace && { inPlace: result.inPlace, warnings };
   await output.result({ ...resultDocument(result), offset, ...how }, line);
-  output.warn(result.warnings);
+  output.warn(warnings);
 }
 
 /** `patch PATH [EDITS]` */
