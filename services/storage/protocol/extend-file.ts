@@ -32,7 +32,7 @@ export interface Extension {
  * `isDue` is asked, because a later revision may get the same inode number.
  */
 export async function extendFile(volume: Volume, extension: Extension): Promise<boolean> {
-  const { change, bytes } = extension;
+  const { change } = extension;
   const { offset, mtimeNs } = change.inPlace;
   await using live = await unless(["ENOENT"], volume.locate(change.path)).catch(ignoreNotPlain);
   await using file = live && (await openToExtend(volume, live));
@@ -50,11 +50,7 @@ export async function extendFile(volume: Volume, extension: Extension): Promise<
     if (!extension.isCompared || !(await hasRoom(reader, stat.sizeBytes, extension))) return false;
   }
   // Bytes that seem to be there are written again, because a failed write may have left them only in a cache.
-  if (stat.sizeBytes <= change.content.sizeBytes) {
-    await file.write(bytes, offset);
-    // With the record's time, every replica knows the revision by a stat.
-    await succeeded(file.setTime(change.mtimeNs), ["EPERM"]);
-  }
+  if (stat.sizeBytes <= change.content.sizeBytes) await writeAdded(file, extension);
   await file.sync();
   return true;
 }
@@ -63,14 +59,19 @@ export async function extendFile(volume: Volume, extension: Extension): Promise<
  * Writes into the file that the append has found, if another program has only renamed it since, as logrotate does. The
  * append then precedes that rename. A copy of the revision at the old path would repeat all lines of the rotated log.
  */
-export async function extendRenamed(file: Handle, { change, bytes, isDue }: Extension): Promise<boolean> {
-  const { offset, mtimeNs } = change.inPlace;
-  const stat = (await isDue()) ? await unless(["ENOENT", "ESTALE"], file.stat()) : undefined;
+export async function extendRenamed(file: Handle, extension: Extension): Promise<boolean> {
+  const { offset, mtimeNs } = extension.change.inPlace;
+  const stat = (await extension.isDue()) ? await unless(["ENOENT", "ESTALE"], file.stat()) : undefined;
   if (stat?.links !== 1 || stat.sizeBytes !== offset || BigInt.asIntN(64, stat.mtimeNs) !== mtimeNs) return false;
-  await file.write(bytes, offset);
-  await succeeded(file.setTime(change.mtimeNs), ["EPERM"]);
+  await writeAdded(file, extension);
   await file.sync();
   return true;
+}
+
+async function writeAdded(file: Handle, { change, bytes }: Extension): Promise<void> {
+  await file.write(bytes, change.inPlace.offset);
+  // With the record's time, every replica knows the revision by a stat.
+  await succeeded(file.setTime(change.mtimeNs), ["EPERM"]);
 }
 
 async function hasBase(file: Handle, { change, bytes }: Extension): Promise<boolean> {
