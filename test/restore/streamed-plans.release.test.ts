@@ -1,4 +1,5 @@
 /** Plans that spill and have many pages. test/faults/large-restore.root.release.test.ts kills their runners. */
+
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { type TestContext, test } from "node:test";
@@ -14,6 +15,7 @@ import { firstStatus, type RestoreLogEntry } from "../../services/restore/job.js
 import { UNCHANGED_LISTED } from "../../services/restore/plan/plan.js";
 import type { RestoreRequest } from "../../services/restore/request.js";
 import { RestoreStore } from "../../services/restore/restore-store.js";
+import { PLAN_PAGE } from "../../services/restore/stored-plan.js";
 import { all } from "../support/all.js";
 import { type Tamper, World } from "../support/core.js";
 import { spillFrom } from "../support/small-spills.js";
@@ -164,11 +166,14 @@ test("I14: the heap does not grow with a plan, neither when it is stored nor whi
   };
   const { run } = await fixture(t, counting(onCall), archives as Archives);
   spillFrom(4_000);
+  // The page that is being written has a varying number of copies in the heap, so it must be small beside the plan.
+  t.mock.property(PLAN_PAGE, "bytes", 256 * 1024);
   const heapBytesFor = async (entries: number) => {
     count = entries;
     samples = [];
     assert.equal((await run({ dryRun: true, archive: { name: "", sha256: "", keepOwners: false } })).itemCount, count);
     assert.equal(samples.length, SAMPLES);
+    t.diagnostic(`${entries} steps: ${samples.map((bytes) => bytes >> 20).join(", ")} MiB`);
     // A plan that stays in memory is in each sample of the running job, unlike a log entry that is being written.
     return Math.max(samples[0]!, Math.min(...samples.slice(2)));
   };

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Operation } from "../../../services/model/operation-request.js";
+import { OperationSlots } from "../../../services/write/pipeline/operation-slots.js";
+
+const BURST = 128;
+
+function afterBurst() {
+  const slots = new OperationSlots(1_024);
+  const enter = (more = {}) =>
+    slots.enter({ intents: [{}], checks: [], identity: "", ...more } as unknown as Operation);
+  const running = Array.from({ length: BURST }, () => enter());
+  for (const slot of running) assert.equal(slot.take(), undefined);
+  const next = enter().take();
+  assert(next instanceof Promise);
+  return { enter, running, next };
+}
+
+test("a burst is paced, and the holder of a lock passes it", async () => {
+  const { enter, running, next } = afterBurst();
+  {
+    using holder = enter({ underLock: "held" });
+    assert.equal(holder.take(), undefined);
+  }
+  running[0]![Symbol.dispose]();
+  await next;
+});
+
+test("long operations do not count as a burst", async (t) => {
+  const { next } = afterBurst();
+  const laterMs = performance.now() + 5_000;
+  t.mock.method(performance, "now", () => laterMs);
+  await next;
+});
