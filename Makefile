@@ -249,7 +249,7 @@ bench-network: build ## overwrites on GlusterFS and CephFS beside the loop by ha
 profile: build ## where a replica's processor time goes under durable overwrites; a flame graph in .tools/profile
 	@$(redis) && exec node dist/bench/profile/main.js
 
-# WORKLOADS=restore gives the latency of other writers during a restore.
+# WORKLOADS=restore gives the latency of other writers during a restore, and WORKLOADS=trees times the tree commands.
 bench-paired: build ## this replica beside a released one, AGAINST=0.4.0, or one without the direct gRPC path, AGAINST=plain
 	@$(redis) && exec node dist/bench/paired/main.js
 

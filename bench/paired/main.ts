@@ -1,8 +1,10 @@
 /**
  * Compares this replica with the one that AGAINST names: `plain`, which lacks the direct gRPC path, or a released
  * version. Both take the same load in turns, in ROUNDS (7) pairs. WORKLOADS (write,read,stat) chooses the calls. The
- * workload `restore` gives the latency of other writers while a lost tree of FILES (8000) files is restored.
+ * workload `restore` gives the latency of other writers while a lost tree of FILES (8000) files is restored, and
+ * `trees` times the commands on a tree of that size.
  */
+
 import { SafefileClient } from "@safefile/client";
 import { COMMITS, releasedVersion } from "../../test/redis/first-version.js";
 import { Cleanup } from "../../test/support/cleanup.js";
@@ -14,12 +16,16 @@ import { type Load, median, Worker } from "../load.js";
 import { processorUs } from "../processor-time.js";
 import { digits } from "../report.js";
 import { FILES_USUAL, RealTree } from "../trees/real-tree.js";
+import { type RowName, rowOf } from "../trees/rows.js";
 import { Served } from "../trees/served.js";
+import { TreeRound } from "../trees/tree-round.js";
 import { restoreBesideWriters } from "./restoring.js";
 
 const ROUNDS = Number(process.env.ROUNDS ?? 7);
 const ROUND_MS = 1_000;
 const WARM_UP_MS = 5_000;
+const TREE_FILES = Number(process.env.FILES || FILES_USUAL);
+const TREE_ROWS: readonly RowName[] = ["sync", "capture", "get", "export", "cp", "restore", "mv", "deploy"];
 const FILES = { paths: 64, sizeBytes: 1024 };
 
 interface Round {
@@ -84,13 +90,32 @@ async function compareCalls(sides: Pair<Side>, workload: Load["workload"]): Prom
 
 async function compareRestores(cleanup: Cleanup, sides: Pair<Side>): Promise<void> {
   const source = await tempVolume(cleanup);
-  new RealTree().write(source, Number(process.env.FILES || FILES_USUAL));
+  new RealTree().write(source, TREE_FILES);
   await Promise.all(sides.map(({ served }) => served.run("sync", source, "tree")));
   await Promise.all(sides.map(({ run }) => run({ ...FILES, workload: "write", concurrency: 16, ms: WARM_UP_MS })));
   const pairs = await pairsOf(sides, ({ served, client }) => restoreBesideWriters(served, client, source));
   for (const figure of ["p50Ms", "p99Ms", "slowestMs"] as const)
     console.log(`writes during a restore, ${figure.slice(0, -2)}: ms ${summary(pairs, figure)}`);
   console.log(`that restore: ms ${summary(pairs, "restoreMs")}`);
+}
+
+async function compareTrees(cleanup: Cleanup, sides: Pair<Side>): Promise<void> {
+  const site = {
+    scratch: await tempVolume(cleanup),
+    restic: undefined,
+    tree: new RealTree(),
+    wanted: new Set(TREE_ROWS),
+  };
+  let count = 0;
+  const measure = async ({ served }: Side): Promise<Record<string, number>> => {
+    await using round = new TreeRound({ ...site, served }, `round-${count++}`, TREE_FILES);
+    await round.commands();
+    return Object.fromEntries(Object.entries(round.rows).map(([row, { seconds }]) => [row, seconds]));
+  };
+  // V8 compiles the code during this round.
+  await Promise.all(sides.map(measure));
+  const pairs = await pairsOf(sides, measure);
+  for (const row of TREE_ROWS) console.log(`${rowOf(row).title}: seconds ${summary(pairs, row)}`);
 }
 
 async function compare(cleanup: Cleanup): Promise<void> {
@@ -104,9 +129,9 @@ async function compare(cleanup: Cleanup): Promise<void> {
   const sides = await Promise.all([start(cleanup, "services/main.js"), start(cleanup, main)]);
   console.log(`call, callers: this / ${against} = median ratio of the pairs (range)`);
   for (const workload of workloads.split(","))
-    await (workload === "restore"
-      ? compareRestores(cleanup, sides)
-      : compareCalls(sides, workload as Load["workload"]));
+    if (workload === "restore") await compareRestores(cleanup, sides);
+    else if (workload === "trees") await compareTrees(cleanup, sides);
+    else await compareCalls(sides, workload as Load["workload"]);
 }
 
 const cleanup = new Cleanup();

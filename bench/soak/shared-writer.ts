@@ -63,9 +63,10 @@ export class SharedWriter {
         ...options,
         inPlace: this.rng.chance(0.8),
       });
-      return { revision: result.revision, offset };
+      return { revision: result.revision, offset, inPlace: result.inPlace };
     });
-    const reported = this.answered("log", shared, id, answer, (result) => result.revision);
+    const kind = answer.outcome === "COMMITTED" && answer.result.inPlace ? "log in place" : "log";
+    const reported = this.answered(kind, shared, id, answer, (result) => result.revision);
     if (!reported || answer.outcome !== "COMMITTED") return;
     const { offset } = answer.result;
     if (offset !== (reported.revision - 1) * LOG_PIECE_BYTES)
@@ -160,7 +161,7 @@ export class SharedWriter {
     this.book.note(shared.path, `COMMITTED ${describe(reported)}`);
     if (reported.id !== id) throw Violation.at(shared.path, `${id} was asked for`, describe(reported));
     shared.enter(reported);
-    this.meter.wrote(operation === "log" ? LOG_PIECE_BYTES : COUNTER_BYTES);
+    this.meter.wrote(operation.startsWith("log") ? LOG_PIECE_BYTES : COUNTER_BYTES);
     return reported;
   }
 
