@@ -60,7 +60,8 @@ async function cutPower(t: TestContext, cleanup: Cleanup, fileSystem: FileSystem
   const volume = path.join(disk.live, "volume");
   await mkdir(volume);
   // No checkpoints, because a checkpoint makes everything durable and would hide a missing flush.
-  const cluster = await Cluster.start(cleanup, 1, { checkpointMs: 3_600_000 }, volume);
+  // The writers do not retry, so their leases must outlast the pause of a cut.
+  const cluster = await Cluster.start(cleanup, 1, { checkpointMs: 3_600_000, leaseMs: 10_000 }, volume);
   const [client] = cluster.clients as [SafefileClient];
   const writers = Array.from({ length: WRITERS }, (_, at) => new MixedWriter(client, `writer-${at}`));
   await Promise.all(writers.map((writer) => writer.begin()));
