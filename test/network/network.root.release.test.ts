@@ -33,7 +33,8 @@ test("batons of two hosts on GlusterFS with three distributed bricks", {
 
 for (const { name, start, needs } of FILE_SYSTEMS) {
   const skip = whyNot(needs);
-  const timeout = 400_000 + SECONDS * 2_000;
+  // On CephFS the cases alone take five minutes, most of them in waits for the other client.
+  const timeout = 900_000 + SECONDS * 2_000;
 
   test(`replicas of two hosts on ${name}`, { skip, timeout }, async (t) => {
     const mounted = await mountOnTwoHosts(Cleanup.of(t), start);

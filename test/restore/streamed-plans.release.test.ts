@@ -141,7 +141,9 @@ test("the undo of a capture parts two files that were hard-linked", async (t) =>
   assert.deepEqual([fs.statSync(at("a")).nlink, fs.readFileSync(at("b"), "utf8")], [1, "same"]);
 });
 
-test("I14: the heap does not grow with a plan, neither when it is stored nor while it runs", async (t) => {
+test("I14: the heap does not grow with a plan, neither when it is stored nor while it runs", {
+  timeout: 300_000,
+}, async (t) => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   let count = 0;
@@ -178,7 +180,8 @@ test("I14: the heap does not grow with a plan, neither when it is stored nor whi
     return Math.max(samples[0]!, Math.min(...samples.slice(2)));
   };
   const smallBytes = await heapBytesFor(3_000);
-  const bytesEach = ((await heapBytesFor(11_000)) - smallBytes) / 8_000;
+  // Bounded buffers make the samples differ by up to 16 MiB, and the further paths have three times that.
+  const bytesEach = ((await heapBytesFor(19_000)) - smallBytes) / 16_000;
   t.diagnostic(`${bytesEach} bytes for each further step`);
   assert(bytesEach < 1_500, `each further step takes ${bytesEach} bytes, and its path has 3,000`);
 });
