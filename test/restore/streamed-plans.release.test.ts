@@ -169,7 +169,7 @@ test("I14: the heap does not grow with a plan, neither when it is stored nor whi
   const { run } = await fixture(t, counting(onCall), archives as Archives);
   spillFrom(4_000);
   // The page that is being written has a varying number of copies in the heap, so it must be small beside the plan.
-  t.mock.property(PLAN_PAGE, "bytes", 256 * 1024);
+  PLAN_PAGE.bytes = 256 * 1024;
   const heapBytesFor = async (entries: number) => {
     count = entries;
     samples = [];
