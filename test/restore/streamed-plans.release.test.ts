@@ -24,7 +24,8 @@ import { now } from "./jobs.js";
 
 const { signal } = new AbortController();
 const path = "top" as FilePath;
-const SAMPLES = 5;
+const STORING_SAMPLES = 3;
+const SAMPLES = 7;
 const NAMES = Array.from({ length: 200 }, (_, at) => `${at % 5}/${at}`);
 
 async function fixture(t: TestContext, tamper: Tamper = {}, archives?: Archives) {
@@ -148,10 +149,10 @@ test("I14: the heap does not grow with a plan, neither when it is stored nor whi
   const collect = runInNewContext("gc") as () => void;
   let count = 0;
   let samples: number[] = [];
-  // The first sample is taken when the finished plan is stored, and the others at the next entries of the job's log.
+  // The first samples are taken while the plan is stored, and the others at the next entries of the job's log.
   // Earlier entries are written by a timer, so they would meet a varying share of the planner's bounded batches.
   const onCall = (line: string) => {
-    const due = samples.length === 0 ? /^link .*\/plan\.\w+\.2$/ : /^link .*\/\d+$/;
+    const due = samples.length < STORING_SAMPLES ? /^link .*\/plan\.\w+\.\d*5$/ : /^link .*\/\d+$/;
     if (samples.length === SAMPLES || !due.test(line)) return;
     collect();
     samples.push(process.memoryUsage().heapUsed);
@@ -176,11 +177,10 @@ test("I14: the heap does not grow with a plan, neither when it is stored nor whi
     assert.equal((await run({ dryRun: true, archive: { name: "", sha256: "", keepOwners: false } })).itemCount, count);
     assert.equal(samples.length, SAMPLES);
     t.diagnostic(`${entries} steps: ${samples.map((bytes) => bytes >> 20).join(", ")} MiB`);
-    // A plan that stays in memory is in each sample of the running job, unlike a log entry that is being written.
-    return Math.max(samples[0]!, Math.min(...samples.slice(2)));
+    // A plan that stays in memory is in each sample of its phase, unlike a batch that is being written.
+    return Math.max(Math.min(...samples.slice(0, STORING_SAMPLES)), Math.min(...samples.slice(STORING_SAMPLES)));
   };
   const smallBytes = await heapBytesFor(3_000);
-  // Bounded buffers make the samples differ by up to 16 MiB, and the further paths have three times that.
   const bytesEach = ((await heapBytesFor(19_000)) - smallBytes) / 16_000;
   t.diagnostic(`${bytesEach} bytes for each further step`);
   assert(bytesEach < 1_500, `each further step takes ${bytesEach} bytes, and its path has 3,000`);
