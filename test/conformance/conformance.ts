@@ -7,7 +7,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { EnvironmentProxy } from "../support/environment-proxy.js";
 import { readCases } from "./case.js";
 import { CommandFailure } from "./command-failure.js";
-import { runCrowd } from "./crowd.js";
+import { CROWD_MS_MAX, runCrowd } from "./crowd.js";
 import { Driver } from "./driver.js";
 import { ALL_REQUIRED, type Language } from "./languages.js";
 import { runCase } from "./run.js";
@@ -86,8 +86,11 @@ export function testConformance(clients: readonly Language[], crowdTasks?: numbe
         }
       });
 
-      test("a crowd shares one client while a replica restarts, and leaves nothing behind", (t) =>
-        runCrowd(Cleanup.of(t), command, cwd, crowdTasks));
+      test(
+        "a crowd shares one client while a replica restarts, and leaves nothing behind",
+        { timeout: CROWD_MS_MAX },
+        (t) => runCrowd(Cleanup.of(t), command, cwd, crowdTasks),
+      );
 
       if (example !== undefined) {
         test("the example program prints the same as in all languages", async () => {

@@ -14,6 +14,8 @@ import { Relay } from "./relay.js";
 
 const TASKS = 500;
 const LOCK_WAIT_MS = 240_000;
+/** Longer than any wait of a task, so that a task that is stuck fails with its own error. */
+export const CROWD_MS_MAX = 2 * LOCK_WAIT_MS;
 /** About the time that a task holds the lock. It spreads the cancellations over the run. */
 const TASK_MS = 20;
 /** Half of a lock's default time to live, so that a lock that was left behind is seen. */

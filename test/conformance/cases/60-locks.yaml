@@ -76,7 +76,8 @@
     - { do: release, with: { lockId: $one.lock.lockId } }
     - { do: release, client: other, with: { lockId: $two.lock.lockId } }
   plants:
-    - { on: AcquireLock, set: { lock.targets.0.target.scope: LOCK_SCOPE_PATH } }
+    # A library returns the lock as its first renewal describes it.
+    - { on: RenewLock, set: { lock.targets.0.target.scope: LOCK_SCOPE_PATH } }
 
 - name: lock-waits
   shows: a waiting caller gets the lock when it is free
@@ -94,7 +95,8 @@
     - { join: second, expect: { lock: { targets: [{ fencingToken: { $between: [2, 1000000] } }] } } }
     - { do: release, client: other, with: { lockId: $second.lock.lockId }, expect: { released: true } }
   plants:
-    - { on: AcquireLock, set: { lock.targets.0.fencingToken: "1" } }
+    # A library returns the lock as its first renewal describes it.
+    - { on: RenewLock, set: { lock.targets.0.fencingToken: "1" } }
     - { on: ReleaseLock, set: { released: false } }
 
 - name: lock-lost

@@ -184,7 +184,8 @@
         expect: { lock: { owner: { name: { $matches: '^[^/]+@.+:\d+$' } } } },
       }
   plants:
-    - { on: AcquireLock, set: { lock.owner: {} } }
+    # A library returns the lock as its first renewal describes it.
+    - { on: RenewLock, set: { lock.owner: {} } }
 
 - name: lock-token-of-first-path
   shows: the token of a held lock is that of the first exclusive path that was named
