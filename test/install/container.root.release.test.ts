@@ -77,6 +77,9 @@ async function alone(cleanup: Cleanup, images: Images): Promise<void> {
     SAFEFILE_LISTEN: "127.0.0.1:7420,unix:/data/api",
     SAFEFILE_DRAIN_MS: "120000",
     SAFEFILE_LEASE_MS: "2000",
+    // The upload that the kill breaks can be resumed, so its bytes stay for a while.
+    SAFEFILE_UPLOAD_KEEP_MS: "60000",
+    SAFEFILE_UPLOAD_CLEAN_MS: "1000",
   };
   const start = (host = hosts.server) =>
     images.start(cleanup, { name: "alone", env, volumes: { "/data": "data" } }, dir, hosts.in(host));
