@@ -1,7 +1,9 @@
+import { detailsNameOf, LossFiles } from "../capture/engine/loss-files.js";
 import type { Current } from "../history/manifest/manifests.js";
 import { SCHEDULES } from "../jobs/schedule-files.js";
 import { capturedUntil } from "../model/captured-state.js";
 import { isIncarnationId } from "../model/operation.js";
+import { openAlarmsIn, type Snapshot } from "../model/snapshot.js";
 import { SUSPECTS_NAME } from "../monitoring/incidents/suspects.js";
 import { allows } from "../old-formats/capabilities.js";
 import { beatMs } from "../storage/journal/members.js";
@@ -11,7 +13,10 @@ import type { MirroredParts } from "./dependencies.js";
 import type { MirrorState } from "./state.js";
 
 /** A manifest to upload to the mirror, with its timestamps and the small files that are uploaded with it. */
-export type Shipment = Pick<MirrorState, "manifestName" | "manifest" | "schedules" | "suspects" | "timeMs" | "endMs">;
+export type Shipment = Pick<
+  MirrorState,
+  "manifestName" | "manifest" | "schedules" | "suspects" | "alarms" | "timeMs" | "endMs"
+>;
 
 /** Produces manifests that are consistent cuts: they have all changes before one point in time, and none after it. */
 export class Shipments {
@@ -57,9 +62,20 @@ export class Shipments {
   private async shipmentOf({ name, manifest: current }: Current, timeMs: number): Promise<Shipment> {
     const schedules = await this.filesIn(SCHEDULES, /^[0-9a-f]{64}$/);
     const suspects = await this.filesIn("incidents", SUSPECTS_NAME);
+    const alarms = await this.alarmsIn(current.snapshots ?? []);
     const captures = capturedUntil(current.captures, timeMs);
     const manifest = { ...current, ...(captures && { captures }) };
-    return { manifestName: name, manifest, schedules, suspects, timeMs, endMs: Math.max(timeMs, Date.now()) };
+    return { manifestName: name, manifest, schedules, suspects, alarms, timeMs, endMs: Math.max(timeMs, Date.now()) };
+  }
+
+  private async alarmsIn(snapshots: readonly Snapshot[]): Promise<MirrorState["alarms"]> {
+    const files = new LossFiles(this.parts.volume);
+    const alarms = [];
+    for (const { incident } of openAlarmsIn(snapshots)) {
+      const stored = await files.read<object>(detailsNameOf(incident));
+      if (stored) alarms.push({ incident, details: stored.header });
+    }
+    return alarms;
   }
 
   private async filesIn(directory: string, names: RegExp): Promise<MirrorState["schedules"]> {

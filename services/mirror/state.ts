@@ -50,6 +50,8 @@ export interface MirrorState extends StateName {
    * about mass deletion or damage was open, and the lists outlive the alarm. Version 0.4.0 ignores this field.
    */
   readonly suspects?: MirrorState["schedules"] | undefined;
+  /** The details of the open alarms, such as the tree to restore. Versions before 0.6.0 ignore this field. */
+  readonly alarms?: readonly { readonly incident: string; readonly details: object }[] | undefined;
   /** The keys of files that were damaged on the volume before they reached the mirror. */
   readonly lost: readonly string[];
 }
@@ -129,6 +131,7 @@ const Stored = z.object({
   objects: z.array(z.object({ pack: plainName, name: plainName, sizeBytes: z.number(), sha256: z.string() })),
   schedules: z.array(z.object({ place: z.string().regex(/^captures\/schedules\/[0-9a-f]{64}$/), text: z.string() })),
   suspects: z.array(z.object({ place: z.string().regex(/^incidents\/suspects[\w.-]+$/), text: z.string() })).optional(),
+  alarms: z.array(z.object({ incident: plainName, details: z.record(z.string(), z.unknown()) })).optional(),
   lost: z.array(z.string()),
 });
 
@@ -140,6 +143,7 @@ export function encodeState({
   objects,
   schedules,
   suspects,
+  alarms,
   lost,
 }: MirrorState): Buffer {
   const stored = {
@@ -148,6 +152,7 @@ export function encodeState({
     objects: objects.map((object) => ({ ...object, sha256: Buffer.from(object.sha256).toString("hex") })),
     schedules,
     suspects,
+    alarms,
     lost,
   };
   return Buffer.from(JSON.stringify(stored));

@@ -7,15 +7,13 @@ import type { Incident } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { decodeSuspects, type Suspects } from "../../monitoring/incidents/suspects.js";
 import { orFromReserve, unlessFull } from "../../volume/reserve/reserve-use.js";
-import type { LossFiles } from "../engine/loss-files.js";
+import { detailsNameOf, type LossFiles } from "../engine/loss-files.js";
 import type { Accident, AlarmDetails } from "./accident.js";
 import { noticeOf, STAYING } from "./notice.js";
 import { LASTING_MS_MAX } from "./rounds.js";
 import { tallyNameOf } from "./tally.js";
 
 const SWEEP_MS = 3_600_000;
-
-const detailsNameOf = (incident: string): string => `alarm.${incident}`;
 
 /**
  * Opens and closes alarms about mass deletion or damage. The manifest is the source of truth: an alarm is open while
@@ -70,7 +68,7 @@ export class Alarms {
       await this.close(id);
   }
 
-  /** Reads the details of an alarm. There are none if version 0.4.0 opened the alarm, or if the volume was rebuilt. */
+  /** Reads the details of an alarm. There are none if version 0.4.0 opened the alarm, or if the volume was full. */
   async detailsOf(incident: string): Promise<AlarmDetails | undefined> {
     return (await this.files.read<AlarmDetails>(detailsNameOf(incident)))?.header;
   }

@@ -19,6 +19,8 @@ const OWN_NAME = /^(?:tree\.[0-9a-f]{64}|(?:alarm|draft)\.[0-9A-Z]{26})$/;
  * has left different from their heads, so that the next capture does not count them as losses.
  */
 export const REBUILT = "rebuilt";
+/** The name of the file with the details of an alarm. It is written once, before the alarm opens. */
+export const detailsNameOf = (incident: string): string => `alarm.${incident}`;
 const CRC_BYTES = 4;
 const PAIR_BYTES = 16;
 const BYTES_MAX = PAIR_BYTES * FINGERPRINTS_MAX + 1024 * 1024;

@@ -3,13 +3,16 @@
  * damage. This file reports the alarms that are open after a rebuild from the mirror, and keeps the rebuild from
  * causing one.
  */
-import { differenceKeyOf, LossFiles, REBUILT } from "../../capture/engine/loss-files.js";
+
+import { detailsNameOf, differenceKeyOf, LossFiles, REBUILT } from "../../capture/engine/loss-files.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import type { Archive } from "../../history/store/archive.js";
 import { Fingerprints } from "../../model/fingerprints.js";
 import { isWithin } from "../../model/paths/path.js";
 import { openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";
 import { ignoreDamagedPack } from "../../storage/journal/packed.js";
+import type { Volume } from "../../volume/volume.js";
+import type { MirrorState } from "../state.js";
 import type { RebuildPlan, RebuildSelection } from "./plan.js";
 import { timeText } from "./report.js";
 
@@ -33,6 +36,11 @@ export async function noteOwnDifferences(
   // The scan covers the whole volume. Ignore damage, so that a problem in another tree does not fail this rebuild.
   await collect().catch(ignoreDamagedPack);
   await new LossFiles(archive.packs.volume).write(REBUILT, {}, table);
+}
+
+/** Without its details, the command of an alarm would take back the whole captured tree, with any work in it. */
+export async function writeAlarmDetails(volume: Volume, { alarms = [] }: MirrorState): Promise<void> {
+  for (const { incident, details } of alarms) await new LossFiles(volume).write(detailsNameOf(incident), details);
 }
 
 /** One line for each open alarm of the rebuilt state. */

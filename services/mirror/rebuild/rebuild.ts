@@ -20,7 +20,7 @@ import { PastBucket } from "../past-bucket.js";
 import { MirrorReader } from "../reader.js";
 import { openStore } from "../stores/open-store.js";
 import { type MirrorSource, type MirrorStore, VersionsRefusedError } from "../stores/store.js";
-import { noteOwnDifferences } from "./alarms.js";
+import { noteOwnDifferences, writeAlarmDetails } from "./alarms.js";
 import { chooseState, type StateChoice } from "./choice.js";
 import { RebuildFetcher } from "./fetcher.js";
 import { firstManifest, installManifest } from "./first-manifest.js";
@@ -283,6 +283,7 @@ class FromMirror extends Rebuild {
     // tree would record all its files as deleted.
     await fetching.replace("captures", this.tree === "" ? state.schedules : []);
     await fetching.replace("incidents", state.suspects ?? []);
+    await writeAlarmDetails(volume, state);
     if (end) await continueVolume(volume, state, end);
     await volume.syncAll();
     const keepsFiles = end && (await volume.listLive("")).length > 0;

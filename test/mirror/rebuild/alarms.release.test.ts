@@ -4,11 +4,13 @@ import test from "node:test";
 import { alarmLinesOf } from "../../../services/mirror/rebuild/alarms.js";
 import { all } from "../../support/all.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { eventually } from "../../support/eventually.js";
 import { mirrored, Origin } from "./origin.js";
+
+const shell = (cwd: string, script: string) => execFileSync("bash", ["-ec", script], { cwd });
 
 test("a rebuild names an open alarm, and its own work raises none", async (t) => {
   const origin = await Origin.make(Cleanup.of(t));
-  const shell = (cwd: string, script: string) => execFileSync("bash", ["-ec", script], { cwd });
   {
     await using served = await origin.serve();
     shell(origin.root, "mkdir tree; for n in {1..100}; do echo good $n > tree/$n; done");
@@ -28,4 +30,21 @@ test("a rebuild names an open alarm, and its own work raises none", async (t) =>
   shell(rebuilt.root, "rm tree/*");
   await client.captures.run("tree");
   assert.equal((await all(client.incidents())).filter(({ alarm }) => alarm).length, 2);
+});
+
+test("the command of an alarm still covers only the damaged tree after a rebuild", async (t) => {
+  const origin = await Origin.make(Cleanup.of(t));
+  {
+    await using served = await origin.serve();
+    shell(origin.root, "mkdir -p top/hit; echo work > top/kept; for n in {1..100}; do echo good $n > top/hit/$n; done");
+    await served.client.captures.run("top");
+    shell(origin.root, "rm top/hit/*");
+    await served.client.captures.run("top");
+    await mirrored(served.client);
+  }
+  await using served = await origin.serve((await origin.rebuild({})).root);
+  const { command } = await eventually(
+    async () => (await all(served.client.incidents())).find(({ alarm }) => alarm)?.alarm ?? assert.fail("no alarm yet"),
+  );
+  assert.match(command, /^safefile restore top\/hit /);
 });
