@@ -4,6 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { DiffTreeRequestSchema } from "#gen/history_service_pb.js";
 import { comparedTrees } from "../../services/api/deployed/diff.js";
 import { inReleaseUnlessKnown, resolve } from "../../services/api/deployed/resolution.js";
+import { asDeployed } from "../../services/api/deployed/watch.js";
 import { UnknownThenError } from "../../services/past/errors.js";
 import { deploymentOf } from "../../services/read/query/link-above.js";
 import { ioError, toLink, World } from "../support/core.js";
@@ -32,4 +33,22 @@ test("an error of the volume does not make a watch, a schedule or a restore take
   assert.equal(await deploymentOf(failingWith("EACCES"), "www/page"), undefined);
   const on = { mutations: { files: failingWith("EIO") } } as never;
   await assert.rejects(inReleaseUnlessKnown(on, { path: "www/page" }, {} as never), /EIO/);
+});
+
+test("a watch reports a gap or fails when it cannot tell whether a removed parent was deployed", async (t) => {
+  const core = await (await World.start(t)).core();
+  await core.write("www.releases/1/page", "one");
+  async function afterRemovalOf(path: string, files: unknown = core.files): Promise<string[]> {
+    const events = [{ kind: "change", position: { sequence: 1 }, revision: { path } }] as never;
+    const scope = { path: `${path}/page`, recursive: true } as never;
+    const kinds: string[] = [];
+    for await (const { kind } of asDeployed({ mutations: { files } } as never, scope, events)) kinds.push(kind);
+    return kinds.filter((kind) => kind !== "heartbeat");
+  }
+  assert.deepEqual(await afterRemovalOf("www"), ["gap"]);
+  assert.deepEqual(await afterRemovalOf("other"), []);
+  // With its suffix, this name is too long for the file system.
+  assert.deepEqual(await afterRemovalOf("n".repeat(250)), []);
+  const peekAnyway = async (path: string) => (path === "www.releases" ? Promise.reject(ioError("EIO")) : undefined);
+  await assert.rejects(afterRemovalOf("www", { peekAnyway }), /EIO/);
 });

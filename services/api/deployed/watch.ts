@@ -1,9 +1,10 @@
-import { type FilePath, isWithin } from "../../model/paths/path.js";
+import { type FilePath, isWithin, problemOfPath } from "../../model/paths/path.js";
 import { releaseOf, shownOf } from "../../model/paths/release.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import { isInside, type WatchScope } from "../../read/watch/scope.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { ignoreUnresolvable } from "./unresolvable.js";
 
 /**
  * The interval of the heartbeats that `asDeployed` sends while it drops events. The underlying watch sends no heartbeat
@@ -84,5 +85,7 @@ export async function* asDeployed(
  * Whether `<path>.releases` exists. A watch that resumes after `path` was removed has no other way to tell that `path`
  * was a symlink to a release.
  */
-const hasReleases = ({ mutations }: ApiDependencies, path: FilePath): Promise<boolean> =>
-  mutations.files.peekAnyway(`${path}.releases` as FilePath).then(Boolean, () => false);
+async function hasReleases({ mutations }: ApiDependencies, path: FilePath): Promise<boolean> {
+  const releases = `${path}.releases` as FilePath;
+  return !problemOfPath(releases) && Boolean(await mutations.files.peekAnyway(releases).catch(ignoreUnresolvable));
+}
