@@ -60,6 +60,8 @@ export interface HistoryDependencies {
   wake?(): void;
   /** Called when this replica has completed the upgrade to format 3. */
   upgraded(): void;
+  /** Called when this replica has enabled a feature of the format. */
+  featureBegun?(name: string): void;
   /** Removes revisions from the Redis index. */
   forget(path: FilePath, revisions: readonly number[]): Promise<void>;
   /** Removes paths from the Redis index, each with all its revisions up to `revision`. */

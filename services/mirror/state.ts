@@ -165,7 +165,7 @@ export function encodeState({
 export function decodeState(name: StateName, bytes: Buffer): MirrorState | undefined {
   try {
     const stored = Stored.parse(JSON.parse(bytes.toString()));
-    const format = checkFormat(stored.format);
+    const format = checkFormat(stored.format, "mirror");
     const manifest = decodeManifest(name.manifestName, Buffer.from(stored.manifest));
     const objects = stored.objects.map((object) => ({ ...object, sha256: Buffer.from(object.sha256, "hex") }));
     return manifest && { ...name, ...stored, format, manifest, objects };

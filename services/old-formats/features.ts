@@ -9,6 +9,8 @@ import { isFull, orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { Volume } from "../volume/volume.js";
 import { allows, type Feature, hasColdPaths } from "./capabilities.js";
 
+type FeatureDependencies = Pick<HistoryDependencies, "volume" | "archive" | "featureBegun">;
+
 const NAMES: Record<Feature, string> = { exactTrees: EXACT_TREES, pathOrder: PATH_ORDER, leanCommits: LEAN_COMMITS };
 /**
  * The number of paths from which `path-order` (packs sorted by path) is enabled automatically. A smaller history fits
@@ -30,7 +32,7 @@ export const featuresOf = (manifest: Manifest): string[] =>
  * manifest.
  */
 export async function beginFeature(
-  { volume, archive: { manifests } }: Pick<HistoryDependencies, "volume" | "archive">,
+  { volume, archive: { manifests }, featureBegun }: FeatureDependencies,
   feature: Feature,
   what: string,
   upgrade?: () => Promise<void>,
@@ -43,7 +45,8 @@ export async function beginFeature(
   const features = [...new Set([...format.features, NAMES[feature]])];
   await orFromReserve(() => writeFormat(volume, { ...format, features }));
   await refuseOlder(volume, NAMES[feature], what);
-  await manifests.update((now) => (now[feature] ? undefined : { ...now, [feature]: true }));
+  const isBegun = await manifests.update((now) => (now[feature] ? undefined : { ...now, [feature]: true }));
+  if (isBegun) featureBegun?.(NAMES[feature]);
 }
 
 /** Enables `path-order` for a large history. An older replica or a full volume defers that to a later call. */
@@ -58,10 +61,7 @@ export async function beginPathOrderIfDue(dependencies: HistoryDependencies): Pr
  * Enables a feature for work that can do without it. Returns false beside an older replica, on a full volume, and
  * before the upgrade to format 3 has ended. It waits for no other change, so the caller may hold a lease.
  */
-export async function tryFeature(
-  dependencies: Pick<HistoryDependencies, "volume" | "archive">,
-  feature: Feature,
-): Promise<boolean> {
+export async function tryFeature(dependencies: FeatureDependencies, feature: Feature): Promise<boolean> {
   if (!hasColdPaths(dependencies.archive.manifests.known.manifest)) return false;
   try {
     await beginFeature(dependencies, feature, "This");

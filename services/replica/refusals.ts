@@ -12,7 +12,7 @@ import { OldReplicaError } from "../old-formats/old-replicas.js";
 import { RedisSettingError } from "../redis/examination.js";
 import { segmentName } from "../storage/journal/position.js";
 import { JournalCorruptError } from "../storage/journal/reader.js";
-import { FormatError, UnfinishedRebuildError } from "../storage/protocol/format.js";
+import { FormatDamagedError, FormatError, UnfinishedRebuildError } from "../storage/protocol/format.js";
 import { isDamage } from "../storage/protocol/heads.js";
 import { UnfinishedRepairError } from "../storage/recovery/repair-mark.js";
 import { isDenied } from "../volume/denied.js";
@@ -38,7 +38,8 @@ const REFUSALS = [
   [VolumeRefusedError, "volumeRoot cannot be used", false],
   [NewVolumeRefusedError, "no new volume was started", false],
   [UnfinishedRebuildError, "a rebuild has not ended", false],
-  [FormatError, "volumeRoot cannot be used", true],
+  [FormatDamagedError, "volumeRoot cannot be used", true],
+  [FormatError, "volumeRoot cannot be used", false],
   [UnfinishedRepairError, "a repair has not ended", true],
   [ListenError, "listen cannot be used", false],
   [NamedFileError, "a file of the settings cannot be used", false],

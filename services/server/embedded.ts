@@ -5,7 +5,7 @@ import { NamedFileError } from "../config/named-files.js";
 import { openPaired } from "../history/pairing.js";
 import { assertNotLost, NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { repairAdvice } from "../model/repair-advice.js";
-import { FormatError, openFormat, UnfinishedRebuildError } from "../storage/protocol/format.js";
+import { FormatDamagedError, FormatError, openFormat, UnfinishedRebuildError } from "../storage/protocol/format.js";
 import { livingReplica } from "../storage/recovery/living-replica.js";
 import { Reserve } from "../volume/reserve/reserve.js";
 import { orFromReserve } from "../volume/reserve/reserve-use.js";
@@ -49,9 +49,9 @@ export async function serveEmbedded(
   if (!existsSync(state)) await checkAddresses();
   const runFile = await takeVolume(config, volume, state, notices).catch((error: Error) => {
     if (error instanceof UnfinishedRebuildError) throw new StartError(`${error.message}.`);
-    if (error instanceof FormatError)
+    if (error instanceof FormatDamagedError)
       throw new StartError(`${error.message}. ${repairAdvice(volume, config.historyRoot)}`);
-    if ([VolumeRefusedError, NewVolumeRefusedError, NamedFileError].some((type) => error instanceof type))
+    if ([FormatError, VolumeRefusedError, NewVolumeRefusedError, NamedFileError].some((type) => error instanceof type))
       throw new StartError(error.message);
     if (codeOf(error) === undefined) throw error;
     throw new StartError(

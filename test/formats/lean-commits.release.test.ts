@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { test } from "node:test";
+import { pathToFileURL } from "node:url";
 import { releasedVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
@@ -49,4 +51,32 @@ test("version 0.5.0 shares a network volume, which gets lean-commits when it has
   await until(() => client.write(`later/${count++}`, Buffer.from("x")).then(isLean));
   assert.equal((await client.write("moved", Buffer.from("x"))).file?.revision, BigInt(2 * ROUNDS + 1));
   await assert.rejects(startReplica({ ...site, main }), /lean-commits.*start a newer version/);
+});
+
+test("a rebuild as of before the first append in place leads back to 0.5.0", { timeout: 300_000 }, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const main = await releasedVersion(cleanup, "0.5.0");
+  if (!main) return t.skip("this needs the git history");
+  const [volume, rebuilt] = [await tempVolume(cleanup), await tempVolume(cleanup)];
+  const mirrorUrl = pathToFileURL(await tempVolume(cleanup)).href;
+  const redis = [(await startRedis({ cleanup })).url];
+  const replica = await startReplica({ cleanup, volume, redis, config: { mirrorUrl } });
+  const { client } = connect(cleanup, replica);
+  await client.write("log", "one");
+  await client.waitForMirror({ deadlineMs: 120_000 });
+  const asOf = new Date().toISOString();
+  assert((await client.append("log", "two", { inPlace: true })).result.inPlace);
+  await replica.stop();
+  assert.match(replica.logs(), /lean-commits.*the volume has a new feature/);
+
+  const words = [
+    `${import.meta.dirname}/../../services/main.js`,
+    "rebuild",
+    JSON.stringify({ from: mirrorUrl, asOf }),
+  ];
+  const run = spawnSync(process.execPath, words, { encoding: "utf8", env: { SAFEFILE_VOLUME_ROOT: rebuilt } });
+  assert.equal(run.status, 0, run.stderr);
+  const old = connect(cleanup, await startReplica({ cleanup, volume: rebuilt, redis, main })).client;
+  assert.equal((await old.append("log", "three")).result.file?.revision, 2n);
+  assert.equal(fs.readFileSync(`${rebuilt}/log`, "utf8"), "onethree");
 });

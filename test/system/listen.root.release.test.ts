@@ -111,7 +111,9 @@ test("a directory that cannot be served is refused with a clear message", async 
   const format = { volumeId: ulid(), version: 99, features: [] };
   await writeFile(`${directory}/.safefile/format`, JSON.stringify(format));
   giveToOrdinaryUser(directory);
-  assert.match(await refused(directory), /the volume has format 99 .* start a newer version/);
+  const tooNew = await refused(directory);
+  assert.match(tooNew, /the volume has format 99 .* start a newer version/);
+  assert.doesNotMatch(tooNew, /repair/);
 });
 
 test("a directory that the replica's user may not use is refused with a clear message", {

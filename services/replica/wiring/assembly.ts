@@ -210,6 +210,8 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       batonRepaired: (path) => notices.batonRepaired(path),
       barrierHeld: (error) => notices.barrierHeld(error),
       upgraded: () => log.info({ format: 3 }, "the volume is upgraded; version 0.2.0 can no longer serve it"),
+      featureBegun: (feature) =>
+        log.info({ feature }, "the volume has a new feature; versions without it refuse the volume"),
       unfinished: () => {
         notices.allResolved = false;
       },

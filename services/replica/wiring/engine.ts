@@ -122,6 +122,8 @@ export interface EngineListener {
   barrierHeld?(error: Error | undefined): void;
   /** This replica has completed the upgrade to format 3. */
   upgraded?(): void;
+  /** This replica has enabled a feature of the format. */
+  featureBegun?(name: string): void;
   /** Receives what is found out about wrong clocks. */
   clock?: ClockReport;
   /** A clock jump postpones every expiry by `heldMs`. Called with 0 when that is over. */
@@ -322,6 +324,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     barrierHeld: (error) => listener.barrierHeld?.(error),
     wake: () => leases.wakeReplicas(),
     upgraded: () => listener.upgraded?.(),
+    featureBegun: (name) => listener.featureBegun?.(name),
     forget: (path, removed) => index.forget(path, removed),
     drop: (packed) => index.drop(packed),
     warn: listener.warn,
@@ -341,7 +344,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const compact = async (): Promise<void> => (archive.manifests.known.name ? await history.compact() : undefined);
   const submit = withFallback(
     submitTo(pipeline, incarnation, resolver),
-    { isOn: () => store.allows("leanCommits"), enable: () => tryFeature({ volume, archive }, "leanCommits") },
+    { isOn: () => store.allows("leanCommits"), enable: () => tryFeature(historyParts, "leanCommits") },
     contents,
   );
   return {

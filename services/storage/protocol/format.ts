@@ -198,7 +198,7 @@ export async function formatLeft(volume: Volume): Promise<Format | undefined> {
 }
 
 /** Parses the text of the file `format`. Throws FormatError if this version must not serve the volume. */
-export function checkFormat(text: string): Format {
+export function checkFormat(text: string, of: "volume" | "mirror" = "volume"): Format {
   const format = parseFormat(text);
   if (format.features.includes(MOVING_HISTORY))
     throw new HistoryRootError(
@@ -207,7 +207,7 @@ export function checkFormat(text: string): Format {
   if (isUnfinished(format)) throw new UnfinishedRebuildError();
   if (format.version > FORMAT_VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
     throw new FormatError(
-      `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${FORMAT_VERSION} with [${FEATURES}]; start a newer version`,
+      `the ${of} has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${FORMAT_VERSION} with [${FEATURES}]; start a newer version`,
     );
   return format;
 }
