@@ -1,4 +1,4 @@
-import { lstatSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import {
   isAlias,
@@ -46,6 +46,10 @@ function read(file: string, isNamed: boolean): Uint8Array | undefined {
     if (code === "EISDIR")
       throw new ConfigError(
         `${file} is a directory: put the file there (Docker makes a directory where a file to be mounted is missing)`,
+      );
+    if (code === "EACCES" && !isNamed && !existsSync("."))
+      throw new ConfigError(
+        `user ${process.geteuid?.()} may not look for ${file} in the working directory: start in another one, such as /`,
       );
     if (code === "EACCES")
       throw new ConfigError(`${file} may not be read by user ${process.geteuid?.()}: chmod or chown it`);

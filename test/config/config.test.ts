@@ -212,6 +212,15 @@ test("an unreadable file is refused", async () => {
   }
 });
 
+test("a working directory that may not be searched is named as the cause", {
+  skip: process.getuid?.() === 0 && "root may search every directory",
+}, async (t) => {
+  const directory = process.cwd();
+  await chmod(directory, 0);
+  t.after(() => chmod(directory, 0o700));
+  assert.match(await problemsOf(() => loadConfig({})), /may not look for safefile\.yaml in the working directory/);
+});
+
 test("variables of the command, which a replica may inherit, are no settings", async () => {
   const env = { SAFEFILE_ADDRESS: "a:1", SAFEFILE_PROFILE: "prod", SAFEFILE_TOKEN_FILE: "/run/token" };
   assert.equal((await load(SETTINGS, env)).leaseMs, 5000);

@@ -51,7 +51,9 @@ def replica() -> Iterator[Replica]:
         if os.geteuid() == 0 and all(each.stat().st_mode & stat.S_IXOTH for each in (ROOT, *ROOT.parents)):
             os.chown(volume, NOBODY, NOBODY)
             command = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", *command]
-        with subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as server:
+        with subprocess.Popen(
+            command, cwd=volume, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        ) as server:
             address: Future[str] = Future()
             threading.Thread(target=_follow, args=(server.stdout, address), daemon=True).start()
             try:
