@@ -212,9 +212,7 @@ test("an unreadable file is refused", async () => {
   }
 });
 
-test("a working directory that may not be searched is named as the cause", {
-  skip: process.getuid?.() === 0 && "root may search every directory",
-}, async (t) => {
+test("a working directory that may not be searched is named as the cause", async (t) => {
   const directory = process.cwd();
   await chmod(directory, 0);
   t.after(() => chmod(directory, 0o700));
