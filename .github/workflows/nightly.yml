@@ -34,6 +34,7 @@ jobs:
             network,
             faults,
             history,
+            crowd,
             system,
             command,
             captures,

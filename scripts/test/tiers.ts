@@ -23,6 +23,8 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   network: ["test/network/"],
   faults: ["test/faults/", "test/crash/"],
   history: ["test/history/", "test/capture/engine/", "test/integrity/"],
+  // It judges how long renewals take, so no other file may run beside it.
+  crowd: ["test/system/crowd"],
   system: ["test/system/"],
   command: ["test/clients/", "test/sync/"],
   captures: ["test/capture/", "test/past/"],
