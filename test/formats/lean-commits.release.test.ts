@@ -69,11 +69,7 @@ test("a rebuild as of before the first append in place leads back to 0.5.0", { t
   await replica.stop();
   assert.match(replica.logs(), /lean-commits.*the volume has a new feature/);
 
-  const words = [
-    `${import.meta.dirname}/../../services/main.js`,
-    "rebuild",
-    JSON.stringify({ from: mirrorUrl, asOf }),
-  ];
+  const words = [`${import.meta.dirname}/../../services/main.js`, "rebuild", JSON.stringify({ from: mirrorUrl, asOf })];
   const run = spawnSync(process.execPath, words, { encoding: "utf8", env: { SAFEFILE_VOLUME_ROOT: rebuilt } });
   assert.equal(run.status, 0, run.stderr);
   const old = connect(cleanup, await startReplica({ cleanup, volume: rebuilt, redis, main })).client;
