@@ -2,7 +2,7 @@
  * Compares this replica with the one that AGAINST names: `plain`, which lacks the direct gRPC path, or a released
  * version. Both take the same load in turns, in ROUNDS (7) pairs. WORKLOADS (write,read,stat) chooses the calls. The
  * workload `restore` gives the latency of other writers while a lost tree of FILES (8000) files is restored, and
- * `trees` times the commands on a tree of that size.
+ * `trees` times the commands on a tree of that size. `create` writes a new file with each call.
  */
 
 import { SafefileClient } from "@safefile/client";
@@ -78,10 +78,12 @@ function summary<Name extends string>(pairs: readonly Pair<Record<Name, number>>
   return `${own} / ${other} = ${middle} (${least} to ${most})`;
 }
 
-async function compareCalls(sides: Pair<Side>, workload: Load["workload"]): Promise<void> {
-  await Promise.all(sides.map(({ run }) => run({ ...FILES, workload, concurrency: 16, ms: WARM_UP_MS })));
+async function compareCalls(sides: Pair<Side>, workload: Load["workload"] | "create"): Promise<void> {
+  const load =
+    workload === "create" ? ({ ...FILES, workload: "write", paths: "new" } as const) : { ...FILES, workload };
+  await Promise.all(sides.map(({ run }) => run({ ...load, concurrency: 16, ms: WARM_UP_MS })));
   for (const concurrency of [1, 16]) {
-    const pairs = await pairsOf(sides, ({ run }) => run({ ...FILES, workload, concurrency, ms: ROUND_MS }));
+    const pairs = await pairsOf(sides, ({ run }) => run({ ...load, concurrency, ms: ROUND_MS }));
     console.log(
       `${workload}, ${concurrency}: µs ${summary(pairs, "callUs")}; per second ${summary(pairs, "perSecond")}`,
     );

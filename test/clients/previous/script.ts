@@ -33,6 +33,7 @@ const LINES = {
     cp -r t batches --in-batches; tree-jobs; purge a --revision 2 --dry-run; capture s --every 1h; unschedule s`,
   "0.4.0": "restore a --revision 3; jobs list $restoreId; jobs watch $restoreId; health",
   "0.5.0": "status s --check-safe; ls site; stat site/a; snapshot create site deployed",
+  "0.6.0": "append --in-place a @/tree/a",
 };
 
 export type Version = keyof typeof LINES;
