@@ -389,7 +389,7 @@ export class History {
       // Only these two tasks may enable `path-order`. The others also run for dry runs and repairs, which must not
       // change the format.
       if (task === "batch of a capture" || task === "packing and retention") await beginPathOrderIfDue(dependencies);
-      // A local volume gains no speed from `lean-commits`, so it stays open to version 0.5.0.
+      // A local volume gains no speed from `lean-commits`, so an older one stays open to version 0.5.0.
       if (task === "packing and retention" && dependencies.volume.kind === "network")
         await tryFeature(dependencies, "leanCommits");
       await dependencies.time.check();

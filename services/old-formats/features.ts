@@ -1,4 +1,4 @@
-/** The features of format 3 that a volume gets at their first use (docs/internals/storage-format.md). */
+/** The features of format 3 that an older volume gets at their first use (docs/internals/storage-format.md). */
 import { OlderReplicaError } from "../errors/index.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
 import type { Manifest } from "../history/manifest/manifest.js";

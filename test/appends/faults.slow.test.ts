@@ -121,7 +121,7 @@ for (const creates of [false, true])
   });
 
 test("beside an older replica, an append replaces the file", async (t) => {
-  const { world, core } = await withLog(t);
+  const { world, core } = await withLog(t, { features: [] });
   const older = await world.core();
   const [member] = globSync(`${world.root}/.safefile/{members,incarnations}/${older.incarnation.id}`);
   writeFileSync(member!, readFileSync(member!, "utf8").replace("lean-commits", "other"));

@@ -19,9 +19,24 @@ function addOlder(root: string): string {
   return file;
 }
 
+for (const volumeKind of ["local", "network"] as const)
+  test(`a new ${volumeKind} volume has all features from its start, and keeps its format`, async (t) => {
+    const world = await World.start(t);
+    const core = await world.core({ isUnwrapped: true, config: { volumeKind } });
+    const first = formatOf(world.root);
+    assert.match(first, /exact-trees.*path-order.*lean-commits/);
+    await core.write("d/a", "1");
+    for (const feature of ["exactTrees", "pathOrder", "leanCommits"] as const)
+      assert(core.archive.allows(feature), feature);
+    await capture(core, "d");
+    await core.history.compact();
+    assert.equal(core.archive.manifests.known.manifest.packs[0]?.isInPathOrder, true);
+    assert.equal(formatOf(world.root), first);
+  });
+
 test("beside version 0.3.0 a capture stores what that did, and the next one after it adds the rest", async (t) => {
   const world = await World.start(t);
-  const core = await world.core({ isUnwrapped: true });
+  const core = await world.core({ isUnwrapped: true, features: [] });
   await core.write("written", "needs no feature");
   const older = addOlder(world.root);
   await assert.rejects(
@@ -52,7 +67,7 @@ test("a replica of version 0.3.0 that registers while the feature begins keeps i
     if (to.at.endsWith("/format")) addOlder(world.root);
     return real.rename(from, to);
   };
-  const core = await world.core({ tamper: { rename } });
+  const core = await world.core({ tamper: { rename }, features: [] });
   await core.write("written", "makes the manifest");
   assert.equal(await core.history.tryExactTrees(), false);
   assert.equal(core.archive.allows("exactTrees"), false);

@@ -11,6 +11,7 @@ import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
+import { olderVolume } from "./older-volume.js";
 
 const ROUNDS = 20;
 
@@ -57,7 +58,7 @@ test("a rebuild as of before the first append in place leads back to 0.5.0", { t
   const cleanup = Cleanup.of(t);
   const main = await releasedVersion(cleanup, "0.5.0");
   if (!main) return t.skip("this needs the git history");
-  const [volume, rebuilt] = [await tempVolume(cleanup), await tempVolume(cleanup)];
+  const [volume, rebuilt] = [await olderVolume(await tempVolume(cleanup)), await tempVolume(cleanup)];
   const mirrorUrl = pathToFileURL(await tempVolume(cleanup)).href;
   const redis = [(await startRedis({ cleanup })).url];
   const replica = await startReplica({ cleanup, volume, redis, config: { mirrorUrl } });

@@ -18,6 +18,7 @@ import { connect } from "../support/world.js";
 import { allCold, compacted } from "./compacted.js";
 import { CONTENTS, LOG } from "./contents.js";
 import { fillExactTrees } from "./exact-trees.js";
+import { olderVolume } from "./older-volume.js";
 import { beginPathOrder } from "./path-order.js";
 
 /** Gives the replica a host name and a boot id that no machine has. */
@@ -31,6 +32,7 @@ try {
   const top = await tempVolume(cleanup);
   const volume = version === "history-root" ? `${top}/tree` : top;
   mkdirSync(volume, { recursive: true });
+  if (version && version !== "first" && volumeKind === "local") await olderVolume(volume);
   const main = version === "first" && ((await firstVersion(cleanup)) ?? assert.fail("this needs the git history"));
   const under = ["unshare", "--uts", "--mount", "sh", "-c", ELSEWHERE, "sh"];
   const redis = [(await startRedis({ cleanup })).url];

@@ -22,7 +22,7 @@ async function extraOf(core: Core, snapshot: Snapshot): Promise<string[]> {
 
 test("beside version 0.3.0 no record gets a name that it would misread, and no snapshot takes one for absent", async (t) => {
   const world = await World.start(t);
-  const core = await world.core({ isUnwrapped: true });
+  const core = await world.core({ isUnwrapped: true, features: [] });
   await core.write("written", "needs no feature");
   const members = `${world.root}/.safefile/incarnations`;
   const { features: _, ...identity } = JSON.parse(fs.readFileSync(`${members}/${fs.readdirSync(members)[0]}`, "utf8"));

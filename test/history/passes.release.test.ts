@@ -30,7 +30,6 @@ test("a pass unpacks each block about once, in packs that span the tree, and aft
   const { root, core, capture, shell } = await alarmFixture(t, 100);
   const { archive, history } = core;
   await capture("s", ":");
-  await beginFeature(core, "pathOrder", "This test");
   for (let round = 0; round < ROUNDS; round++) {
     plant(
       root,
@@ -67,7 +66,7 @@ test("a pass unpacks each block about once, in packs that span the tree, and aft
 });
 
 test("a prune that removes nothing and the capture of a deleted tree read no records", async (t) => {
-  const { root, core, capture, alarmsOf } = await alarmFixture(t, 100);
+  const { root, core, capture, alarmsOf } = await alarmFixture(t, 100, { isUnwrapped: true, features: [] });
   const { archive, history } = core;
   // The pack of this capture stays in hash order.
   plant(root, filesOf(paths, "first"));
@@ -92,7 +91,7 @@ test("a prune that removes nothing and the capture of a deleted tree read no rec
 });
 
 test("a prune judges the revisions of a path in packs of both orders together", async (t) => {
-  const { core } = await alarmFixture(t, 100);
+  const { core } = await alarmFixture(t, 100, { isUnwrapped: true, features: [] });
   const some = paths.slice(0, 8);
   for (const revision of [1, 2, 3, 4]) {
     if (revision === 3) await beginFeature(core, "pathOrder", "This test");

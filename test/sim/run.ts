@@ -5,7 +5,7 @@ import { pathHash } from "../../services/model/paths/path.js";
 import type { Engine } from "../../services/replica/wiring/engine.js";
 import { MEMBER_DIRECTORIES } from "../../services/storage/journal/members.js";
 import { type Baton, batonName } from "../../services/storage/protocol/baton.js";
-import { LEAN_COMMITS, openFormat, writeFormat } from "../../services/storage/protocol/format.js";
+import { LEAN_COMMITS, openFormat } from "../../services/storage/protocol/format.js";
 import { isInnerDirectory } from "../../services/storage/protocol/staging.js";
 import { Client } from "./client.js";
 import { Simulation } from "./cluster.js";
@@ -34,10 +34,9 @@ export async function runSeed(seed: number, flavour?: Flavour, compacts = false)
   try {
     const tree = new FakeVolume(world.disk, world.kind, "first");
     const volume = world.historyDisk?.join(tree) ?? tree;
-    const format = await openFormat(volume, world.format);
-    // A local volume gets this feature only at its first use.
-    if (world.kind === "local" && world.format === 3 && world.seed % 4 === 0)
-      await writeFormat(volume, { ...format, features: [...format.features, LEAN_COMMITS] });
+    // With an odd seed, the volume begins with the features that 0.6.0 gave it.
+    const older = world.kind === "network" && world.format === 3 ? [LEAN_COMMITS] : [];
+    await openFormat(volume, world.format, seed % 2 === 1 ? older : undefined);
     world.disk.syncAll();
     world.watch();
     await live(world);

@@ -68,6 +68,8 @@ export interface CoreOptions {
   readonly lockUrl?: string;
   /** The format that a new volume gets. Default: the newest. */
   readonly format?: number;
+  /** The features that a new volume gets. Default: all. A local volume of 0.6.0 or before began with none. */
+  readonly features?: readonly string[];
 }
 
 const NO_PRECONDITION: Precondition = { etag: undefined, ifRevision: undefined };
@@ -112,7 +114,7 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
   const volume = options.isUnwrapped ? real : tampered(real, options.tamper ?? {}, options.bootId);
   const onThread = options.hasThread && threadVolumes.get(real);
   if (onThread) threadVolumes.set(volume, onThread);
-  const { volumeId } = await openFormat(volume, options.format);
+  const { volumeId } = await openFormat(volume, options.format, options.features);
   const limits = { ...config, commandTimeoutMs: 5000 };
   const index = new Index(options.indexUrl ?? redisUrl, volumeId, limits, log);
   const leases = new Leases(

@@ -20,8 +20,12 @@ export interface World {
   readonly raw: RawClient;
 }
 
-export async function startWorld(cleanup: Cleanup, env: Readonly<Record<string, string>> = {}): Promise<World> {
-  const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
+export async function startWorld(
+  cleanup: Cleanup,
+  env: Readonly<Record<string, string>> = {},
+  directory?: string,
+): Promise<World> {
+  const [volume, redis] = await Promise.all([directory ?? tempVolume(cleanup), startRedis({ cleanup })]);
   const replica = await startReplica({ cleanup, volume, redis: [redis.url], env });
   return { cleanup, volume, redis, replica, ...connect(cleanup, replica) };
 }

@@ -4,13 +4,15 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { RevisionKind, SafefileError } from "@safefile/client";
 import { EXACT_TREES } from "../../services/storage/protocol/format.js";
+import { olderVolume } from "../formats/older-volume.js";
 import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 import { startWorld, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;
 before(async () => {
-  world = await startWorld(cleanup);
+  world = await startWorld(cleanup, {}, await olderVolume(await tempVolume(cleanup)));
 });
 after(() => cleanup.end());
 

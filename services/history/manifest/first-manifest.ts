@@ -1,5 +1,5 @@
 import { formatAllows } from "../../old-formats/capabilities.js";
-import { LEAN_COMMITS, openFormat } from "../../storage/protocol/format.js";
+import { EXACT_TREES, LEAN_COMMITS, openFormat, PATH_ORDER } from "../../storage/protocol/format.js";
 import type { Volume } from "../../volume/volume.js";
 import { assertCurrent } from "./evidence.js";
 import { EMPTY } from "./manifest.js";
@@ -15,8 +15,12 @@ export async function beginHistory(volume: Volume, manifests: Manifests): Promis
   const format = await openFormat(volume);
   if (!formatAllows(format, "manifestFirst")) return;
   await assertCurrent(volume, manifests);
-  // A volume that was made with the feature has never admitted an older replica.
-  const features = format.features.includes(LEAN_COMMITS) && { leanCommits: true as const };
+  // A volume that was made with a feature has never admitted a replica that lacks it.
+  const features = {
+    ...(format.features.includes(EXACT_TREES) && { exactTrees: true as const }),
+    ...(format.features.includes(PATH_ORDER) && { pathOrder: true as const }),
+    ...(format.features.includes(LEAN_COMMITS) && { leanCommits: true as const }),
+  };
   await manifests.create({ ...EMPTY, ...features, format: 3, heads: [], epochFloor: 0, policies: [DEFAULT_POLICY] });
   await manifests.current();
 }

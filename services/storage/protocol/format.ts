@@ -37,6 +37,8 @@ export const HISTORY_ROOT = "history-root";
 /** Feature flag: changes may use names and records that save requests. Version 0.5.0 would overlook or misread them. */
 export const LEAN_COMMITS = "lean-commits";
 export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, PATH_ORDER, HISTORY_ROOT, LEAN_COMMITS];
+/** A new volume has these from its start. An older one gets each at its first use (old-formats/features.ts). */
+const FIRST_FEATURES = [EXACT_TREES, PATH_ORDER, LEAN_COMMITS];
 /** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
 export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
@@ -85,10 +87,14 @@ export const wasServed = async (volume: Volume): Promise<boolean> =>
 const opened = new WeakSet<Volume>();
 
 /**
- * Reads the format, or creates it on a new volume, with `version`. Throws FormatError if this version cannot serve the
- * volume.
+ * Reads the format, or creates it on a new volume, with `version` and `features`. Throws FormatError if this version
+ * cannot serve the volume.
  */
-export async function openFormat(volume: Volume, version = FORMAT_VERSION): Promise<Format> {
+export async function openFormat(
+  volume: Volume,
+  version = FORMAT_VERSION,
+  features: readonly string[] = version === FORMAT_VERSION ? FIRST_FEATURES : [],
+): Promise<Format> {
   const name = volume.control("format");
   const existing = await volume.readSmall(name);
   if (existing !== undefined) {
@@ -104,7 +110,7 @@ export async function openFormat(volume: Volume, version = FORMAT_VERSION): Prom
     return checkFormat(made);
   }
   for (const directory of TOP_DIRECTORIES) await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
-  await createFormat(volume, version, volume.kind === "network" && version === FORMAT_VERSION ? [LEAN_COMMITS] : []);
+  await createFormat(volume, version, features);
   opened.add(volume);
   return checkFormat((await volume.readSmall(name)) ?? "");
 }

@@ -248,7 +248,7 @@ for (const [title, isLeanFirst] of [
     const world = await newWorld();
     const stop = new Stop();
     const reading: Tamper = {};
-    const core = await world.core({ config, tamper: reading });
+    const core = await world.core({ config, tamper: reading, features: [] });
     if (isLeanFirst) assert(await tryFeature(core, "leanCommits"));
     const stopAt = async ({ at }: { at: string }) => at.includes("/blank.") && (await stop.pass());
     const tamper: Tamper = {
@@ -277,7 +277,6 @@ for (const [title, isLeanFirst] of [
 
 test("lean births that no lease orders all end, each with its own fencing token", async () => {
   const core = await (await newWorld()).core({ config });
-  assert(await tryFeature(core, "leanCommits"));
   const raised = await Promise.all(Array.from({ length: 16 }, () => core.fence.raise([A])));
   assert.equal(new Set(raised.flatMap(({ tokens }) => tokens)).size, 16);
 });
