@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
-import { safefile } from "../test/support/cli.js";
+import { safefileProcess } from "../test/support/cli.js";
 import type { Cluster } from "./cluster.js";
 import { count, type Story } from "./story.js";
 
@@ -20,7 +20,7 @@ export class Terminal {
   async safefile(words: string): Promise<{ code: number | null; tookMs: number }> {
     this.story.say(`$ safefile ${words}`);
     const startMs = performance.now();
-    const { code, stdout, stderr } = await safefile(words.split(" "), { address: this.cluster.a.address });
+    const { code, stdout, stderr } = await safefileProcess(words.split(" "), { address: this.cluster.a.address });
     const lines = `${Buffer.from(stdout, "latin1")}${stderr}`.trimEnd().split("\n");
     const hidden = lines.length - 2 * LINES_EACH;
     if (hidden > 1) lines.splice(LINES_EACH, hidden, `… ${count(hidden)} more lines …`);

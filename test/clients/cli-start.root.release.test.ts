@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { chmod, chown, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import path from "node:path";
 import test from "node:test";
-import { safefile, tempDir } from "../support/cli.js";
+import { safefileProcess, tempDir } from "../support/cli.js";
 import { served } from "./served.js";
 
 /**
@@ -37,7 +37,7 @@ test("the start of the command", async (t) => {
   await writeFile(observer, OBSERVER);
   const observe = async (HOME: string, args = ["stat", "a"], XDG_CACHE_HOME = "") => {
     const env = { HOME, XDG_CACHE_HOME, NODE_OPTIONS: `--require ${observer}` };
-    const { code, stderr } = await safefile(args, { address, env });
+    const { code, stderr } = await safefileProcess(args, { address, env });
     assert.equal(code, 0, stderr);
     return JSON.parse(stderr) as { cache: string; services: string[]; packages: string[] };
   };

@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { PassThrough } from "node:stream";
-import { text } from "node:stream/consumers";
+import { buffer, text } from "node:stream/consumers";
 
 type Program = typeof import("../../clients/cli/src/program.js");
 
@@ -14,17 +14,18 @@ const now = () => new Date();
 /** Runs the command in the test's process, because its start takes longer than most commands. It has no stdin. */
 export async function runHere(
   args: readonly string[],
-  env: Readonly<Record<string, string>>,
+  env: Readonly<Record<string, string | undefined>>,
   signal: AbortSignal = NEVER,
+  encoding: BufferEncoding = "utf8",
 ) {
   const stdout = new PassThrough();
   const stderr = new PassThrough();
-  const printed = Promise.all([text(stdout), text(stderr)]);
+  const printed = Promise.all([buffer(stdout), text(stderr)]);
   const code = await runCommand(args, { stdout, stderr, env, signal, now });
   stdout.end();
   stderr.end();
   const [out, err] = await printed;
-  return { code, stdout: out, stderr: err };
+  return { code, stdout: out.toString(encoding), stderr: err };
 }
 
 /** The command with all its subcommands and options. */

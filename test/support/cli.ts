@@ -26,12 +26,49 @@ export interface CliOptions {
   readonly interruptAt?: RegExp;
 }
 
-/** Runs the compiled command in its own process. */
+/** With one of these words, the command may read stdin, hand its streams to another program, or examine its process. */
+const PROCESS_WORDS = /^(-|\/dev\/(std|fd).*|--run|append|patch|edit|mcp|mount|doctor)$/;
+/** The command takes these from its caller. Node and the libraries read other variables from the process. */
+const PASSED_VARIABLES = ["SAFEFILE_ADDRESS", "SAFEFILE_PROFILE", "SAFEFILE_TOKEN_FILE"];
+
+/** Whether a command needs a process of its own. */
+export function needsProcess(
+  args: readonly string[],
+  { stdin, interruptAt, env = {} }: Omit<CliOptions, "address">,
+): boolean {
+  if (NODE !== process.execPath || stdin !== undefined || interruptAt !== undefined) return true;
+  return (
+    args.some((word) => PROCESS_WORDS.test(word)) || Object.keys(env).some((name) => !PASSED_VARIABLES.includes(name))
+  );
+}
+
+/** The test's own working directory, while a command runs in this process. */
+let ownDirectory: string | undefined;
+
+/**
+ * Runs the command, in the test's process where that makes no difference: the start of a process takes twenty times as
+ * long as most commands. A process has one working directory, so a second command at the same time gets its own.
+ */
 export async function safefile(args: readonly string[], options: CliOptions): Promise<CliRun> {
-  const { SAFEFILE_ADDRESS: _own, ...env } = process.env;
+  if (ownDirectory !== undefined || needsProcess(args, options)) return await safefileProcess(args, options);
+  ownDirectory = process.cwd();
+  try {
+    const { runHere } = await import("../clients/in-process.js");
+    if (options.cwd) process.chdir(options.cwd);
+    return await runHere(args, environmentOf(options), undefined, "latin1");
+  } finally {
+    if (options.cwd) process.chdir(ownDirectory);
+    ownDirectory = undefined;
+  }
+}
+
+const environmentOf = ({ address, env }: CliOptions) => ({ ...process.env, SAFEFILE_ADDRESS: address, ...env });
+
+/** Runs the bundled command in its own process. */
+export async function safefileProcess(args: readonly string[], options: CliOptions): Promise<CliRun> {
   const child = spawn(NODE, [MAIN, ...args], {
-    cwd: options.cwd,
-    env: { ...env, SAFEFILE_ADDRESS: options.address, ...options.env },
+    cwd: options.cwd ?? ownDirectory,
+    env: environmentOf(options),
     stdio: ["pipe", "pipe", "pipe"],
   });
   endWithParent(child);

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
-import { lstat, mkdtemp, readdir, readlink, realpath, rm } from "node:fs/promises";
+import { createReadStream, lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { mkdtemp, realpath, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { Cleanup } from "./cleanup.js";
@@ -51,7 +51,7 @@ export interface SnapshotOptions {
 export async function snapshotTree(dir: string, { ignore = [] }: SnapshotOptions = {}): Promise<Map<string, Entry>> {
   const entries: Array<[string, Entry]> = [];
   const visit = async (below: string): Promise<void> => {
-    for (const name of await readdir(path.join(dir, below))) {
+    for (const name of readdirSync(path.join(dir, below))) {
       const relative = below === "" ? name : `${below}/${name}`;
       if (ignore.includes(relative)) continue;
       const entry = await describe(path.join(dir, relative));
@@ -63,17 +63,21 @@ export async function snapshotTree(dir: string, { ignore = [] }: SnapshotOptions
   return new Map(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
+const READ_AT_ONCE_BYTES_MAX = 2 ** 20;
+
+/** Its calls are synchronous, because the trip to a thread costs several times as much as such a call. */
 async function describe(file: string): Promise<Entry> {
-  const stat = await lstat(file, { bigint: true });
+  const stat = lstatSync(file, { bigint: true });
   const mode = (stat.mode & 0o7777n).toString(8).padStart(4, "0");
   const { mtimeNs } = stat;
   const size = Number(stat.size);
   if (stat.isDirectory()) return { type: "directory", mode, size: 0, sha256: "", mtimeNs };
   const hash = createHash("sha256");
   if (stat.isSymbolicLink()) {
-    return { type: "symlink", mode, size, sha256: hash.update(await readlink(file)).digest("hex"), mtimeNs };
+    return { type: "symlink", mode, size, sha256: hash.update(readlinkSync(file)).digest("hex"), mtimeNs };
   }
   if (!stat.isFile()) return { type: "other", mode, size: 0, sha256: "", mtimeNs };
-  for await (const chunk of createReadStream(file)) hash.update(chunk as Buffer);
+  if (size <= READ_AT_ONCE_BYTES_MAX) hash.update(readFileSync(file));
+  else for await (const chunk of createReadStream(file)) hash.update(chunk as Buffer);
   return { type: "file", mode, size, sha256: hash.digest("hex"), mtimeNs };
 }

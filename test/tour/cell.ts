@@ -25,8 +25,10 @@ export interface Cell {
   readonly asRoot?: boolean;
   /** Whether the disk is so small that one step fills it. */
   readonly isTight?: boolean;
-  /** For CI: the writers make a fifth of their changes, and no step fills the disk. */
+  /** For CI: the writers make a fifth of their changes, commands share a process, and no step fills the disk. */
   readonly isBrief?: boolean;
+  /** Leaves out the chapters that do not depend on the file system, and so the check of completeness. */
+  readonly isAboutFileSystem?: boolean;
   /** Multiplies all deadlines and the pauses of the writers, for an emulated machine. */
   readonly slowness?: number;
   /** How many files the large sample takes from a real package. From 64 on, a restore works in groups. */

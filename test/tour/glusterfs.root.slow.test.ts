@@ -3,5 +3,5 @@ import { BRIEF, whyNoCell } from "./cell.js";
 import { testTour } from "./tour.js";
 
 test("the tour on GlusterFS, with two hosts", { skip: whyNoCell("glusterfs"), timeout: 1_800_000 }, (t) =>
-  testTour(t, "glusterfs", BRIEF),
+  testTour(t, "glusterfs", { ...BRIEF, isAboutFileSystem: true }),
 );

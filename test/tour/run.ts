@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
+import { type SpawnOptions, spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { endWithParent } from "../support/cleanup.js";
 
@@ -8,6 +8,35 @@ export type Json = any;
 
 const SHOWN_CHARS_MAX = 1_500;
 
+/** Starts a program, which adds to `output` what it prints. */
+export type Program = (output: { stdout: string; stderr: string }) => {
+  readonly ended: Promise<number | string>;
+  kill(signal: NodeJS.Signals): unknown;
+};
+
+/** A program in a process of its own. */
+export function spawned(
+  [program, ...words]: readonly [string, ...string[]],
+  options: SpawnOptions,
+  stdin = "",
+): Program {
+  return (output) => {
+    const child = spawn(program, words, options);
+    endWithParent(child);
+    for (const name of ["stdout", "stderr"] as const)
+      child[name]?.setEncoding("utf8").on("data", (text: string) => {
+        output[name] += text;
+      });
+    // A program may end without reading its input.
+    child.stdin?.on("error", () => undefined).end(stdin);
+    const ended = new Promise<number | string>((resolve) => {
+      child.once("error", (error) => resolve(error.message));
+      child.once("close", (code, signal) => resolve(code ?? `${signal}`));
+    });
+    return { ended, kill: (signal) => child.kill(signal) };
+  };
+}
+
 /** One run of a program, with all that it has printed so far. */
 export class Run {
   stdout = "";
@@ -15,28 +44,19 @@ export class Run {
   /** The exit code, or the signal that ended it. */
   readonly ended: Promise<number | string>;
   private end: string | undefined;
-  private readonly child: ChildProcess;
+  private readonly child: ReturnType<Program>;
 
   /** `line` is what a person would have typed. After `msMax` the program is killed. */
   constructor(
     readonly line: string,
-    [program, ...words]: readonly [string, ...string[]],
-    { stdin = "", ...options }: SpawnOptions & { readonly stdin?: string | undefined },
+    program: Program,
     msMax: number,
   ) {
     const startMs = performance.now();
-    this.child = spawn(program, words, { ...options, timeout: msMax, killSignal: "SIGKILL" });
-    endWithParent(this.child);
-    for (const name of ["stdout", "stderr"] as const)
-      this.child[name]?.setEncoding("utf8").on("data", (text: string) => {
-        this[name] += text;
-      });
-    // A program may end without reading its input.
-    this.child.stdin?.on("error", () => undefined).end(stdin);
-    this.ended = new Promise<number | string>((resolve) => {
-      this.child.once("error", (error) => resolve(error.message));
-      this.child.once("close", (code, signal) => resolve(code ?? `${signal}`));
-    }).then((code) => {
+    this.child = program(this);
+    const limit = setTimeout(() => this.child.kill("SIGKILL"), msMax);
+    this.ended = this.child.ended.then((code) => {
+      clearTimeout(limit);
       this.end = `ended with ${code} after ${Math.round(performance.now() - startMs)} ms`;
       return code;
     });
@@ -79,7 +99,7 @@ export class Run {
   }
 
   async kill(): Promise<void> {
-    this.child.kill("SIGKILL");
+    if (this.end === undefined) this.child.kill("SIGKILL");
     await this.ended;
   }
 

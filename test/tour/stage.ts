@@ -8,6 +8,7 @@ import { type OtlpSink, startOtlpSink } from "../support/otlp.js";
 import { type Redis, startRedis } from "../support/redis.js";
 import { type Replica, type ReplicaOptions, startReplica } from "../support/replica.js";
 import { type Cell, removableDirectory } from "./cell.js";
+import { CommandPool } from "./command-pool.js";
 
 /** The callers, each with a token and in this group. */
 export const CALLERS = { admin: "admins", alice: "staff", guest: "guests" } as const;
@@ -41,6 +42,7 @@ export class Stage {
   readonly stepMsMax: number;
   /** The user of replicas, commands and other programs. */
   readonly uid: number;
+  readonly commands: CommandPool;
   private readonly started: Replica[] = [];
 
   private constructor(
@@ -56,6 +58,7 @@ export class Stage {
     this.slowness = cell.slowness ?? 1;
     this.stepMsMax = STEP_MS_MAX * this.slowness;
     this.uid = cell.asRoot ? 0 : ORDINARY_USER.uid;
+    this.commands = new CommandPool(cleanup, this.uid);
   }
 
   /** Prepares all but the tokens and the replicas. */

@@ -4,10 +4,10 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { SafefileClient } from "@safefile/client";
-import { MAIN, NODE } from "../support/cli.js";
+import { MAIN, NODE, needsProcess } from "../support/cli.js";
 import { IS_ROOT } from "../support/ordinary-user.js";
 import { commandOf } from "./completeness.js";
-import { Run } from "./run.js";
+import { type Program, Run, spawned } from "./run.js";
 import type { Caller, Stage } from "./stage.js";
 import { assertSameTree, type Tree, treeAt } from "./tree.js";
 
@@ -51,7 +51,8 @@ export class StepContext {
 
   /** Runs `safefile` to its end. */
   readonly run = async (words: Words, options: Options = {}): Promise<Run> => {
-    const run = await this.start(words, options).exits(options.code ?? 0);
+    const isPooled = this.stage.cell.isBrief === true && !needsProcess(split(words), options);
+    const run = await this.command(split(words), options, isPooled).exits(options.code ?? 0);
     // Code 7 is the most that some commands can do, as beside an unreadable directory.
     if ([0, 7].includes(options.code ?? 0)) this.stage.commandsRun.add(commandOf(split(words)));
     return run;
@@ -60,17 +61,7 @@ export class StepContext {
   readonly admin = (words: Words, options: Options = {}): Promise<Run> => this.run(words, { as: "admin", ...options });
 
   /** Starts `safefile`, as in a second terminal. */
-  readonly start = (words: Words, { as = "alice", host, stdin, env }: Options = {}): Run => {
-    const { stage } = this;
-    const at = this.hostOf(host);
-    const address = stage.replicas[at]?.address;
-    const access = address && { SAFEFILE_ADDRESS: address, SAFEFILE_TOKEN_FILE: stage.tokenFile(as) };
-    const line = `safefile ${split(words).join(" ")}  # as ${as}`;
-    return this.spawn(at, line, [NODE, MAIN, ...stage.patience, ...split(words)], {
-      stdin,
-      env: { ...access, ...env },
-    });
-  };
+  readonly start = (words: Words, options: Options = {}): Run => this.command(split(words), options, false);
 
   /** Runs a command that goes on until Ctrl-C, from its first line until `meanwhile` has ended. */
   readonly watching = async (words: Words, options: Options, meanwhile: (run: Run) => Promise<unknown>) => {
@@ -176,20 +167,38 @@ export class StepContext {
     return host;
   }
 
+  private command(
+    words: readonly string[],
+    { as = "alice", host, stdin, ...options }: Options,
+    isPooled: boolean,
+  ): Run {
+    const { stage } = this;
+    const at = this.hostOf(host);
+    const address = stage.replicas[at]?.address;
+    const access = address && { SAFEFILE_ADDRESS: address, SAFEFILE_TOKEN_FILE: stage.tokenFile(as) };
+    const env = { ...access, ...options.env };
+    const args = [...stage.patience, ...words];
+    const line = `safefile ${words.join(" ")}  # as ${as}`;
+    if (isPooled) return this.track(at, line, stage.commands.program({ args, ...this.placeOf(env) }));
+    return this.spawn(at, line, [NODE, MAIN, ...args], { stdin, env });
+  }
+
   private spawn(
     host: number | undefined,
     line: string,
     words: readonly [string, ...string[]],
     { stdin, env }: { readonly stdin?: string | undefined; readonly env?: NodeJS.ProcessEnv },
   ): Run {
-    const { uid, home, stepMsMax } = this.stage;
-    const options = {
-      cwd: this.local,
-      stdin,
-      env: { PATH: process.env.PATH, HOME: home, TMPDIR: this.local, ...env },
-      ...(IS_ROOT && { uid, gid: uid }),
-    };
-    const run = new Run(host === undefined ? line : `[host ${host}] ${line}`, words, options, stepMsMax);
+    const { uid } = this.stage;
+    return this.track(host, line, spawned(words, { ...this.placeOf(env), ...(IS_ROOT && { uid, gid: uid }) }, stdin));
+  }
+
+  private placeOf(env: NodeJS.ProcessEnv | undefined) {
+    return { cwd: this.local, env: { PATH: process.env.PATH, HOME: this.stage.home, TMPDIR: this.local, ...env } };
+  }
+
+  private track(host: number | undefined, line: string, program: Program): Run {
+    const run = new Run(host === undefined ? line : `[host ${host}] ${line}`, program, this.stage.stepMsMax);
     this.runs.push(run);
     if (host !== undefined) void run.ended.then(() => this.activeMs.splice(host, 1, performance.now()));
     return run;

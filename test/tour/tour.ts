@@ -5,7 +5,7 @@ import { inspect } from "node:util";
 import type { SharedVolume } from "../network/shared-volume.js";
 import { Cleanup } from "../support/cleanup.js";
 import { CELLS, type Cell, type CellName, sharedCell } from "./cell.js";
-import { access, revocation, tokens } from "./chapters/access.js";
+import { access, checks, revocation, tokens } from "./chapters/access.js";
 import { agents } from "./chapters/agents.js";
 import { archives } from "./chapters/archives.js";
 import { captures } from "./chapters/captures.js";
@@ -28,6 +28,7 @@ import { Writers } from "./writers.js";
 
 /** The chapters that run beside the writers, in their order. */
 const CHAPTERS: readonly Chapter[] = [
+  checks,
   access,
   files,
   trees,
@@ -44,6 +45,9 @@ const CHAPTERS: readonly Chapter[] = [
   monitoring,
 ];
 
+/** These ask nothing of the file system that the other chapters do not. */
+const ANYWHERE_ALIKE: readonly Chapter[] = [access, archives, agents, revocation, completeness];
+
 /** A step has many commands, each with a limit of its own. */
 const STEP_MS_MAX = 900_000;
 
@@ -58,6 +62,7 @@ export async function tour(cleanup: Cleanup, cell: Cell, check: Check): Promise<
   let stepCount = 0;
   const context = async (step: Chapter[string]) => visitOnce(stage, `${stage.home}/step-${stepCount++}`, step);
   const go = async (chapter: Chapter): Promise<void> => {
+    if (cell.isAboutFileSystem && ANYWHERE_ALIKE.includes(chapter)) return;
     for (const [title, step] of Object.entries(chapter)) await check(title, () => context(step));
   };
   const writers = new Writers();

@@ -13,7 +13,7 @@ export async function tokens({ run, stage }: StepContext): Promise<void> {
   }
 }
 
-export const access: Chapter = {
+export const checks: Chapter = {
   "an administrator checks the volume and the policies": async ({ run, start, stage }) => {
     const doctor = start(["doctor", stage.shares[0]!, "--json"]);
     await doctor.ended;
@@ -29,7 +29,9 @@ export const access: Chapter = {
     assert.equal(json.server, json.client);
     assert.match((await run("completion bash")).stdout, /^complete .* safefile$/m);
   },
+};
 
+export const access: Chapter = {
   "a guest reads what the policies permit, and the audit trail has the refusal": async ({ run, admin, shows }) => {
     await run("put - public/notice.txt", { stdin: "open\n" });
     assert.equal((await run("cat public/notice.txt", { as: "guest" })).stdout, "open\n");
