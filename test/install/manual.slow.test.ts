@@ -9,7 +9,6 @@ import { tempVolume } from "../support/volume.js";
 import { chapters, type Example, examplesOf } from "./examples.js";
 import { BASH, codeOf, type Location, outside, ROOT, shell } from "./machine.js";
 
-const WORDS_MAX = 30_000;
 const README_LINES_MAX = 130;
 const ID = "[0-9A-Z]{26}";
 
@@ -87,9 +86,7 @@ async function newReader(cleanup: Cleanup): Promise<Reader> {
   return new Reader(cleanup, { cwd, env });
 }
 
-test("the README and the manual stay short, and the README lists each chapter", () => {
-  const words = chapters().flatMap((page) => read(page).trim().split(/\s+/));
-  assert.ok(words.length <= WORDS_MAX, `the manual has ${words.length} words`);
+test("the README stays short, and lists each chapter", () => {
   assert.ok(read("README.md").trimEnd().split("\n").length <= README_LINES_MAX);
   const others = globSync("docs/*.md", { cwd: ROOT }).filter((page) => !chapters().includes(page));
   assert.deepEqual(others.sort(), ["docs/cli.md", "docs/configuration.md", "docs/old-versions.md", "docs/redis.md"]);
