@@ -114,13 +114,13 @@ quick = $(addprefix test/,locks config errors index/feed storage/journal write/p
 test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and of the most used calls
 	@$(redis) && node scripts/test.mjs --tier fast $(quick)
 
-test-slow: build ## what CI runs beside `make test`: power cuts, network volumes, kills, the clients that are quick to build
+test-slow: build ## what CI runs beside `make test`: power cuts, network volumes, kills, all clients
 	@$(redis) && node scripts/test.mjs --tier slow
 
 # PART=plants runs one of the parts in scripts/test/tiers.ts. Each should end within 30 minutes.
 long = SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-360}
-test-release: build ## the rest: old versions, planted bugs, installs, all clients, NFS, high counts
-	@$(redis) && $(long) SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs --tier release $(if $(PART),--part "$(PART)")
+test-release: build ## the rest: old versions, planted bugs, installs, NFS, high counts; goes on after an interruption
+	@$(redis) && $(long) SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs --tier release --resume $(if $(PART),--part "$(PART)") $(TESTS)
 
 test-all: build ## all three tiers
 	@$(redis) && $(long) node scripts/test.mjs

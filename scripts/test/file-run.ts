@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import { run } from "node:test";
 import { spec, type TestEvent } from "node:test/reporters";
 import { ROOT } from "./files.js";
-import { forbidden, type Skip } from "./skips.js";
+import { forbidden, isAllowed, type Skip } from "./skips.js";
 
 /** The limit for one test. A test that needs longer sets its own. */
 const TEST_MS_MAX = 120_000;
@@ -18,6 +18,8 @@ export interface Counts {
 }
 
 export interface FileRun extends Counts {
+  /** False if a test was skipped that a better set-up could run. */
+  readonly isWhole: boolean;
   readonly seconds: number;
   /** Of the file's process and of all that it has waited for. */
   readonly processorSeconds: number;
@@ -72,6 +74,7 @@ export async function runFile(
   }
   return {
     ...counts,
+    isWhole: skips.every(isAllowed),
     seconds: Math.round((performance.now() - beginMs) / 100) / 10,
     processorSeconds: sinceLastFile(),
   };

@@ -1,14 +1,14 @@
 /**
  * Runs the compiled tests. The last line of the output is `N passed, N failed, N skipped`.
  *
- *   node scripts/test.mjs [--tier fast|slow|release] [--part NAME] [--without WORD]... [WORD]...
+ *   node scripts/test.mjs [--tier fast|slow|release] [--part NAME] [--resume] [--without WORD]... [WORD]...
  *
- * Words choose the files whose path contains one of them.
+ * Words choose the files whose path contains one of them. `--resume` leaves out the files that have passed in an
+ * earlier such run on the same sources.
  *
  * Fails if a test fails, if no test ran, or if a test's source is not compiled. Otherwise a test could silently stop
  * running.
  */
-import { randomInt } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,12 +16,14 @@ import path from "node:path";
 import { parseArgs } from "node:util";
 import { IS_ROOT } from "../../test/support/ordinary-user.js";
 import { redisServer } from "../../test/support/redis.js";
+import { seedOf } from "./commit.js";
 import { fillCompileCache, shareCompileCache } from "./compile-cache.js";
 import { type Counts, runFile } from "./file-run.js";
 import { ROOT, type TestFile, testFiles } from "./files.js";
+import { Progress } from "./progress.js";
 import { rightsOf, scratchIn, scratchInMemory } from "./scratch.js";
 import { inSlots } from "./slots.js";
-import { keepsRoot, PARTS, partOf, TIERS, tierOf } from "./tiers.js";
+import { keepsRoot, PARTS, partOf, runsAlone, TIERS, tierOf } from "./tiers.js";
 import { recordedTimes, reportTimes, type Time } from "./times.js";
 import { DROP_ROOT, openTheWay, ordinaryEnvironment } from "./without-root.js";
 
@@ -31,8 +33,8 @@ const RUN_MS_MAX = Number(process.env.SAFEFILE_TEST_MINUTES ?? 75) * 60_000;
 const FEW_FILES = 10;
 /** The assumed time of a file without a recorded one. It starts early, but not before the tours. */
 const NEW_FILE_SECONDS = 60;
-const SEED_MAX = 2 ** 30;
 const UNTRACKED_PROMISES = ["--import", new URL("./untracked-promises.js", import.meta.url).href];
+const KNOWN_MODULES = ["--import", new URL("./known-modules.js", import.meta.url).href];
 /** The tests of the command, as scripts/lowest-node.sh names them. */
 const OF_COMMAND = "test/clients/cli";
 /**
@@ -40,7 +42,7 @@ const OF_COMMAND = "test/clients/cli";
  * there is enough. On the disk, each replica of another test would wait for their gigabytes, because it flushes the
  * whole file system.
  */
-const IN_MEMORY = /^test\/(install\/(clients|npm|packages)|history\/repair\/)/;
+const IN_MEMORY = /^test\/(install\/(clients|npm|packages)|integrity\/repair\/)/;
 
 interface Choice {
   readonly tier?: string;
@@ -60,13 +62,10 @@ function plan({ tier, part, without = [] }: Choice, words: readonly string[]): T
     .sort((left, right) => seconds(right) - seconds(left));
 }
 
-async function runAll(files: readonly TestFile[]): Promise<Counts> {
-  process.env.REDIS_SERVER_BIN = redisServer();
-  if (IS_ROOT) openTheWay();
+async function runAll(files: readonly TestFile[], progress?: Progress): Promise<Counts> {
   const ordinary = IS_ROOT ? ordinaryEnvironment() : undefined;
   shareCompileCache();
   if (files.length > FEW_FILES) await fillCompileCache();
-  process.env.SAFEFILE_TEST_SAMPLE ??= String(randomInt(SEED_MAX));
   const wantsMemory = ({ source }: TestFile) => IN_MEMORY.test(source);
   const memory = files.some(wantsMemory) ? scratchInMemory() : undefined;
   // Where files keep what several of them would build.
@@ -74,8 +73,12 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
   const lowest = process.env.SAFEFILE_TEST_LOWEST_NODE;
   // A file that runs alone, as after a failure, tells which of its tests an uncaught error belongs to, and names
   // the lines of the sources. Source maps take a fifth of the start of each file.
-  const execArgv = files.length > 1 ? UNTRACKED_PROMISES : ["--enable-source-maps"];
-  const signal = AbortSignal.timeout(RUN_MS_MAX);
+  const execArgv = files.length > 1 ? [...UNTRACKED_PROMISES, ...KNOWN_MODULES] : ["--enable-source-maps"];
+  const ending = new AbortController();
+  const { signal } = ending;
+  setTimeout(() => ending.abort("SAFEFILE_TEST_MINUTES"), RUN_MS_MAX).unref();
+  // The runner stays until the running files have ended their servers and mounts.
+  for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => ending.abort(name));
   // Each running file listens to these.
   setMaxListeners(0, signal, process);
 
@@ -83,7 +86,7 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
   const times: Time[] = [];
   const failures = new Map<string, string>();
   const rights = new Map([tmpdir(), process.env.SAFEFILE_TEST_DIR || tmpdir()].map((each) => [each, rightsOf(each)]));
-  await inSlots(files, async (file) => {
+  const runOne = async (file: TestFile): Promise<void> => {
     if (signal.aborted) return;
     const dropsRoot = IS_ROOT && !keepsRoot(file.source);
     const env = {
@@ -98,7 +101,10 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
       else report += text;
     };
     const options = dropsRoot ? [...DROP_ROOT, ...execArgv] : execArgv;
-    const { passed, failed, skipped, ...time } = await runFile(file.compiled, env, options, signal, write);
+    const run = await runFile(file.compiled, env, options, signal, write);
+    if (signal.aborted) return void console.log(`\n== ${file.source} did not end\n${report}`);
+    progress?.add(file.source, run);
+    const { passed, failed, skipped, isWhole: _, ...time } = run;
     if (files.length > 1)
       process.stdout.write(
         `\n== ${file.source}, ${time.seconds} s, ${time.processorSeconds} s of a processor\n${report}`,
@@ -108,7 +114,12 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
     totals.skipped += skipped;
     times.push({ file: file.source, ...time });
     if (failed > 0) failures.set(file.source, report.split("failing tests:").at(-1) ?? "");
-  });
+  };
+  await inSlots(
+    files.filter(({ source }) => !runsAlone(source)),
+    runOne,
+  );
+  for (const file of files) if (runsAlone(file.source)) await runOne(file);
 
   reportTimes(times);
   for (const [source, report] of failures) {
@@ -118,7 +129,7 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
     console.log(`To repeat it: ${variables.join(" ")} make test TESTS=${source}`);
   }
   if (signal.aborted) {
-    console.log(`SAFEFILE_TEST_MINUTES ended the run, and ${files.length - times.length} files have not begun.`);
+    console.log(`${signal.reason} ended the run. ${files.length - times.length} files are left, and count as failed.`);
     totals.failed += files.length - times.length;
   }
   // A test that keeps root can lock all other users of the machine out of these directories.
@@ -130,10 +141,31 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
   return totals;
 }
 
+/** Runs the files that have not passed yet. The counts include those that have. */
+async function resume(files: readonly TestFile[]): Promise<Counts> {
+  const progress = Progress.of(ROOT, process.env);
+  if (!progress) {
+    console.log("This is no git clone, so the run cannot remember what has passed.");
+    return await runAll(files);
+  }
+  const earlier = progress.read();
+  const left = files.filter(({ source }) => !earlier.has(source));
+  console.log(
+    `${files.length - left.length} of ${files.length} files have passed before, as ${progress.file} records.`,
+  );
+  const totals = left.length > 0 ? await runAll(left, progress) : { passed: 0, failed: 0, skipped: 0 };
+  for (const { passed, skipped } of files.flatMap(({ source }) => earlier.get(source) ?? [])) {
+    totals.passed += passed;
+    totals.skipped += skipped;
+  }
+  return totals;
+}
+
 async function main(): Promise<Counts> {
   const options = {
     tier: { type: "string" },
     part: { type: "string" },
+    resume: { type: "boolean" },
     without: { type: "string", multiple: true },
   } as const;
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
@@ -143,7 +175,13 @@ async function main(): Promise<Counts> {
     throw new Error(`There is no part "${part}". The parts are ${Object.keys(PARTS).join(", ")}.`);
   const files = plan(values, positionals);
   const missing = files.filter(({ compiled }) => !existsSync(path.join(ROOT, compiled)));
-  if (files.length > 0 && missing.length === 0) return await runAll(files);
+  if (files.length > 0 && missing.length === 0) {
+    process.env.REDIS_SERVER_BIN = redisServer();
+    if (IS_ROOT) openTheWay();
+    process.env.SAFEFILE_TEST_SAMPLE ||= String(seedOf(ROOT));
+    console.log(`The seed of this run: SAFEFILE_TEST_SAMPLE=${process.env.SAFEFILE_TEST_SAMPLE}`);
+    return await (values.resume ? resume(files) : runAll(files));
+  }
   for (const { source } of missing) console.error(`Not compiled: ${source}. Run \`make build\`.`);
   if (files.length === 0) console.error("No test was found.");
   return { passed: 0, failed: Math.max(1, missing.length), skipped: 0 };

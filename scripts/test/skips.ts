@@ -9,8 +9,8 @@ const ALLOWED: readonly RegExp[] = [
   /^this kernel has no btrfs$/,
 ];
 
+export const isAllowed = ({ reason }: Skip): boolean => ALLOWED.some((allowed) => allowed.test(reason));
+
 /** The skips that count as failures. */
 export const forbidden = (skips: readonly Skip[]): Skip[] =>
-  process.env.SAFEFILE_TEST_SKIPS === "listed"
-    ? skips.filter(({ reason }) => !ALLOWED.some((allowed) => allowed.test(reason)))
-    : [];
+  process.env.SAFEFILE_TEST_SKIPS === "listed" ? skips.filter((skip) => !isAllowed(skip)) : [];

@@ -6,6 +6,17 @@ export const tierOf = (source: string): Tier => TIERS.find((tier) => source.ends
 
 export const keepsRoot = (file: string): boolean => /\.root(\.slow|\.release)?\.test\.[jt]s$/.test(file);
 
+/** These judge pauses by the clock, or run an emulated machine whose deadlines other load would break. */
+export const ALONE: readonly string[] = [
+  "test/system/crowd.release.test.ts",
+  "test/availability/trial.root.release.test.ts",
+  "test/network/nfs.root.release.test.ts",
+  "test/tour/nfs.root.release.test.ts",
+];
+
+/** Whether no other file may run beside this one. */
+export const runsAlone = (source: string): boolean => ALONE.includes(source);
+
 /** The parts of the release tier. A file belongs to the first part that has the beginning of its path. */
 export const PARTS: Readonly<Record<string, readonly string[]>> = {
   containers: ["test/install/container"],

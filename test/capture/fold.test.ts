@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { Fold, type StatusEntry } from "../../services/capture/fold.js";
 import { byBytes } from "../../services/model/paths/path.js";
+import { fc } from "../support/properties.js";
 
 /** Names that sort before, between and behind the entries of the directory "a". */
 const NAMES = ["a", "a b", "a.txt", "a0", "ab", "é"];

@@ -5,6 +5,7 @@ import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { Cleanup } from "../support/cleanup.js";
 import { EnvironmentProxy } from "../support/environment-proxy.js";
+import { sampleOf } from "../support/seed.js";
 import { readCases } from "./case.js";
 import { CommandFailure } from "./command-failure.js";
 import { CROWD_MS_MAX, runCrowd } from "./crowd.js";
@@ -29,9 +30,15 @@ upload: broke off, went on, 4194304 bytes, digest equal
 restore: 3 of 3 files, SUCCEEDED
 `;
 
-export function testConformance(clients: readonly Language[], crowdTasks?: number): void {
+export interface Extent {
+  readonly crowdTasks?: number;
+  /** Makes it a short run: one in so many cases, and the example. */
+  readonly sample?: number;
+}
+
+export function testConformance(clients: readonly Language[], { crowdTasks, sample }: Extent = {}): void {
   const cleanup = new Cleanup();
-  const cases = readCases();
+  const cases = sampleOf(readCases(), sample ?? 1);
   const table = new Table(cases);
   const service = startService(cleanup);
   service.catch(() => undefined);
@@ -86,12 +93,6 @@ export function testConformance(clients: readonly Language[], crowdTasks?: numbe
         }
       });
 
-      test(
-        "a crowd shares one client while a replica restarts, and leaves nothing behind",
-        { timeout: CROWD_MS_MAX },
-        (t) => runCrowd(Cleanup.of(t), command, cwd, crowdTasks),
-      );
-
       if (example !== undefined) {
         test("the example program prints the same as in all languages", async () => {
           const env = { SAFEFILE_ADDRESS: (await service).a, SAFEFILE_DIRECTORY: `example-${name}` };
@@ -99,6 +100,14 @@ export function testConformance(clients: readonly Language[], crowdTasks?: numbe
           assert.equal(stdout, EXAMPLE_SAYS);
         });
       }
+      if (sample !== undefined) return;
+
+      test(
+        "a crowd shares one client while a replica restarts, and leaves nothing behind",
+        { timeout: CROWD_MS_MAX },
+        (t) => runCrowd(Cleanup.of(t), command, cwd, crowdTasks),
+      );
+
       if (own !== undefined)
         test("the client's own tests pass", { timeout: BUILD_MS_MAX }, async (t) => {
           const { a, volume } = await startService(Cleanup.of(t));

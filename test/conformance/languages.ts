@@ -88,7 +88,7 @@ export function languages(): readonly Language[] {
 /** Set in CI, where a missing toolchain is a failure. */
 export const ALL_REQUIRED = process.env.SAFEFILE_TEST_LANGUAGES_REQUIRED === "1";
 
-/** The clients that CI tests. The first builds of Go, Java and Rust take minutes. */
+/** The clients whose whole suite CI runs. The others get a short run there. */
 export const QUICK: readonly string[] = ["typescript-lowest", "python"];
 
 /** Declares the tests of a suite for the clients of one tier. */

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { Tier } from "../../scripts/test/tiers.js";
 import { Cleanup } from "../support/cleanup.js";
-import { errorsAt, type Fault, isEverything, isWanted, OPERATION_MS_MAX, sampleOf } from "./fault.js";
+import { sampleOf } from "../support/seed.js";
+import { describe as describeFault, errorsAt, type Fault, isEverything, isWanted, OPERATION_MS_MAX } from "./fault.js";
 import { chosen, OPERATIONS } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
@@ -43,6 +44,7 @@ export function testErrorPoints(tier: Tier): void {
             ? errorsAt(calls).filter((fault) => isWanted(fault, calls))
             : sampleOf(errorsAt(calls), SAMPLE, at);
           assert(faults.length > 0, "there is no such point");
+          if (!isEverything) for (const fault of faults) t.diagnostic(describeFault(fault, calls));
           const reported = { COMMITTED: 0, NOT_COMMITTED: 0, UNKNOWN: 0 };
           let missed = 0;
           let left = 0;

@@ -172,13 +172,6 @@ export const isEverything = POINTS !== undefined;
 /** How long the points of one operation may take. */
 export const OPERATION_MS_MAX = isEverything ? 3_600_000 : 900_000;
 
-/** The runner draws this seed for each run and prints it with a failure. CI sets it to 0. */
-const SAMPLE_SEED = Number(process.env.SAFEFILE_TEST_SAMPLE ?? 0);
-
-/** One in `every` of `points`. Which ones depends on `offset` and on the seed of the run. */
-export const sampleOf = <T>(points: readonly T[], every: number, offset: number): T[] =>
-  points.filter((_point, index) => index % every === (offset + SAMPLE_SEED) % Math.min(every, points.length));
-
 /** Whether SAFEFILE_TEST_POINTS asks for `fault`. */
 export const isWanted = (fault: Fault, calls: readonly Call[]): boolean =>
   POINTS === undefined || POINTS === "all" || POINTS.split(",").includes(calls[fault.at - 1]?.name ?? "");

@@ -11,8 +11,9 @@ import { Cluster } from "../crash/cluster.js";
 import { pretendReboot } from "../storage/recovery/copy.js";
 import { Cleanup } from "../support/cleanup.js";
 import { behindLock } from "../support/queue.js";
+import { sampleOf } from "../support/seed.js";
 import { Disk, whyNoDisk } from "./disk.js";
-import { describe, errorsAt, type Fault, isEverything, killsAt, OPERATION_MS_MAX, sampleOf } from "./fault.js";
+import { describe, errorsAt, type Fault, isEverything, killsAt, OPERATION_MS_MAX } from "./fault.js";
 import { SETTLE_MS_MAX, Site } from "./site.js";
 
 const LINES = ["a", "b", "c", "d"].map((name) => `<${name}>`);

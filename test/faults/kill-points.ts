@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { Tier } from "../../scripts/test/tiers.js";
 import { Cleanup } from "../support/cleanup.js";
-import { isWanted, killsAt, OPERATION_MS_MAX, sampleOf } from "./fault.js";
+import { sampleOf } from "../support/seed.js";
+import { describe as describeFault, isWanted, killsAt, OPERATION_MS_MAX } from "./fault.js";
 import { chosen, OPERATIONS } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
@@ -39,6 +40,7 @@ export function testKillPoints(tier: Tier): void {
         const wanted = killsAt(calls).filter((fault) => isWanted(fault, calls));
         const faults = isSample ? sampleOf(wanted, SAMPLE, at) : wanted;
         assert(faults.length > 0, "there is no such point");
+        if (isSample) for (const fault of faults) t.diagnostic(describeFault(fault, calls));
         next = start();
         await undisturbed.end();
         let missed = 0;

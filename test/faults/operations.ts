@@ -3,6 +3,7 @@ import path from "node:path";
 import type { SafefileClient } from "@safefile/client";
 import type { Tier } from "../../scripts/test/tiers.js";
 import { contentOf } from "../crash/content.js";
+import { sampleOf } from "../support/seed.js";
 import { bytesOf, type Held, link } from "./held.js";
 import type { Site } from "./site.js";
 
@@ -17,6 +18,8 @@ export interface Operation {
   readonly after: Readonly<Record<string, Held>>;
   /** Turns a revision with other content into `before`. Without it, `before` itself is written. */
   readonly prepare?: (site: Site, directory: string) => Promise<void>;
+  /** Whether the undisturbed change must leave `f` the same file. */
+  readonly keepsInode?: true;
   readonly act: (client: SafefileClient, directory: string, requestId: string) => Promise<unknown>;
 }
 
@@ -190,20 +193,36 @@ export const OPERATIONS: readonly Operation[] = [
     },
     act: (client, directory, requestId) => client.link(`${directory}/f`, "new", { requestId }),
   },
+  {
+    name: "append in place",
+    before: old,
+    after: { f: changed(old.f, { bytes: Buffer.concat([bytesOf(old.f), more]) }) },
+    keepsInode: true,
+    act: (client, directory, requestId) => client.append(`${directory}/f`, more, { requestId, inPlace: true }),
+  },
 ];
 
-/** The operations whose fault points CI tries. All others are in the release tier. */
+/** The operations whose fault points CI tries at each commit. */
 const TIERS: Readonly<Record<string, Tier>> = {
   overwrite: "fast",
   create: "slow",
   delete: "slow",
   "a transaction": "slow",
+  "append in place": "slow",
 };
+/** CI also tries one in so many of the other operations. The release tier has the rest. */
+const SAMPLE = 9;
+const SAMPLED = sampleOf(
+  OPERATIONS.filter(({ name }) => !(name in TIERS)),
+  SAMPLE,
+);
+const tierOf = (operation: Operation): Tier =>
+  TIERS[operation.name] ?? (SAMPLED.includes(operation) ? "slow" : "release");
 
 /** All operations or those of a tier, and of them those that SAFEFILE_TEST_OPERATIONS names, separated by commas. */
 export function chosen(tier?: Tier): readonly Operation[] {
   const names = process.env.SAFEFILE_TEST_OPERATIONS?.split(",");
   const found = OPERATIONS.filter(({ name }) => names?.includes(name) ?? true);
   if (found.length === 0) throw new Error(`there is no operation called ${names}`);
-  return found.filter(({ name }) => tier === undefined || (TIERS[name] ?? "release") === tier);
+  return found.filter((operation) => tier === undefined || tierOf(operation) === tier);
 }

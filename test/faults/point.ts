@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdir } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient, SafefileError } from "@safefile/client";
 import { type FilePath, pathHash } from "../../services/model/paths/path.js";
@@ -92,6 +92,8 @@ class Point {
     const { site, victim, directory, operation, fault } = this;
     await prepare(site, directory, operation);
     const before = await this.histories();
+    const inodeNow = async () => operation.keepsInode && (await stat(`${site.volume}/${directory}/f`)).ino;
+    const inode = await inodeNow();
     await victim.arm(fault);
     const told = await this.act(victim.client);
     if (FULL_CODES.includes("code" in fault ? fault.code : "")) await this.checkReads(told);
@@ -104,6 +106,7 @@ class Point {
     // A victim that survived must be able to go on without a restart.
     const client = isGone ? site.survivor : victim.client;
     await this.checkRepeated(client, told);
+    if (fault.do === "count") assert.equal(await inodeNow(), inode, "the file was replaced");
     await this.checkHistories(before);
     await this.checkFurther(client);
     return { calls: state?.calls ?? [], hit: isHit, told, lives: !isGone };

@@ -17,6 +17,7 @@ import { stored } from "../integrity/verify/store.js";
 import { sampleRecord } from "../storage/journal/sample.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { type Core, toWrite, World } from "../support/core.js";
+import { seeds } from "../support/seed.js";
 import { assertClosed, assertHeads, policy, prune } from "./kept.js";
 import { listOf } from "./packs/fixture.js";
 
@@ -76,7 +77,7 @@ test("H12: a base that is lost with its journal holds up neither compaction nor 
 });
 
 test("H12: batches of any size pack interleaved journals to their ends, and never a record before its bases", async () => {
-  for (let seed = 1; seed <= 200; seed++) {
+  for (const seed of seeds(200)) {
     const random = randomFrom(seed);
     const below = (count: number) => Math.floor(random() * count);
     const journals = new Map([..."123"].map((digit) => [digit.repeat(26) as IncarnationId, [] as OperationRecord[]]));

@@ -10,13 +10,14 @@ import { type HeadEntry, NEVER_MS } from "../../services/storage/journal/packed.
 import type { Name } from "../../services/volume/volume.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { type Core, World } from "../support/core.js";
+import { seeds } from "../support/seed.js";
 import { assertTidy, keptOf, policy, textOf, upTo } from "./kept.js";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
 test("H14: nothing expires before a path is due, and something does at the time that a visit gives", () => {
-  for (let seed = 1; seed <= 1000; seed++) {
+  for (const seed of seeds(1000)) {
     const random = randomFrom(seed);
     const below = (count: number) => Math.floor(random() * count);
     const some = (count: number) => (below(3) ? 0 : below(count));

@@ -6,10 +6,10 @@ import { parseKeys } from "../../services/history/packs/keys.js";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
 import { findingsOf, flip, revisionOf, stored } from "../integrity/verify/store.js";
 import { toWrite } from "../support/core.js";
+import { FIRST_SEED } from "../support/seed.js";
 import { Fixture, type Member, NEVER } from "./fixture.js";
 
 const COUNT = Number(process.env.SAFEFILE_TEST_MIRROR_DAMAGES ?? 24);
-const SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 
 function drawing(seed: number) {
   const stream = createCipheriv("aes-256-ctr", hash("sha256", `${seed}`, "buffer"), Buffer.alloc(16));
@@ -70,7 +70,7 @@ async function filled(t: TestContext, draw: Draw, isEncrypted: boolean) {
 
 for (const isEncrypted of [false, true])
   test(`verification repairs random damages to ${isEncrypted ? "encrypted" : "plain"} packs from the mirror`, async (t) => {
-    const draw = drawing(2 * SEED + Number(isEncrypted));
+    const draw = drawing(2 * FIRST_SEED + Number(isEncrypted));
     const { one, packs, assertAllThere } = await filled(t, draw, isEncrypted);
     const sound = packs.map((file) => readFileSync(file));
     const kinds = Object.entries(DAMAGES);
@@ -78,7 +78,7 @@ for (const isEncrypted of [false, true])
       const [kind, damage] = kinds[count % kinds.length]!;
       const hit = new Set([draw.below(packs.length), ...(draw.below(3) === 0 ? [draw.below(packs.length)] : [])]);
       for (const at of hit) damage(packs[at]!, sound[at]!, draw, sound.at(at - 1)!);
-      const what = `seed ${SEED}, damage ${count}: ${kind} in the packs ${[...hit]}`;
+      const what = `seed ${FIRST_SEED}, damage ${count}: ${kind} in the packs ${[...hit]}`;
       const findings = await findingsOf(one, { recordBytesMax: 1 << 20 });
       assert.deepEqual(
         findings.map(({ repaired, message }) => repaired || message),
@@ -91,7 +91,7 @@ for (const isEncrypted of [false, true])
   });
 
 test("a read and a merge have a damaged pack fetched, and nothing is given up while the mirror is away", async (t) => {
-  const { scene, one, packs, assertAllThere } = await filled(t, drawing(SEED), false);
+  const { scene, one, packs, assertAllThere } = await filled(t, drawing(FIRST_SEED), false);
   const [first, second] = packs as [string, string];
   flip(first, 30_000);
   flip(first, 100_000);
@@ -117,7 +117,7 @@ test("a read and a merge have a damaged pack fetched, and nothing is given up wh
 });
 
 test("a damaged copy in the mirror replaces nothing", async (t) => {
-  const { scene, one, packs } = await filled(t, drawing(SEED), false);
+  const { scene, one, packs } = await filled(t, drawing(FIRST_SEED), false);
   const name = packs[0]!.split("/").at(-1)!;
   flip(packs[0]!, 30_000);
   flip(scene.files(`packs/${name}`)[0]!, 100_000);

@@ -1,48 +1,18 @@
-import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
 import { BATON_CASES } from "./batons.js";
-import { CASES, runCase } from "./cases.js";
-import { CephFs } from "./cephfs.js";
+import { runCase } from "./cases.js";
 import { GlusterFs } from "./glusterfs.js";
 import { mountOnTwoHosts } from "./shared-volume.js";
-import { stress } from "./stress.js";
-
-const SECONDS = Number(process.env.SAFEFILE_TEST_NETWORK_SECONDS || 45);
-/** A killed replica holds retirement back for 20 s. A long run leaves time for many rounds between two faults. */
-const KILL_SECONDS = Math.min(30, SECONDS / 9);
-const GLUSTER = ["glusterd", "glusterfs", "gluster"];
-const FILE_SYSTEMS = [
-  { name: "GlusterFS", start: GlusterFs.start, needs: GLUSTER },
-  { name: "CephFS", start: CephFs.start, needs: ["ceph-mon", "ceph-osd", "ceph-mds", "ceph-fuse", "ceph"] },
-];
-
-function whyNot(needs: readonly string[]): string | false {
-  const missing = needs.filter((program) => spawnSync("which", [program]).status !== 0);
-  return missing.length > 0 && `not installed: ${missing.join(", ")}`;
-}
+import { testTwoHosts, whyNot } from "./two-hosts.js";
 
 // There a directory exists once on each brick, so that no change of it is a single step.
 test("batons of two hosts on GlusterFS with three distributed bricks", {
-  skip: whyNot(GLUSTER),
+  skip: whyNot("GlusterFS"),
   timeout: 200_000,
 }, async (t) => {
   const { volume } = await mountOnTwoHosts(Cleanup.of(t), (...where) => GlusterFs.start(...where, 3));
   for (const [title, run] of Object.entries(BATON_CASES)) await t.test(title, () => runCase(volume, run));
 });
 
-for (const { name, start, needs } of FILE_SYSTEMS) {
-  const skip = whyNot(needs);
-  // On CephFS the cases alone take five minutes, most of them in waits for the other client.
-  const timeout = 900_000 + SECONDS * 2_000;
-
-  test(`replicas of two hosts on ${name}`, { skip, timeout }, async (t) => {
-    const mounted = await mountOnTwoHosts(Cleanup.of(t), start);
-    for (const [title, run] of Object.entries(CASES)) await t.test(title, () => runCase(mounted.volume, run));
-    await t.test("I3, I5: answers are linearizable, whatever fails", { timeout }, (each) =>
-      stress(Cleanup.of(each), mounted, { seconds: SECONDS, callers: 8, killSeconds: KILL_SECONDS }, (line) =>
-        each.diagnostic(line),
-      ),
-    );
-  });
-}
+testTwoHosts("CephFS");

@@ -8,10 +8,10 @@ import { served } from "../clients/served.js";
 import { watch } from "../restore/jobs.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { FIRST_SEED } from "../support/seed.js";
 import { collect, diffOf, moment } from "./fixture.js";
 import { digestOf, OutsideModel, type Tree, treeAt } from "./outside-model.js";
 
-const FIRST = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const SEEDS = Number(process.env.SAFEFILE_TEST_OUTSIDE_SEEDS ?? 3);
 const ROUNDS = 6;
 
@@ -145,7 +145,7 @@ class Run {
   }
 }
 
-for (let seed = FIRST; seed < FIRST + SEEDS; seed++)
+for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
   test(`every answer about the past agrees with a model of outside changes and captures, seed ${seed}`, async (t) => {
     const { client, volume, cleanup } = await served(t);
     const model = new OutsideModel(Math.imul(seed, 2_654_435_761), client, volume, "tree");

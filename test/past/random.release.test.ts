@@ -5,11 +5,11 @@ import { after, test } from "node:test";
 import { DiffKind, type FileInfo, FileType, SafefileError } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { FIRST_SEED } from "../support/seed.js";
 import { startWorld } from "../support/world.js";
 import { asGitSees, collect, diffOf, gitApply, moment } from "./fixture.js";
 
 const SEEDS = Number(process.env.SAFEFILE_TEST_PAST_SEEDS ?? 1);
-const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const STEPS = 40;
 /** Their order as names is not that of the paths below them, nor that of UTF-16. */
 const NAMES = ["a", "a.b", "a-", "a b", "a.b.c", "\uff21", "😀"];

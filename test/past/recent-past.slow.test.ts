@@ -7,9 +7,9 @@ import { recentPast } from "../../services/past/recent-past.js";
 import { type Then, Timeline } from "../../services/read/query/timeline.js";
 import { policy, prune } from "../history/kept.js";
 import { type Core, toWrite, World } from "../support/core.js";
+import { FIRST_SEED } from "../support/seed.js";
 
 const PATHS = ["a", "b", "c", "d", "never"] as FilePath[];
-const SEED = 20_261_225;
 const ACTS = ["write", "write", "write all", "remove", "edit", "lose"] as const;
 
 const canonicalFormOf = ({ head, revision, next, undated }: Then) =>
@@ -35,7 +35,7 @@ test("paths that go back together arrive where each would alone, in journals, in
   const one = await world.core();
   const other = await world.core();
   const acts = fc.sample(fc.tuple(fc.constantFrom(...ACTS), fc.constantFrom(...PATHS.slice(1, 4))), {
-    seed: SEED,
+    seed: FIRST_SEED,
     numRuns: 30,
   });
   const times = [0, (await one.write("a", "once")).record?.timeMs ?? assert.fail()];

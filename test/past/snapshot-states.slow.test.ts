@@ -13,10 +13,10 @@ import { capture, plant } from "../capture/engine/fixture.js";
 import { pack, policy, prune, read } from "../history/kept.js";
 import { snap, textIn } from "../history/snapshots/fixture.js";
 import { type Core, World } from "../support/core.js";
+import { FIRST_SEED } from "../support/seed.js";
 
 const PATHS = ["t/a", "t/b", "t/d/c", "t/d.e"];
 const ACTS = ["write", "write", "edit", "remove", "lose"] as const;
-const SEED = 20_261_229;
 
 /** Each file of the snapshot with its content, or with the reason why that is not known. */
 async function filesIn(core: Core, snapshot: Snapshot): Promise<Record<string, string>> {
@@ -33,7 +33,10 @@ async function filesIn(core: Core, snapshot: Snapshot): Promise<Record<string, s
 test("each snapshot reads in bulk as its paths do alone, also after retention has rewritten the packs", async (t) => {
   const world = await World.start(t);
   const core = await world.core();
-  const acts = fc.sample(fc.tuple(fc.constantFrom(...ACTS), fc.constantFrom(...PATHS)), { seed: SEED, numRuns: 36 });
+  const acts = fc.sample(fc.tuple(fc.constantFrom(...ACTS), fc.constantFrom(...PATHS)), {
+    seed: FIRST_SEED,
+    numRuns: 36,
+  });
   const files: Record<string, string> = {};
   const states = new Map<Snapshot, Record<string, string>>();
   for (const [number, [act, path]] of acts.entries()) {

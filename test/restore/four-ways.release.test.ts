@@ -9,6 +9,7 @@ import { OverwritePolicy } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile, tempDir } from "../support/cli.js";
 import { fc } from "../support/properties.js";
+import { FIRST_SEED } from "../support/seed.js";
 import { snapshotTree } from "../support/volume.js";
 import { startWorld } from "../support/world.js";
 import { now, planOf, run } from "./jobs.js";
@@ -181,7 +182,7 @@ test("random trees with writers past the service: all four ways agree with a mod
     seen.unknown += unknown.length;
     seen.moves += late.filter(({ partner }) => partner).length;
   });
-  await fc.assert(property, { numRuns: RUNS, seed: Number(process.env.SAFEFILE_TEST_SEED ?? 1), endOnFailure: true });
+  await fc.assert(property, { numRuns: RUNS, seed: FIRST_SEED, endOnFailure: true });
   assert.ok(seen.files > 0 && seen.unknown > 0 && seen.moves > 0, JSON.stringify(seen));
 });
 

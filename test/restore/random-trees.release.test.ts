@@ -7,6 +7,7 @@ import { OverwritePolicy, RestoreAction, type SafefileClient } from "@safefile/c
 import fc from "fast-check";
 import { served } from "../clients/served.js";
 import { ownerToGive } from "../support/rights.js";
+import { FIRST_SEED } from "../support/seed.js";
 import { snapshotTree } from "../support/volume.js";
 import { assertTree, now, planOf, type Request, run, treeOf, undoOf } from "./jobs.js";
 
@@ -153,7 +154,7 @@ test("random trees: a job does what its dry run lists and nothing else, and its 
       await assertTree(directory, before);
     },
   );
-  await fc.assert(property, { numRuns: RUNS, seed: Number(process.env.SAFEFILE_TEST_SEED ?? 1), endOnFailure: true });
+  await fc.assert(property, { numRuns: RUNS, seed: FIRST_SEED, endOnFailure: true });
   t.diagnostic(JSON.stringify(actions));
   assert.ok(actions.RESTORED && actions.DELETED);
 });

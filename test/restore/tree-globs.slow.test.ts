@@ -5,9 +5,10 @@ import { Glob, GlobError } from "../../services/model/patterns/glob.js";
 import { TreeGlobs } from "../../services/read/query/tree-globs.js";
 import { Globs } from "../../services/write/content-rules/globs.js";
 import { fc } from "../support/properties.js";
+import { FIRST_SEED } from "../support/seed.js";
 
 const PATHS = ["a.txt", "app/[id]/page", "build-1/x/y", "café/menu", "photos (2020)/a.txt"];
-const seed = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
+const seed = FIRST_SEED;
 
 const globsOf = (include: string[], exclude: string[] = []) =>
   new TreeGlobs({ path: "", tree: true, include, exclude });

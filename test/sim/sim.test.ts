@@ -4,12 +4,12 @@ import { once } from "node:events";
 import path from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { FIRST_SEED } from "../support/seed.js";
 import { HAPPENINGS } from "./fault-injector.js";
 import { CUTS_OF_TWO } from "./history-disk.js";
 import { runSeed } from "./run.js";
 
 const SEEDS = Number(process.env.SAFEFILE_TEST_SEEDS ?? 40);
-const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const ONE = process.env.SAFEFILE_SIM_SEED;
 /** With fewer seeds, some kinds of fault may be missing by chance. */
 const SEEDS_FOR_ALL = 500;

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import test from "node:test";
 import { Cleanup } from "./cleanup.js";
 
@@ -14,4 +15,16 @@ test("the last thing started ends first, and one failure does not keep the other
   assert.deepEqual(ended, ["replica", "volume"]);
   await cleanup.end();
   assert.equal(ended.length, 2, "ending twice ends nothing twice");
+});
+
+test("an interrupted test ends all that it has started, in reverse order, before its process exits", () => {
+  const program = `
+    import { setImmediate } from "node:timers/promises";
+    import { Cleanup } from "${new URL("./cleanup.js", import.meta.url)}";
+    for (const name of ["mount", "replica"]) new Cleanup().defer(() => setImmediate(name).then(console.log));
+    setInterval(() => undefined, 1000);
+    process.kill(process.pid, "SIGINT");`;
+  const options = { env: { NODE_TEST_CONTEXT: "child" }, encoding: "utf8" } as const;
+  const { status, stdout } = spawnSync(process.execPath, ["--input-type=module", "-e", program], options);
+  assert.deepEqual([status, stdout], [130, "replica\nmount\n"]);
 });

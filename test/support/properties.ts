@@ -1,7 +1,7 @@
 import fc from "fast-check";
+import { RUN_SEED } from "./seed.js";
 
-// The runner draws this seed for each run, and CI fixes it.
-if (process.env.SAFEFILE_TEST_SAMPLE) fc.configureGlobal({ seed: Number(process.env.SAFEFILE_TEST_SAMPLE) });
+fc.configureGlobal({ seed: RUN_SEED });
 
 /** fast-check, with the seed of this run of the tests. */
 export { fc };

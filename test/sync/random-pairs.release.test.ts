@@ -5,9 +5,9 @@ import { chmodSync, lutimesSync, mkdirSync, symlinkSync, writeFileSync } from "n
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { randomFrom } from "../storage/protocol/scheduler.js";
+import { FIRST_SEED } from "../support/seed.js";
 import { changesIn, startSite, stateOf } from "./site.js";
 
-const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const PAIRS = Number(process.env.SAFEFILE_TEST_TREE_PAIRS ?? 12);
 /** Few, so that the two trees have most in common. "a", "a b" and "a.b" sort differently by names and by paths. */
 const NAMES = ["a", "a b", "a.b", "-r", "*?[x]\\", "é😀", "\uffee", "...", "n".repeat(255)];

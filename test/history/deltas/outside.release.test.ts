@@ -6,12 +6,12 @@ import { parseKeys } from "../../../services/history/packs/keys.js";
 import { capture, plant } from "../../capture/engine/fixture.js";
 import { findingsOf } from "../../integrity/verify/store.js";
 import { World } from "../../support/core.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { beside, filesWith, numbersOf, purge } from "../forget/fixture.js";
 import { pack, policy, prune } from "../kept.js";
 import { noise } from "../packs/fixture.js";
 import { at, Edits, spliced } from "./edits.js";
 
-const FIRST_SEED = Number(process.env.SAFEFILE_TEST_LOAN_FIRST_SEED ?? 1);
 const SEEDS = Number(process.env.SAFEFILE_TEST_LOAN_SEEDS ?? 1);
 const STEPS = 50;
 const PATHS = ["a", "b", "c", "d"];

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { findingsOf } from "../../integrity/verify/store.js";
 import { World } from "../../support/core.js";
+import { seeds } from "../../support/seed.js";
 import { policy, prune } from "../kept.js";
 import { noise } from "../packs/fixture.js";
 import { at, Edits } from "./edits.js";
@@ -12,7 +13,7 @@ const SEEDS = Number(process.env.SAFEFILE_TEST_LOAN_SEEDS ?? 2);
 const STEPS = 90;
 const PATHS = ["a", "b", "c"];
 
-for (let seed = 1; seed <= SEEDS; seed++)
+for (const seed of seeds(SEEDS))
   test(`each kept revision reads right among random edits, compactions and retention: seed ${seed}`, async (t) => {
     let draws = 0;
     const below = (limit: number): number => noise(`${seed} ${draws++}`, 4).readUInt32LE() % limit;

@@ -19,6 +19,7 @@ import { type FilePath, isWithin } from "../../../services/model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../../services/storage/journal/packed.js";
 import { randomFrom } from "../../storage/protocol/scheduler.js";
 import { tampered } from "../../support/core.js";
+import { seeds } from "../../support/seed.js";
 import { listOf, noise, packFixture } from "../packs/fixture.js";
 
 const SEEDS = Number(process.env.SAFEFILE_TEST_HEADS_SEEDS ?? 2);
@@ -58,7 +59,7 @@ async function start(t: TestContext) {
 // "-" and "." sort before "/", and "0" right after it. UTF-16 would put the last two in the other order.
 const NAMES = ["a", "a-", "a.b", "a0", "b", "é", "\uff5e", "😀", "n".repeat(250)];
 
-for (let seed = 1; seed <= SEEDS; seed++)
+for (const seed of seeds(SEEDS))
   test(`H13: lookups and iterations agree with a Map, through merges (seed ${seed})`, async (t) => {
     const { write, tables } = await start(t);
     const random = randomFrom(seed);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { BY_PATH, revisionKey } from "../../../services/history/packs/key-order.js";
 import type { PackRef } from "../../../services/history/packs/pack.js";
 import type { PackFile } from "../../../services/history/packs/pack-file.js";
 import { PackHints } from "../../../services/history/packs/pack-hints.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
+import { fc } from "../../support/properties.js";
 
 const keyOf = (path: string): string => revisionKey(BY_PATH.prefixOf(path as FilePath), 1);
 const packOf = ([first = "", last = ""]: readonly string[]) => ({ ...({ name: first } as PackRef), first, last });

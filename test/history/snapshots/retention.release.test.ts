@@ -13,6 +13,7 @@ import { Timeline } from "../../../services/read/query/timeline.js";
 import { Rng } from "../../locks/leases/rng.js";
 import { type Core, toWrite, World } from "../../support/core.js";
 import { until } from "../../support/eventually.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { put, retire } from "../cold/fixture.js";
 import { at } from "../deltas/edits.js";
 import { FAST, forgetAtOnce, numbersOf, purge } from "../forget/fixture.js";
@@ -20,7 +21,6 @@ import { assertTidy, pack, policy, prune, textOf, upTo } from "../kept.js";
 import { snap, textIn } from "./fixture.js";
 
 const ROUNDS = Number(process.env.SAFEFILE_TEST_ROUNDS ?? 100);
-const SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 
 const keepLeast = (core: Core) => core.history.setPolicies(() => [policy({ last: 1 })]);
 
@@ -44,7 +44,7 @@ async function findingsOf(core: Core): Promise<string[]> {
 
 test("H18: through random changes, merges and retention, each snapshot reads back, and nothing else is kept", async (t) => {
   const core = await (await World.start(t)).core(FAST);
-  const rng = new Rng(SEED);
+  const rng = new Rng(FIRST_SEED);
   const files = ["t/a", "t/b", "t/c", "u"];
   const live = new Map<string, { revision: number; text: string | undefined }>();
   const taken = new Map<Snapshot, typeof live>();

@@ -14,11 +14,11 @@ import { Heads, isDamage } from "../../../services/storage/protocol/heads.js";
 import { listOf, noise } from "../../history/packs/fixture.js";
 import { Rng } from "../../locks/leases/rng.js";
 import { type Core, World } from "../../support/core.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { DIRECT_READS } from "./direct-reads.js";
 import { findingsOf, SMALL, stored } from "./store.js";
 
 const DAMAGES = Number(process.env.SAFEFILE_TEST_DAMAGES ?? 300);
-const SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const SECTOR_BYTES = 512;
 
 interface Written {
@@ -103,7 +103,7 @@ test(`${DAMAGES} damages of journals, objects and packs: each is reported, none 
   );
   assert.equal(targets.length, 8);
 
-  const rng = new Rng(SEED);
+  const rng = new Rng(FIRST_SEED);
   let refusals = 0;
   for (let done = 0; done < DAMAGES; ) {
     const target = rng.of(targets);

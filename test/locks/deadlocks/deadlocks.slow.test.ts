@@ -12,10 +12,10 @@ import { listAll, listServer } from "../../../services/locks/leases/view.js";
 import { randomFrom } from "../../storage/protocol/scheduler.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { leaseRequest } from "../leases/lease-request.js";
 import { runCycles } from "./runs.js";
 
-const SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const SIMULATED = Number(process.env.SAFEFILE_TEST_CIRCLES_SIMULATED ?? 300);
 const CIRCLES = Number(process.env.SAFEFILE_TEST_CIRCLES ?? 10);
 const LIMITS = {
@@ -35,14 +35,15 @@ const POLL_MS = 500;
 const FOUND_MS_MAX = 60_000;
 
 test("a run with the same seed is the same twice", async () => {
-  for (let seed = SEED; seed < SEED + 3; seed++) assert.deepEqual(await runCycles(seed), await runCycles(seed));
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + 3; seed++)
+    assert.deepEqual(await runCycles(seed), await runCycles(seed));
 });
 
-test(`${SIMULATED} simulated runs from seed ${SEED} find every deadlock cycle, and no party gives way without one`, {
+test(`${SIMULATED} simulated runs from seed ${FIRST_SEED} find every deadlock cycle, and no party gives way without one`, {
   timeout: 120_000 + SIMULATED * 500,
 }, async (t) => {
   // Runs in another process, because the hooks of the test runner make each await many times slower.
-  const env = { ...process.env, SEEDS: String(SIMULATED), FROM: String(SEED) };
+  const env = { ...process.env, SEEDS: String(SIMULATED), FROM: String(FIRST_SEED) };
   const main = path.join(import.meta.dirname, "main.js");
   const run = spawn(process.execPath, ["--enable-source-maps", main], { env, stdio: ["ignore", "pipe", "inherit"] });
   t.after(() => run.kill("SIGKILL"));
@@ -87,7 +88,7 @@ test(`in ${CIRCLES} deadlock cycles of 2 to 8 parties over several replicas and 
   timeout: 120_000 + CIRCLES * 20_000,
 }, async (t) => {
   const { all, found } = await parts(t, 3);
-  const random = randomFrom(SEED);
+  const random = randomFrom(FIRST_SEED);
   const pick = <T>(of: readonly T[]): T => of[Math.floor(random() * of.length)] as T;
   const foundMs: number[] = [];
 
@@ -148,7 +149,7 @@ test(`in ${CIRCLES} deadlock cycles of 2 to 8 parties over several replicas and 
   foundMs.sort((left, right) => left - right);
   const late = foundMs.filter((ms) => ms > 2_000).length;
   t.diagnostic(
-    `seed ${SEED}: ${CIRCLES} rounds, ${foundMs.length} circles, found after ${foundMs[foundMs.length >> 1]?.toFixed(0)} ms, ${foundMs.at(-1)?.toFixed(0)} ms at most; ${late} after more than two seconds`,
+    `seed ${FIRST_SEED}: ${CIRCLES} rounds, ${foundMs.length} circles, found after ${foundMs[foundMs.length >> 1]?.toFixed(0)} ms, ${foundMs.at(-1)?.toFixed(0)} ms at most; ${late} after more than two seconds`,
   );
 });
 

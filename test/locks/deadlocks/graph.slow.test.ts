@@ -7,6 +7,7 @@ import type { Target } from "../../../services/locks/leases/target.js";
 import { normalised } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 import { randomFrom } from "../../storage/protocol/scheduler.js";
+import { seeds } from "../../support/seed.js";
 import { LockTable } from "../leases/table.js";
 import { reach, waitsOf } from "../leases/truth.js";
 
@@ -184,7 +185,7 @@ const isStep = (parties: readonly string[], at: number, from: string, to: string
 const RANDOM = 3000;
 test(`in ${RANDOM} random lock tables the edges agree with the conflict rule, and cycles are real, complete and all broken`, () => {
   let circular = 0;
-  for (let seed = 1; seed <= RANDOM; seed++) {
+  for (const seed of seeds(RANDOM)) {
     const random = randomFrom(seed);
     const lines = randomLines(random);
     const graph = waitGraph(lines);

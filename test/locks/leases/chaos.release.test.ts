@@ -9,6 +9,7 @@ import type { FilePath } from "../../../services/model/paths/path.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { until } from "../../support/eventually.js";
 import { type Redis, startRedis } from "../../support/redis.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { ownClocks, stepClock } from "./clocks.js";
 import { leaseRequest } from "./lease-request.js";
 import { reasonOf } from "./reason.js";
@@ -23,7 +24,7 @@ import { LIMITS, Observer, Replicas, start } from "./servers.js";
 const stallMsMax = (limits: LeaseLimits): number => queueMs(limits) + limits.commandTimeoutMs + limits.wakeUpMsMax;
 
 const ROUNDS = Number(process.env.SAFEFILE_TEST_LOCK_FAULTS ?? 1);
-const SEED = Number(process.env.SAFEFILE_TEST_LOCK_FIRST ?? 1);
+const SEED = Number(process.env.SAFEFILE_TEST_LOCK_FIRST ?? FIRST_SEED);
 const CHAOS: LeaseLimits = { ...LIMITS, leaseMs: 2000, commandTimeoutMs: 800 };
 const PATHS = ["a", "a/b", "c"] as FilePath[];
 

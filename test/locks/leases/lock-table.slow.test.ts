@@ -10,12 +10,13 @@ import { conflict, normalised, subtreeTarget, type Target } from "../../../servi
 import type { LeaseId } from "../../../services/model/operation.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { FakeLockTable } from "./fake-lock-table.js";
 import { Rng } from "./rng.js";
 import type { Listed } from "./table.js";
 
 const RUNS = Number(process.env.SAFEFILE_TEST_LOCK_RUNS ?? 150);
-const FIRST = Number(process.env.SAFEFILE_TEST_LOCK_FIRST ?? 1);
+const FIRST = Number(process.env.SAFEFILE_TEST_LOCK_FIRST ?? FIRST_SEED);
 const VERBS = 40;
 const PATHS = ["a", "a/b", "a/b/c", "a/d", "a0", "ab", "é", "\u{1f600}", "\u{fb01}"];
 const LIVES = ["1".repeat(40), "2".repeat(40)];

@@ -22,6 +22,7 @@ import { Cleanup } from "../../support/cleanup.js";
 import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { type Replica, runReplicasAsRoot, startReplica } from "../../support/replica.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { tempVolume } from "../../support/volume.js";
 import { startProxy } from "../proxy.js";
 import { startS3, whyNoS3 } from "../s3.js";
@@ -210,7 +211,7 @@ async function suffer(t: TestContext, mirrorsIn: (cleanup: Cleanup, base: string
   const volume = path.join(base, "volume");
   fs.mkdirSync(volume);
   const disasters = new Disasters(volume, redis.url, await mirrorsIn(cleanup, base));
-  const first = Number(process.env.SAFEFILE_TEST_SAMPLE ?? 0) + 1;
+  const first = FIRST_SEED;
   for (let life = first; life < first + DISASTERS; life++) {
     // Twelve lives have each step with each fault.
     const step = STEPS[life % STEPS.length]!;

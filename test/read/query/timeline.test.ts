@@ -5,6 +5,7 @@ import type { FilePath } from "../../../services/model/paths/path.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { timeAfter } from "../../../services/storage/protocol/clock.js";
 import type { Head } from "../../../services/storage/protocol/heads.js";
+import { seeds } from "../../support/seed.js";
 
 const PATH = "f" as FilePath;
 const START_MS = Date.UTC(2026, 0, 1);
@@ -68,7 +69,7 @@ function history(random: () => number): Made[] {
 }
 
 test("at any time, a path holds the revision of that time, or, where a clock was wrong, the last one dated by a right clock", async () => {
-  for (let seed = 1; seed <= HISTORIES; seed++) {
+  for (const seed of seeds(HISTORIES)) {
     const random = rng(seed);
     const made = history(random);
     const endMs = (made.at(-1)?.trueMs ?? 0) + HOUR_MS;
@@ -136,7 +137,7 @@ function oldVolume(random: () => number) {
 }
 
 test("a revision that an earlier version dated in the future counts as old as its replica's journal, and never as older than it is", async () => {
-  for (let seed = 1; seed <= HISTORIES; seed++) {
+  for (const seed of seeds(HISTORIES)) {
     const random = rng(seed);
     const { made, volume, endMs } = oldVolume(random);
     // The present version continues with right dates.

@@ -20,11 +20,11 @@ import { Takeover } from "../../../services/storage/protocol/takeover.js";
 import { commitHistoryOf } from "../../../services/storage/recovery/history.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { codeOf, unless, type Volume } from "../../../services/volume/volume.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { MemoryManifest } from "./memory-manifest.js";
 import { randomFrom, Scheduler } from "./scheduler.js";
 
 const RUNS = Number(process.env.SAFEFILE_TEST_INTERLEAVINGS ?? 50);
-const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const PATHS = ["p", "q"] as FilePath[];
 const STOP_CHANCE = 0.01;
 /**

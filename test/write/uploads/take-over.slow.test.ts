@@ -14,6 +14,7 @@ import { KeptFiles } from "../../../services/write/uploads/kept-files.js";
 import { keptKey } from "../../../services/write/uploads/kept-name.js";
 import { KeptUpload } from "../../../services/write/uploads/kept-upload.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { seeds } from "../../support/seed.js";
 import { tempVolume } from "../../support/volume.js";
 
 const BYTES = randomBytes(300_000);
@@ -118,7 +119,7 @@ const ROUNDS = 60;
 test(`of three parallel streams of one upload, in ${ROUNDS} orders, at least one commits, and every committed file is complete`, async (t) => {
   const { volume, names, committed } = await start(t);
   let refused = 0;
-  for (let seed = 1; seed <= ROUNDS; seed++) {
+  for (const seed of seeds(ROUNDS)) {
     let state = seed;
     const random = (below: number) => {
       state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;

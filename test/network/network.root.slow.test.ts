@@ -1,0 +1,3 @@
+import { testTwoHosts } from "./two-hosts.js";
+
+testTwoHosts("GlusterFS");

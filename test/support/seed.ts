@@ -1,0 +1,14 @@
+/** The seed of this run of the tests. The runner takes it from the hash of the commit, and prints it. */
+export const RUN_SEED = Number(process.env.SAFEFILE_TEST_SAMPLE ?? 0);
+
+/** Where a test that counts through seeds begins. */
+export const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? RUN_SEED + 1);
+
+export const seeds = (count: number): number[] => Array.from({ length: count }, (_, at) => FIRST_SEED + at);
+
+/**
+ * One in `every` of `items`, and at least one. Which ones depends on `offset` and on the seed of the run. A sample of a
+ * sample reaches all items only if the two numbers have no divisor in common.
+ */
+export const sampleOf = <T>(items: readonly T[], every: number, offset = 0, seed = RUN_SEED): T[] =>
+  items.filter((_item, index) => index % every === (offset + seed) % Math.min(every, items.length));
