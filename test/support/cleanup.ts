@@ -1,5 +1,4 @@
 import type { ChildProcess } from "node:child_process";
-import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** How long an interrupted test may take to end what it has started. */
@@ -27,8 +26,8 @@ export class Cleanup {
     }
   }
 
-  /** Ends everything when the test ends, whether it passed or not. */
-  static of(t: Pick<TestContext, "after">): Cleanup {
+  /** Ends everything when the test ends, whether it passed or not. With `{ after }`, when its file ends. */
+  static of(t: { after(end: () => Promise<void>): void }): Cleanup {
     const cleanup = new Cleanup();
     t.after(() => cleanup.end());
     return cleanup;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { stat, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import type { SafefileClient } from "@safefile/client";
 import type { MutationResult, Revision } from "#gen/common_pb.js";
 import { FileOpsService } from "#gen/file_ops_service_pb.js";
@@ -11,6 +11,8 @@ import { requestSha256 } from "../../services/write/pipeline/request-digest.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
 import { startWorld } from "../support/world.js";
+
+const { client, raw, volume } = await startWorld(Cleanup.of({ after }));
 
 /** Years ago, and with a fraction of a millisecond. */
 const OLD = { seconds: 1_234_567_890n, nanos: 123_456_000 };
@@ -29,8 +31,7 @@ async function timesOf(client: SafefileClient, path: string): Promise<(bigint | 
 /** Times pass through a floating-point number of seconds on their way to the kernel, which rounds them. */
 const isOld = (ns: bigint): boolean => ns > OLD_NS - 1000n && ns < OLD_NS + 1000n;
 
-test("a change gives the file the requested modification time, and its revision reports it", async (t) => {
-  const { client, raw, volume } = await startWorld(Cleanup.of(t));
+test("a change gives the file the requested modification time, and its revision reports it", async () => {
   const data = Buffer.from("text");
   const upload = (updateTime = OLD, uploadId = "") =>
     raw.send(
@@ -80,8 +81,7 @@ test("a change gives the file the requested modification time, and its revision 
     assert.equal((await upload({ seconds: 5n, nanos: 0 }, uploadId)).info?.reason, "REQUEST_ID_REUSED");
 });
 
-test("each revision reports the modification time of its file, also of one from outside", async (t) => {
-  const { client, volume } = await startWorld(Cleanup.of(t));
+test("each revision reports the modification time of its file, also of one from outside", async () => {
   const file = path.join(volume, "file");
   await writeFile(file, "outside");
   await utimes(file, 1_000_000, 1_000_000);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafefileError } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
@@ -21,9 +21,9 @@ async function start(cleanup: Cleanup) {
   return clients as [(typeof clients)[0], (typeof clients)[0]];
 }
 
-test("a restore of a tree and writes below it never interleave, even through different replicas", async (t) => {
-  const cleanup = Cleanup.of(t);
-  const [one, two] = await start(cleanup);
+const [one, two] = await start(Cleanup.of({ after }));
+
+test("a restore of a tree and writes below it never interleave, even through different replicas", async () => {
   const paths = Array.from({ length: FILES }, (_, at) => `tree/${at % 4}/${at}.txt`);
   for (const path of paths) await one.write(path, Buffer.from("old"));
   const time = new Date();
@@ -89,9 +89,7 @@ test("a tree of many files can move while others write to it, and no write is re
   await Promise.all([moving, ...writers]);
 });
 
-test("a file written below a tree while the tree moves is in one place only: moved along, or at the old path afterwards", async (t) => {
-  const cleanup = Cleanup.of(t);
-  const [one, two] = await start(cleanup);
+test("a file written below a tree while the tree moves is in one place only: moved along, or at the old path afterwards", async () => {
   for (let at = 0; at < FILES; at++) await one.write(`from/${at % 4}/${at}.txt`, Buffer.from("old"));
   const stop = new AbortController();
   const said: string[] = [];

@@ -4,7 +4,7 @@ import { createReadStream, existsSync, writeFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import path from "node:path";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import { SafefileClient, type UploadOptions } from "@safefile/client";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -16,6 +16,7 @@ const MIB = 1024 * 1024;
 const BYTES = randomBytes(24 * MIB);
 const timeout = 120_000;
 const CONFIG = { incarnationDeadMs: 600_000, uploadSyncBytes: MIB };
+const cluster = await Cluster.start(Cleanup.of({ after }), 1, CONFIG);
 
 /**
  * A proxy to `address` that cuts the connection after `afterBytes`, up to `cuts` times. `onReached` runs at that byte.
@@ -61,27 +62,26 @@ for (const [what, source, sizeBytes] of [
 ] as const) {
   test(`an upload of ${what} continues after each of three broken connections`, { timeout }, async (t) => {
     const cleanup = Cleanup.of(t);
-    const cluster = await Cluster.start(cleanup, 1, CONFIG);
     const { address, counts } = await flaky(cleanup, cluster.running[0]!.replica.address, 5 * MIB, 3);
     const client = new SafefileClient({ address, retry: { attemptsMax: 3, backoffMsMin: 10 } });
     cleanup.defer(() => client.close());
     const resumed: number[] = [];
     const onResumed = (offset: number) => void resumed.push(offset);
     const size = sizeBytes === undefined ? {} : { sizeBytes };
-    const { revision, replayed } = await client.upload("a.bin", source, { ...size, onResumed });
+    const { revision, replayed } = await client.upload(what, source, { ...size, onResumed });
     assert.deepEqual([counts.cut, revision?.revision, replayed], [3, 1n, false]);
     assert.ok(resumed.length >= 3 && resumed.every((offset, at) => at === 0 || offset >= resumed[at - 1]!));
     // How much arrived depends on buffers along the way, but it grows with each connection.
     assert.ok(resumed.at(-1)! > MIB, `resumed at ${resumed}`);
-    assert.ok((await readFile(path.join(cluster.volume, "a.bin"))).equals(BYTES));
+    assert.ok((await readFile(path.join(cluster.volume, what))).equals(BYTES));
     await until(async () => ((await uploadNames(cluster.volume)).length === 0 ? true : undefined));
   });
 }
 
 test("I7: an upload continues through another replica when the first one is killed", { timeout }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const cluster = await Cluster.start(cleanup, 2, CONFIG);
-  const addresses = cluster.running.map(({ replica }) => replica.address).join(",");
+  const own = await Cluster.start(cleanup, 2, CONFIG);
+  const addresses = own.running.map(({ replica }) => replica.address).join(",");
   const client = new SafefileClient({ address: `ipv4:${addresses}`, retry: { backoffMsMin: 10 } });
   cleanup.defer(() => client.close());
   const stoodAt: number[] = [];
@@ -92,19 +92,18 @@ test("I7: an upload continues through another replica when the first one is kill
     yield BYTES.subarray(10 * MIB);
   }
   const done = client.upload("a.bin", () => source(), { onProgress: (sentBytes) => void stoodAt.push(sentBytes) });
-  await received(cluster.volume, 8 * MIB);
-  await cluster.running[0]!.replica.kill();
+  await received(own.volume, 8 * MIB);
+  await own.running[0]!.replica.kill();
   const before = stoodAt.length;
   kill();
   await done;
   const [lowest] = stoodAt.slice(before).sort((left, right) => left - right);
   assert.ok(lowest !== undefined && lowest >= 8 * MIB, `went on from ${lowest}`);
-  assert.ok((await readFile(path.join(cluster.volume, "a.bin"))).equals(BYTES));
+  assert.ok((await readFile(path.join(own.volume, "a.bin"))).equals(BYTES));
 });
 
 test("a repeated `put` continues where an earlier run was interrupted, and reports that", { timeout }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const cluster = await Cluster.start(cleanup, 1, CONFIG);
   const dir = await tempDir(cleanup);
   await writeFile(path.join(dir, "large"), BYTES);
   const { replica } = cluster.running[0]!;
@@ -145,7 +144,6 @@ test("a repeated `put` continues where an earlier run was interrupted, and repor
 
 test("a digest on demand is computed only to resume and to repeat", { timeout }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const cluster = await Cluster.start(cleanup, 1, CONFIG);
   const client = new SafefileClient({ address: cluster.running[0]!.replica.address });
   cleanup.defer(() => client.close());
   const one = BYTES.subarray(0, 2 * MIB);
@@ -174,7 +172,6 @@ test("a digest on demand is computed only to resume and to repeat", { timeout },
 
 test("`put` writes nothing of a file that changes while it is sent", { timeout }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const cluster = await Cluster.start(cleanup, 1, CONFIG);
   const cwd = await tempDir(cleanup);
   const local = path.join(cwd, "large");
   for (const cuts of [0, 1]) {
@@ -191,7 +188,6 @@ test("`put` writes nothing of a file that changes while it is sent", { timeout }
 
 test("a second `put` uses the bytes that the first left, unless the file has changed", { timeout }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const cluster = await Cluster.start(cleanup, 1, CONFIG);
   const cwd = await tempDir(cleanup);
   const one = BYTES.subarray(0, 2 * MIB);
   const other = BYTES.subarray(2 * MIB, 4 * MIB);

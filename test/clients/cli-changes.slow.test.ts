@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { lstat, mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import test, { type TestContext } from "node:test";
+import test, { after, type TestContext } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
 import { type CliOptions, safefile, tempDir } from "../support/cli.js";
-import { startRedis } from "../support/redis.js";
-import { startReplica } from "../support/replica.js";
-import { snapshotTree, tempVolume } from "../support/volume.js";
+import { snapshotTree } from "../support/volume.js";
+import { startWorld } from "../support/world.js";
+
+const world = await startWorld(Cleanup.of({ after }));
 
 test("append and patch take their input from stdin, a file, flags or a document, and say how to undo the change", async (t) => {
   const { run, json, feed, text, dir } = await start(t);
@@ -77,20 +78,24 @@ test("mv, cp, mkdir and rm -r work on directories, and replace nothing unless to
 
 test("chmod and attr change only attributes, and stat shows them", async (t) => {
   const { run, json, feed, volume } = await start(t);
-  await feed("content", "put", "-", "a");
-  assert.match((await run("chmod", "640", "a")).stdout, /^a is revision 2/);
-  const set = await run("attr", "a", "--set", "tag=one=1", "--set", "gone=x", "--mtime", "2020-02-03T04:05:06Z");
-  assert.match(set.stdout, /^a is revision 3/);
-  assert.equal((await run("attr", "a", "--remove", "gone", "--set", "lines=a\nb")).code, 0);
-  const { mode, mtimeMs, uid, gid } = await lstat(path.join(volume, "a"));
+  await feed("content", "put", "-", "tagged/a");
+  assert.match((await run("chmod", "640", "tagged/a")).stdout, /^tagged\/a is revision 2/);
+  const set = await run("attr", "tagged/a", "--set", "tag=one=1", "--set", "gone=x", "--mtime", "2020-02-03T04:05:06Z");
+  assert.match(set.stdout, /^tagged\/a is revision 3/);
+  assert.equal((await run("attr", "tagged/a", "--remove", "gone", "--set", "lines=a\nb")).code, 0);
+  const { mode, mtimeMs, uid, gid } = await lstat(path.join(volume, "tagged/a"));
   assert.deepEqual([mode & 0o777, mtimeMs], [0o640, Date.UTC(2020, 1, 3, 4, 5, 6)]);
-  const shown = await json("stat", "a");
+  const shown = await json("stat", "tagged/a");
   assert.deepEqual(shown.xattrs, { tag: "one=1", lines: "a\nb" });
   assert.deepEqual([shown.revision, shown.uid, shown.gid], [4, uid, gid]);
-  assert.ok((await run("stat", "a")).stdout.includes(`\nowner     ${uid}:${gid}\n`));
-  assert.match((await run("stat", "a")).stdout, /^xattr {5}tag=one=1\n/m);
-  assert.match((await run("stat", "a")).stdout, /^xattr {5}lines="a\\nb"\n/m);
-  assert.equal("xattrs" in JSON.parse((await run("--json", "ls")).stdout), false, "a list does not know them");
+  assert.ok((await run("stat", "tagged/a")).stdout.includes(`\nowner     ${uid}:${gid}\n`));
+  assert.match((await run("stat", "tagged/a")).stdout, /^xattr {5}tag=one=1\n/m);
+  assert.match((await run("stat", "tagged/a")).stdout, /^xattr {5}lines="a\\nb"\n/m);
+  assert.equal(
+    "xattrs" in JSON.parse((await run("--json", "ls", "tagged")).stdout),
+    false,
+    "a list does not know them",
+  );
 });
 
 test("I17: tx makes all changes of a document or none", async (t) => {
@@ -189,9 +194,11 @@ test("wrong usage exits with 2, names the wrong place and sends nothing", async 
 });
 
 async function start(t: TestContext) {
-  const cleanup = Cleanup.of(t);
-  const [volume, redis, dir] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup }), tempDir(cleanup)]);
-  const { address } = await startReplica({ cleanup, volume, redis: [redis.url] });
+  const dir = await tempDir(Cleanup.of(t));
+  const {
+    volume,
+    replica: { address },
+  } = world;
   const options: CliOptions = { address, cwd: dir };
   const run = (...args: string[]) => safefile(args, options);
   const feed = (stdin: string | Uint8Array, ...args: string[]) => safefile(args, { ...options, stdin });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { type TestContext, test } from "node:test";
+import { after, type TestContext, test } from "node:test";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
 import { until } from "../support/eventually.js";
@@ -17,14 +17,15 @@ const SIZE = { sizeBytes: BigInt(BYTES.length) };
 const UNSIZED = { sizeBytes: undefined as never };
 const timeout = 120_000;
 
-async function start(t: TestContext, replicas = 1, config: Readonly<Record<string, unknown>> = {}) {
+// Frequent flushes keep the test's data small. Only a process that is proven dead may be ended.
+const CONFIG = { uploadSyncBytes: MIB, incarnationDeadMs: 600_000 };
+const common = await Cluster.start(Cleanup.of({ after }), 2, CONFIG);
+
+/** With a number of replicas, the test gets a cluster of its own. */
+async function start(t: TestContext, replicas?: number, config: Readonly<Record<string, unknown>> = {}) {
   const cleanup = Cleanup.of(t);
-  // Frequent flushes keep the test's data small. Only a process that is proven dead may be ended.
-  const cluster = await Cluster.start(cleanup, replicas, {
-    uploadSyncBytes: MIB,
-    incarnationDeadMs: 600_000,
-    ...config,
-  });
+  const cluster = replicas ? await Cluster.start(cleanup, replicas, { ...CONFIG, ...config }) : common;
+  if (!replicas) cleanup.defer(() => common.clients[0]!.remove(NAME.path));
   const { volume } = cluster;
   const stream = (at: number, header: Header = {}) =>
     new UploadStream(cleanup, cluster.running[at]!.replica.address, { ...NAME, ...SIZE, ...header });
@@ -129,7 +130,7 @@ test("repeated bytes are compared and skipped, but different bytes, a gap or an 
 test("I6: a stream that is cancelled before its size_bytes never counts as complete", {
   timeout,
 }, async (t) => {
-  const { cluster, volume, stream } = await start(t);
+  const { cluster, volume, stream } = await start(t, 1);
   // Half of the contents are small enough to stay in memory. All streams run at the same time.
   const cut = Array.from({ length: 60 }, async (_, at) => {
     const sizeBytes = at % 2 ? 1_000 : 300_000;
@@ -177,7 +178,7 @@ test("a complete upload can be committed without sending another chunk", { timeo
 });
 
 test("of two streams with the same upload_id, one commits and the other gets an error", { timeout }, async (t) => {
-  const { stream, isPublished } = await start(t, 2);
+  const { stream, isPublished } = await start(t);
   for (let round = 0; round < 5; round++) {
     const both = [0, 1].map((at) => stream(at, { options: { requestId: `round-${round}-${at}` } as never }));
     const answers = await Promise.all(
