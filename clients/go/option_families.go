@@ -119,7 +119,7 @@ type TransactionOption interface {
 
 // RestoreOption is taken by [Client.StartRestore]: [InVolume], [RequestID], [Priority], [Label], [Labels], [Tree],
 // [KeepExisting], [OverwritePolicy], [KeepTimes], [AllowWriters], [Include], [Exclude], [DeleteExtra], [ToPath],
-// [DryRun], [JobUnderLock], [MakeRoom].
+// [DryRun], [JobUnderLock], [MakeRoom], [UnsavedPaths].
 type RestoreOption interface {
 	RunRestoreOption
 	isRestore()

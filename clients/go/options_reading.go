@@ -173,6 +173,15 @@ func MakeRoom() ScopeOption {
 	return ScopeOption{option: func(s *settings) { s.restore.makeRoom = true }}
 }
 
+// UnsavedPaths is for [Client.StartPlan], after the caller has saved the plan's Dropped contents. It names the live
+// files that could not be read with their listed Etag, and the job does not drop these. Even without a path, a replica
+// before version 0.7 refuses the call.
+func UnsavedPaths(paths ...string) ScopeOption {
+	return ScopeOption{option: func(s *settings) {
+		s.restore.makeRoom, s.restore.unsavedPaths = true, append(s.restore.unsavedPaths, paths...)
+	}}
+}
+
 // Include restores only files that match one of these globs. Only with [Tree].
 func Include(globs ...string) ScopeOption {
 	return ScopeOption{option: func(s *settings) { s.restore.include = append(s.restore.include, globs...) }}

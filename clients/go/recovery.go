@@ -105,6 +105,7 @@ func (c *Client) startRestore(
 		TargetPath: s.restore.targetPath, DryRun: s.restore.dryRun, MakeRoom: s.restore.makeRoom,
 		KeepTimes: s.restore.keepTimes, AllowWriters: s.restore.allowWriters, LockId: s.lockID,
 		RequestId: s.mutation().GetRequestId(), Priority: s.priority, Labels: s.labels,
+		UnsavedPaths: s.restore.unsavedPaths,
 	}
 	if point.apply != nil {
 		point.apply(request)
@@ -147,7 +148,7 @@ func undoPoint(changes *safefilev1.UndoSelector) Point {
 }
 
 // StartPlan starts a job that does exactly what the dry run with this id has listed. Of the options, only [InVolume],
-// [RequestID] and [JobUnderLock] may be given.
+// [RequestID], [JobUnderLock] and [UnsavedPaths] may be given.
 func (c *Client) StartPlan(
 	ctx context.Context, planID string, options ...RestoreOption,
 ) (*safefilev1.StartRestoreResponse, error) {

@@ -72,6 +72,7 @@ type restoreSettings struct {
 	keepTimes    bool
 	allowWriters bool
 	makeRoom     bool
+	unsavedPaths []string
 	include      []string
 	exclude      []string
 	deleteExtra  bool

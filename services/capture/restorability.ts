@@ -59,7 +59,7 @@ export class Restorability {
     if (this.sizeBytes > freeBytes)
       warnings.push(
         `if all files were overwritten, a restore would need up to ${sizeText(Math.ceil(this.sizeBytes))} to keep ` +
-          `what it replaces, and would find ${sizeText(freeBytes)}; free some space, or count on \`restore --make-room\``,
+          `what it replaces, and would find ${sizeText(freeBytes)}; free some space, or count on \`restore --make-room --save-to\``,
       );
     return { directoriesUnrestorable: this.refused, warnings };
   }

@@ -36,7 +36,7 @@ export interface Remarks {
   extraPaths?: readonly string[] | undefined;
   pointNote?: string | undefined;
   room?: RestoreSpace | undefined;
-  /** At how many paths the plan drops a content that is not ruined. Undefined if it drops nothing. */
+  /** At how many paths the plan drops a content whose `signs` are 0. Undefined if it drops nothing. */
   filesPossibleWork?: number | undefined;
 }
 

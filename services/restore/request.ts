@@ -57,6 +57,8 @@ export interface RestoreRequest {
   readonly allowWriters?: boolean;
   /** If space is short, the job may discard contents that other programs wrote after the restore point. */
   readonly makeRoom?: boolean;
+  /** With `planId`: live files that the plan drops, and that this job must not drop. */
+  readonly unsaved?: readonly FilePath[] | undefined;
   readonly include: readonly string[];
   readonly exclude: readonly string[];
   readonly overwrite: Overwrite;

@@ -42,6 +42,8 @@ export interface Step extends RestoreItem {
   readonly roomBytes?: number;
   /** The live file is replaced or deleted without being saved as a revision (`--make-room`). */
   readonly discards?: boolean;
+  /** With `discards`, in a job that applies a dry run: the file as that has listed it. */
+  readonly listed?: ListedFile | undefined;
   /** A revision that has the bytes of the live file, which another program has moved or copied here. */
   readonly sameAs?: RevisionId;
   /** Undefined when the path stays as it is. */
@@ -112,6 +114,7 @@ export const itemOf = ({
   liveBytes: _liveBytes,
   roomBytes: _roomBytes,
   discards: _discards,
+  listed: _listed,
   sameAs: _sameAs,
   serves: _serves,
   makesParent: _makesParent,
@@ -147,20 +150,30 @@ export interface DirectoryState {
   readonly names?: string;
 }
 
+/** The state in which the planner saw a live file that it drops. */
+export interface ListedFile {
+  readonly etag: string;
+  /** In decimal. */
+  readonly ctimeNs: string;
+  readonly links: number;
+}
+
 /** A content that another program wrote, and that `--make-room` discards. */
 export interface Drop {
   readonly path: FilePath;
   /** The revision to discard, or 0 for the live file. */
   readonly revision: number;
   readonly operation?: OperationId;
+  /** Set for a live file, except in plans up to version 0.6.0. */
+  readonly listed?: ListedFile;
   /** This is the path's newest revision, so it can be erased only after the restore has added a newer one. */
   readonly isNewest?: boolean;
   readonly sizeBytes: number;
   /** The space that the content takes in the history, or would take if it were saved. */
   readonly savedBytes: number;
-  /** Above 0 if the content is ruined. */
+  /** Above 0 if the content is ruined in the way of the accident. */
   readonly signs: number;
-  /** The index of its verdict in `VERDICTS`. Plans of version 0.5.0 lack it. */
+  /** A value of `WORTH`. It counts only while the drops are chosen: older plans have other values, or none. */
   readonly worth?: number;
   /** It shares its blocks with the drop before it, so both go or neither. */
   readonly joins?: boolean;

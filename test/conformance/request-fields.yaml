@@ -36,7 +36,11 @@ exceptions:
     fields: [ListIncidentsRequest]
   - why: "`start_job` takes the generated message."
     clients: [rust]
-    fields: [StartRestoreRequest.keep_times, StartRestoreRequest.allow_writers, StartRestoreRequest.make_room]
+    fields:
+      - StartRestoreRequest.keep_times
+      - StartRestoreRequest.allow_writers
+      - StartRestoreRequest.make_room
+      - StartRestoreRequest.unsaved_paths
   - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
     clients: [go, python, java, rust]
     fields: [WriteFilesRequest, AdoptFileRequest, RebuildIndexRequest, CheckExcludesRequest]

@@ -3,8 +3,23 @@ import type { Plant } from "./plants.js";
 
 const CANDIDATES = { file: "services/restore/space/candidates.js", suite: "make room" } as const;
 const STORED = { file: "services/history/purge/stored-drops.js", suite: "make room" } as const;
+const LISTED = { file: "services/restore/space/listed-drops.js", suite: "make room" } as const;
 
 export const MAKE_ROOM_PLANTS: readonly Plant[] = [
+  {
+    ...LISTED,
+    name: "make-room trusts the etag of a listed file",
+    text: "stat.links >= links",
+    planted: "false",
+    says: /has dropped what was not listed/,
+  },
+  {
+    ...LISTED,
+    name: "make-room ignores the unsaved paths",
+    text: "kept.has(step.path)",
+    planted: "false",
+    says: /has dropped what was not saved/,
+  },
   {
     ...CANDIDATES,
     name: "make-room does not ask who made a revision",

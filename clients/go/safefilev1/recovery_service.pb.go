@@ -1558,10 +1558,17 @@ type StartRestoreRequest struct {
 	// not pass them, and may outlast them. A replica before version 0.5 ignores them.
 	FencingLockIds []string `protobuf:"bytes,21,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
-	// the surest damage first. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
+	// in an order that is a guess. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
 	// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo. A replica before version
 	// 0.5 ignores it and drops nothing, so files may fail with VOLUME_FULL.
-	MakeRoom      bool `protobuf:"varint,60,opt,name=make_room,json=makeRoom,proto3" json:"make_room,omitempty"`
+	//
+	// To lose nothing, make a dry run, save each content in `dropped`, and start the plan with `unsaved_paths`. Beside
+	// `plan_id`, this field adds no drop. It makes a replica before version 0.7 answer INVALID_ARGUMENT.
+	MakeRoom bool `protobuf:"varint,60,opt,name=make_room,json=makeRoom,proto3" json:"make_room,omitempty"`
+	// The live files among the plan's drops that the caller has not saved, at most 1,000. The job drops none of them: it
+	// leaves one that has changed, and keeps any other as a revision. Only with both `plan_id` and `make_room`, so that a
+	// replica which would ignore this field refuses the call.
+	UnsavedPaths  []string `protobuf:"bytes,61,rep,name=unsaved_paths,json=unsavedPaths,proto3" json:"unsaved_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1767,6 +1774,13 @@ func (x *StartRestoreRequest) GetMakeRoom() bool {
 	return false
 }
 
+func (x *StartRestoreRequest) GetUnsavedPaths() []string {
+	if x != nil {
+		return x.UnsavedPaths
+	}
+	return nil
+}
+
 type isStartRestoreRequest_Point interface {
 	isStartRestoreRequest_Point()
 }
@@ -1793,7 +1807,8 @@ type StartRestoreRequest_Undo struct {
 
 type StartRestoreRequest_PlanId struct {
 	// The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed
-	// since is reported as LEFT. Beside it, only `volume`, `request_id` and `lock_id` may be set.
+	// since is reported as LEFT. Beside it, only `volume`, `request_id`, the locks, `make_room` and `unsaved_paths` may
+	// be set.
 	PlanId string `protobuf:"bytes,17,opt,name=plan_id,json=planId,proto3,oneof"`
 }
 
@@ -1960,10 +1975,11 @@ type RestoreProgress struct {
 	ContentsDropped int64 `protobuf:"varint,61,opt,name=contents_dropped,json=contentsDropped,proto3" json:"contents_dropped,omitempty"`
 	// Their sizes, added up.
 	BytesDropped int64 `protobuf:"varint,62,opt,name=bytes_dropped,json=bytesDropped,proto3" json:"bytes_dropped,omitempty"`
-	// Only in WatchRestore: those that were dropped since the progress before, at most 500.
+	// Only in WatchRestore: those that were dropped since the progress before, at most 500. Paths that the caller may not
+	// read are left out, so compare the number with `contents_dropped`.
 	Dropped []*DroppedContent `protobuf:"bytes,63,rep,name=dropped,proto3" json:"dropped,omitempty"`
-	// At how many paths the plan drops a content that is not `damaged`, and so may be somebody's work. It is set before
-	// the first drop. Unset if the plan drops nothing, and from a replica before version 0.6.
+	// At how many paths the plan drops a content that is not `damaged`. Zero does not mean that no work is dropped. It is
+	// set before the first drop. Unset if the plan drops nothing, and from a replica before version 0.6.
 	FilesPossibleWork *int64 `protobuf:"varint,64,opt,name=files_possible_work,json=filesPossibleWork,proto3,oneof" json:"files_possible_work,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -2327,8 +2343,11 @@ type DroppedContent struct {
 	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Its size in bytes.
 	SizeBytes int64 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// True if it showed evidence of damage. Otherwise it may have been somebody's work.
-	Damaged       bool `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// True if it shows evidence of damage, and shares the pattern of the accident. This is a guess: it may still be work.
+	Damaged bool `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// For a live file: the etag that the plan saw. A read with another etag does not have this content. Empty for a
+	// revision, and from a replica before version 0.7.
+	Etag          string `protobuf:"bytes,5,opt,name=etag,proto3" json:"etag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2389,6 +2408,13 @@ func (x *DroppedContent) GetDamaged() bool {
 		return x.Damaged
 	}
 	return false
+}
+
+func (x *DroppedContent) GetEtag() string {
+	if x != nil {
+		return x.Etag
+	}
+	return ""
 }
 
 // One file or directory of a restore. Missing directories are created; existing ones stay as they are.
@@ -6406,7 +6432,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\tlast_only\x18\x05 \x01(\bR\blastOnly\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x97\a\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -6434,7 +6460,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\rallow_writers\x18\x12 \x01(\bR\fallowWriters\x12\x17\n" +
 	"\alock_id\x18\x13 \x01(\tR\x06lockId\x12(\n" +
 	"\x10fencing_lock_ids\x18\x15 \x03(\tR\x0efencingLockIds\x12\x1b\n" +
-	"\tmake_room\x18< \x01(\bR\bmakeRoom\x1a9\n" +
+	"\tmake_room\x18< \x01(\bR\bmakeRoom\x12#\n" +
+	"\runsaved_paths\x18= \x03(\tR\funsavedPaths\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
@@ -6498,13 +6525,14 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"free_bytes\x18\x02 \x01(\x03R\tfreeBytes\x12\x1d\n" +
 	"\n" +
 	"kept_bytes\x18\x03 \x01(\x03R\tkeptBytes\x12\x12\n" +
-	"\x04fits\x18\x04 \x01(\bR\x04fits\"y\n" +
+	"\x04fits\x18\x04 \x01(\bR\x04fits\"\x8d\x01\n" +
 	"\x0eDroppedContent\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x03R\tsizeBytes\x12\x18\n" +
-	"\adamaged\x18\x04 \x01(\bR\adamaged\"\xbe\x02\n" +
+	"\adamaged\x18\x04 \x01(\bR\adamaged\x12\x12\n" +
+	"\x04etag\x18\x05 \x01(\tR\x04etag\"\xbe\x02\n" +
 	"\vRestoreItem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.safefile.v1.RestoreActionR\x06action\x12\x1a\n" +

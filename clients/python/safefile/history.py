@@ -275,11 +275,25 @@ class History:
         return self._start(request, options)
 
     def start_plan(
-        self, plan_id: str, *, request_id: str | None = None, lock_id: str | None = None, **options: Unpack[CallOptions]
+        self,
+        plan_id: str,
+        *,
+        request_id: str | None = None,
+        lock_id: str | None = None,
+        unsaved_paths: Sequence[StrPath] | None = None,
+        **options: Unpack[CallOptions],
     ) -> v1.StartRestoreResponse:
-        """Starts a job that does exactly what the dry run with this id has listed."""
+        """Starts a job that does exactly what the dry run with this id has listed.
+
+        A caller that has saved the plan's `dropped` contents gives `unsaved_paths`: the live files that it could not
+        read with their listed `etag`. The job does not drop these. A replica before version 0.7 refuses even an empty
+        list.
+        """
         request = requests.start_restore(self._volume(options), "", {"request_id": request_id, "lock_id": lock_id})
         request.plan_id = plan_id
+        if unsaved_paths is not None:
+            request.make_room = True
+            request.unsaved_paths.extend(paths_of(unsaved_paths))
         return self._start(request, options)
 
     def watch_restore(

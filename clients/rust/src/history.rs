@@ -204,7 +204,7 @@ impl Client {
     }
 
     /// Starts a restore, an undo or a plan with any field of the request, such as `allow_writers`, `keep_times`,
-    /// `make_room`, `lock_id`, or `dry_run` for an undo. An empty request id becomes a random one.
+    /// `make_room`, `unsaved_paths`, `lock_id`, or `dry_run` for an undo. An empty request id becomes a random one.
     pub async fn start_job(
         &self,
         mut request: v1::StartRestoreRequest,

@@ -28,6 +28,7 @@ import { pages } from "./pages.js";
 import { checkPointKeys } from "./point.js";
 import { checkDryRun, refusal } from "./refusal.js";
 import {
+  type PlanOptions,
   type Point,
   pointOf,
   type RestoreOptions,
@@ -272,10 +273,7 @@ export abstract class HistoryCalls {
   }
 
   /** Starts a job that does exactly what the dry run with this id has listed. */
-  startPlan(
-    planId: string,
-    options: CallOptions & Pick<RestoreOptions, "requestId" | "lockId"> = {},
-  ): Promise<v1.StartRestoreResponse> {
+  startPlan(planId: string, options: PlanOptions = {}): Promise<v1.StartRestoreResponse> {
     return this.#start("", { case: "planId", value: planId }, options);
   }
 

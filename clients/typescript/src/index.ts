@@ -69,6 +69,7 @@ export type { AsOf } from "./point.js";
 export { type Access, type Environment, ProfileError } from "./profiles.js";
 export { newRequestId } from "./request-id.js";
 export type {
+  PlanOptions,
   RestoreOptions,
   RestoreWaitOptions,
   UndoChanges,

@@ -36,7 +36,7 @@ export interface RestoreOptions extends CallOptions {
   /**
    * Normally a restore backs up the files that it replaces. If the volume is too full for that, this option permanently
    * discards what other programs wrote after `asOf`. Progress messages list the discarded content in `dropped`. Needs
-   * the permission `administer`.
+   * the permission `administer`. To lose nothing, save what a dry run lists, and call `startPlan` with `unsavedPaths`.
    */
   readonly makeRoom?: boolean;
   readonly include?: readonly string[];
@@ -53,6 +53,14 @@ export interface RestoreOptions extends CallOptions {
   readonly requestId?: string;
   readonly priority?: number;
   readonly labels?: Readonly<Record<string, string>>;
+}
+
+export interface PlanOptions extends CallOptions, Pick<RestoreOptions, "requestId" | "lockId"> {
+  /**
+   * For a caller that has saved the plan's `dropped` contents: the live files that it could not read with their listed
+   * `etag`. The job does not drop these. Even with an empty list, a replica before version 0.7 refuses the call.
+   */
+  readonly unsavedPaths?: readonly string[];
 }
 
 export interface WatchOptions extends Pick<CallOptions, "signal"> {
@@ -102,7 +110,7 @@ export function restoreRequest(
   path: string,
   volume: string,
   point: Point,
-  options: Omit<RestoreOptions, "asOf">,
+  options: Omit<RestoreOptions, "asOf"> & PlanOptions,
   fencingLockIds: string[],
 ): StartRestoreRequest {
   checkDryRun(options, "dryRun");
@@ -113,7 +121,8 @@ export function restoreRequest(
     point,
     overwritePolicy: policyOf(options.overwrite),
     allowWriters: options.allowWriters ?? false,
-    makeRoom: options.makeRoom ?? false,
+    makeRoom: options.makeRoom ?? options.unsavedPaths !== undefined,
+    unsavedPaths: [...(options.unsavedPaths ?? [])],
     include: [...(options.include ?? [])],
     exclude: [...(options.exclude ?? [])],
     deleteExtra: options.deleteExtra ?? false,

@@ -78,11 +78,12 @@ export function toProgress(view: RestoreView, rights: Rights, drops: readonly Dr
     filesPossibleWork: progress.filesPossibleWork === undefined ? undefined : BigInt(progress.filesPossibleWork),
     dropped: drops
       .filter(({ path }) => rights.mayRead(path))
-      .map(({ path, revision, sizeBytes, signs }) => ({
+      .map(({ path, revision, sizeBytes, signs, listed }) => ({
         path,
         revision: BigInt(revision),
         sizeBytes: BigInt(sizeBytes),
         damaged: signs > 0,
+        etag: listed?.etag ?? "",
       })),
     filesExamined: BigInt(progress.filesExamined),
     filesPerSecond: progress.filesPerSecond,

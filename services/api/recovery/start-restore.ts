@@ -41,6 +41,9 @@ const POLICIES: Readonly<Record<OverwritePolicy, Overwrite>> = {
   [OverwritePolicy.IF_NEWER]: "if-newer",
 };
 
+/** The paths are stored in the job's file, which each listing of jobs reads. */
+const UNSAVED_PATHS_MAX = 1_000;
+
 export const readOverwrite = (policy: OverwritePolicy, field = "overwrite_policy"): Overwrite =>
   POLICIES[policy] ?? refuse(field, "is a value that this server does not know");
 
@@ -115,12 +118,15 @@ async function readPlan(sent: StartRestoreRequest, planId: string, restores: Res
     "plan_id",
     "lock_id",
     "fencing_lock_ids",
+    "make_room",
+    "unsaved_paths",
     sent.overwritePolicy === OverwritePolicy.ALWAYS && "overwrite_policy",
   ];
   const extra = StartRestoreRequestSchema.fields.find(
     (field) => !allowed.includes(field.name) && isFieldSet(sent, field),
   );
   if (extra) refuse(extra.name, "is not allowed with plan_id: the plan has its own options");
+  const unsaved = readUnsaved(sent);
   const { job, status } = await restores.find(planId, followedBy(context));
   if (!job.request.dryRun) throw new RestoreStateError(planId, "is no dry run", "give the id of one");
   if (job.request.archive)
@@ -129,7 +135,18 @@ async function readPlan(sent: StartRestoreRequest, planId: string, restores: Res
     throw new RestoreStateError(planId, "has not listed a whole plan", "wait for its end, or make a new dry run");
   const planned = askedOf(job);
   context.rights.admit(planned);
-  return { shown: { ...planned, dryRun: false, point: sent.point }, read: { ...job.request, dryRun: false, planId } };
+  return {
+    shown: { ...planned, dryRun: false, point: sent.point, unsavedPaths: sent.unsavedPaths },
+    read: { ...job.request, dryRun: false, planId, unsaved },
+  };
+}
+
+function readUnsaved({ unsavedPaths, makeRoom }: StartRestoreRequest): FilePath[] | undefined {
+  if (unsavedPaths.length === 0) return undefined;
+  if (!makeRoom) refuse("unsaved_paths", "is allowed only with make_room");
+  if (unsavedPaths.length > UNSAVED_PATHS_MAX)
+    refuse("unsaved_paths", `has more than ${UNSAVED_PATHS_MAX} paths: make a new dry run`);
+  return unsavedPaths.map((path) => canonicalPath(path, "unsaved_paths"));
 }
 
 async function readCause(undo: UndoSelector, restores: Restores, context: CallContext): Promise<Cause> {
@@ -187,6 +204,7 @@ async function readRestore(
     refuse("delete_extra", "is allowed only with tree, and not with target_path or NEVER");
   if (request.makeRoom && (target || request.point.case === "undo"))
     refuse("make_room", "is not allowed with target_path or undo");
+  if (request.unsavedPaths.length > 0) refuse("unsaved_paths", "is allowed only with plan_id");
   return {
     path,
     tree,

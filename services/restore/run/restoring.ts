@@ -16,6 +16,7 @@ import type { RestoreDependencies } from "../dependencies.js";
 import { RestoreIntents } from "../intents.js";
 import { type RestoreJob, requestIdOf, requestPrefixOf } from "../job.js";
 import { NOT_EMPTY } from "../plan/layout.js";
+import { isTouchedSince } from "../space/listed-drops.js";
 import { failed, isFileState, left, type Step, type StepChange, stateOf } from "../step.js";
 import { inTransaction } from "../transactions.js";
 import { DROPPED, UNDO_TO } from "../undo/undo-history.js";
@@ -100,6 +101,15 @@ export class Restoring {
     const blocked = new Set<Step>();
     for (const step of this.blocked.size > 0 ? steps : [])
       if (await this.blocked.has(step.serves ?? step.path)) blocked.add(step);
+    await eachOf(
+      steps.filter(({ listed }) => listed),
+      BATCH,
+      (step) =>
+        this.isTouched(step).then(
+          (isTouched) => isTouched && blocked.add(step),
+          () => blocked.add(step),
+        ),
+    );
     const others = await filterInSlices(steps, (step) => {
       if (blocked.has(step) || !intents.allows(step)) return false;
       const intent = step.after ? undefined : intents.planned(step);
@@ -113,6 +123,11 @@ export class Restoring {
       await eachOf(batch, BATCH, (step, at) => prepare(step, at).catch(() => undefined));
     }
     return ready;
+  }
+
+  /** Whether the step would discard another content than the one that its dry run has listed. */
+  private async isTouched({ path, discards, listed }: Step): Promise<boolean> {
+    return Boolean(discards && listed && isTouchedSince(listed, await this.dependencies.volume.peek(path)));
   }
 
   /**
@@ -186,6 +201,7 @@ export class Restoring {
       return isStale ? left(step, SINCE_PLAN) : step;
     }
     this.intents.permit(step);
+    if (await this.isTouched(step)) return left(step, SINCE_PLAN);
     const origin = await this.awaitedBy(step);
     if (origin) return left(step, `it was moved here from ${origin}, which did not come back`);
     const intent = await this.intents.of(step, change);

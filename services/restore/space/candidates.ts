@@ -12,13 +12,14 @@ import type { RestoreJob } from "../job.js";
 import type { Drop } from "../step.js";
 import type { Cost } from "./cost.js";
 import { originalOf } from "./moves.js";
+import { AccidentPattern, namingOf } from "./pattern.js";
 import { Samples } from "./samples.js";
 import { inOrderOfWorth, type JudgedDrop } from "./worth.js";
 
 /** About this many revisions are measured, or erased, in one batch. */
 export const STORED_DROPS_MAX = 20_000;
 
-type Found = Omit<JudgedDrop, "verdict">;
+type Found = Omit<JudgedDrop, "traits">;
 
 /** What other programs have done at one path since the point. */
 interface Changed {
@@ -73,12 +74,18 @@ export class Candidates {
       await replaced.update(path, (others = []) =>
         others.some((each) => keyOf(each) === keyOf(original)) ? others : [...others, original].slice(0, ORIGINALS_MAX),
       );
-    const judged = readable(
-      changed,
-      async ({ found, original }) =>
-        found[0] && this.judged(found, [original ?? [], (await replaced.get(found[0].drop.path)) ?? []].flat()),
+    using judged = await spill.listOf(
+      readable(
+        changed,
+        async ({ found, original }) =>
+          found[0] && this.judged(found, [original ?? [], (await replaced.get(found[0].drop.path)) ?? []].flat()),
+      ),
     );
-    return await inOrderOfWorth(spill, this.weighed(judged));
+    let vanished = -replaced.size;
+    for await (const { missing } of changed) if (missing) vanished += 1;
+    const traits = mapped(flattened(judged), (each) => each.traits);
+    const pattern = await AccidentPattern.of(spill, traits, vanished);
+    return await inOrderOfWorth(spill, this.weighed(judged), pattern);
   }
 
   private async judged(found: readonly Found[], originals: readonly Original[]): Promise<JudgedDrop[]> {
@@ -92,7 +99,10 @@ export class Candidates {
     const judged: JudgedDrop[] = [];
     for (const each of found) {
       const others = before.filter((original) => keyOf(original) !== keyOf(each.drop));
-      judged.push({ ...each, verdict: verdictOf(await sampleOf(each.drop), others) });
+      const sample = await sampleOf(each.drop);
+      const names = others.map(({ path }) => path);
+      const verdicts = { verdict: verdictOf(sample, others), look: verdictOf(sample, []) };
+      judged.push({ ...each, traits: { ...verdicts, ...namingOf(sample.path, names) } });
     }
     return judged;
   }
@@ -140,7 +150,8 @@ export class Candidates {
     const unstored = (cost?.kept || sameAs) && live?.type === "file" ? { ...live, path } : undefined;
     if (cost && unstored && this.isAfterPoint(path, Number(unstored.ctimeNs / 1_000_000n), !!then)) {
       const twin = sameAs && (await revisions.find(sameAs.path, sameAs.revision));
-      const drop = { path, revision: 0, sizeBytes: unstored.sizeBytes, savedBytes: cost.kept };
+      const listed = { etag: cost.step.seen ?? "", ctimeNs: `${unstored.ctimeNs}`, links: unstored.links };
+      const drop = { path, revision: 0, listed, sizeBytes: unstored.sizeBytes, savedBytes: cost.kept };
       found.push({ drop, group: twin ? groupOf(twin.sha256) : `live ${cost.linked?.inode ?? `/${path}`}` });
     }
     const good = then && originalOf(then);

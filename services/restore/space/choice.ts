@@ -7,8 +7,8 @@ import { blank, type Drop, isFileState, type Step } from "../step.js";
 import { type Cost, recordBytesOf } from "./cost.js";
 import type { TargetDisk } from "./disks.js";
 import { Forecast } from "./forecast.js";
+import { WORTH } from "./pattern.js";
 import { fits } from "./refusal.js";
-import { SOUND } from "./worth.js";
 
 /**
  * Extra free space to aim for when `--make-room` chooses contents to discard (drop). It covers what is written between
@@ -45,15 +45,15 @@ async function* numbered(drops: Items<Drop>): AsyncGenerator<[Drop, Candidate]> 
   let at = -1;
   for await (const drop of drops) {
     if (!drop.joins) at += 1;
-    yield [drop, { at, worth: drop.worth ?? SOUND, savedBytes: drop.savedBytes }];
+    yield [drop, { at, worth: drop.worth ?? WORTH.sound, savedBytes: drop.savedBytes }];
   }
 }
 
 /**
  * Chooses the contents that `--make-room` drops. Changes nothing.
  *
- * The candidates are sorted by worth and then by size. Invariant: a content is dropped only together with all contents
- * of less worth, and only if those do not suffice. Among equals, a binary search finds how many of the largest must go.
+ * The candidates are sorted by worth (worth.ts). Invariant: a content is dropped only together with all contents
+ * of less worth, and only if those do not suffice. Among equals, a binary search finds how many of the first must go.
  *
  * The lists may be on disk. So `of` attaches the candidates to their steps in advance, and each try of the search only
  * reads `steps` and `older` sequentially. The choice is stored in the plan. A job that applies a dry run, or resumes on
@@ -102,11 +102,12 @@ export class DropChoice {
 
   /** Chooses as little worth as makes the restore fit. If even all candidates are not enough, it chooses all. */
   async choose(): Promise<Chosen> {
-    for (let worth = 0; worth <= SOUND; worth++) {
+    for (let worth = 0; worth <= WORTH.sound; worth++) {
       const all: Chosen = (each) => each.worth <= worth;
       if (!fits((await this.forecast(all)).space())) continue;
-      // Only ruined contents are dropped to leave space for the next capture.
-      if (worth === 0) return (await this.fewest(worth, (disk) => this.spareBytes + captureBytesOf(disk))) ?? all;
+      // Only the contents that the accident has ruined are dropped to leave space for the next capture.
+      if (worth === WORTH.accident)
+        return (await this.fewest(worth, (disk) => this.spareBytes + captureBytesOf(disk))) ?? all;
       return (await this.fewest(worth, () => this.spareBytes)) ?? (await this.fewest(worth, () => 0)) ?? all;
     }
     return ALL;

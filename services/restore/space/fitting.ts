@@ -14,6 +14,7 @@ import { ALL, captureBytesOf, DropChoice } from "./choice.js";
 import { type Cost, costOf } from "./cost.js";
 import { TargetDisk } from "./disks.js";
 import { Forecast } from "./forecast.js";
+import { asListed } from "./listed-drops.js";
 import { withMoves } from "./moves.js";
 import { fits, type RestoreSpace } from "./refusal.js";
 import { Samples } from "./samples.js";
@@ -84,7 +85,8 @@ export class Fitting {
     const drops = await spill.listOf(choice.dropsOf(chosen));
     using work = spill.set<FilePath>();
     await work.setAll(mapped(drops, (drop) => (drop.signs > 0 ? undefined : ([drop.path, true] as const))));
-    return { room, batches, drops, filesPossibleWork: drops.length > 0 ? work.size : undefined };
+    const guarded = listed ? await asListed(spill, batches, drops, job.request.unsaved) : batches;
+    return { room, batches: guarded, drops, filesPossibleWork: drops.length > 0 ? work.size : undefined };
   }
 
   private inWindows<Item>(items: Items<Item>, costsOf: (some: readonly Item[]) => Promise<Cost[]>): Items<Cost> {

@@ -32,9 +32,10 @@ export function noSpaceForRestore(
     return new VolumeFullError(undefined, what, {}, `free ${needed - free} inodes and try again`);
   }
   const mayMakeRoom = !makeRoom && !undo && !archive && target === undefined;
-  const dropping = ", or restore with --make-room, which drops what other programs wrote after the point";
   const metadata: Record<string, string> = mayMakeRoom ? { remedy: "make_room" } : {};
-  const adviceFor = (amount: string) => `free ${amount} and try again${mayMakeRoom ? dropping : ""}`;
+  const size = space ? ` (about ${sizeText(space.neededBytes - space.freeBytes)} or more)` : "";
+  const saving = `restore with --make-room --save-to DIRECTORY, which moves what does not fit${size} to another disk, or `;
+  const adviceFor = (amount: string) => `${mayMakeRoom ? saving : ""}free ${amount} and try again`;
   if (!space)
     return new VolumeFullError(
       undefined,

@@ -72,7 +72,10 @@ test("I4: a restore that does not fit is refused; with make-room it drops the da
   write("ruined", noise(2));
   write("edited", photo(3));
   const refused = await restore(5, { makeRoom: false });
-  assert.match(String(refused.error?.message), /needs .* Nothing was changed; .* --make-room/);
+  assert.match(
+    String(refused.error?.message),
+    /needs .* Nothing was changed; restore with --make-room --save-to .* KiB or more/,
+  );
   assert.deepEqual([refused.plan, (await restore(99, { dryRun: true })).dropped], [undefined, []]);
   const plan = await restore(5, { dryRun: true });
   const done = await restore(5, { planId: plan.id });
@@ -117,7 +120,9 @@ test("the names of one file are dropped together, also for an alarm without a co
   for (const name of "abcd") write(name, noise());
   await now();
   const good = await snapshot("alarm", { is: "good state", incident: "1", finding }, false);
-  const { error, dropped } = await restore(3.5, { snapshot: good, asOfMs: good.timeMs });
+  const point = { snapshot: good, asOfMs: good.timeMs };
+  const plan = await restore(3.5, { ...point, dryRun: true });
+  const { error, dropped } = await restore(3.5, { ...point, planId: plan.id });
   assert.deepEqual([error, dropped.length], [undefined, 8]);
   assert(before.equals(fs.readFileSync(at("second-a"))));
   assert.equal(fs.statSync(at("a")).nlink, 2);
@@ -162,6 +167,52 @@ test("ruined contents go first, then those without a verdict, and sound ones las
   }
   const order = ["undefined: ", "0: a.jpg.id-7.locked", "1: a.jpg.id-7.locked,x", "2: a.jpg.id-7.locked,x,new.jpg"];
   assert.deepEqual([...seen], order);
+});
+
+const archive = (mib: number) => Buffer.concat([Buffer.alloc(2048), noise(mib)]);
+
+/** What the accident makes of `a.jpg`, and the work that has replaced `work.jpg`. Each work has the verdict "ruined". */
+const ACCIDENTS: Record<string, readonly [(stem: string) => string, string, Buffer]> = {
+  "an archive beside files with a suffix": [(stem) => `${stem}.jpg.locked`, "work.tar", archive(2)],
+  "an encrypted file beside files with another suffix": [(stem) => `${stem}.jpg.locked`, "work.jpg.gpg", noise(2)],
+  "a conversion beside files with random suffixes": [(stem) => `${stem}.jpg.x${stem}`, "work.jxl", noise(2)],
+  "a conversion beside files with random names": [(stem) => `0x${stem}`, "work.jxl", noise(2)],
+  "a conversion in place": [(stem) => `${stem}.jpg`, "work.jpg", archive(2)],
+};
+
+for (const [what, [nameOf, work, bytes]] of Object.entries(ACCIDENTS))
+  test(`what differs from the accident goes last: ${what}`, async (t) => {
+    const names = ["a.jpg", "b.jpg", "c.jpg", "work.jpg"];
+    const { at, write, restore } = await fixture(t, Object.fromEntries(names.map((name) => [name, 1])));
+    const written = new Map([..."abc"].map((stem): [string, Buffer] => [nameOf(stem), noise()])).set(work, bytes);
+    for (const [name, content] of written) write(name, content);
+    for (const name of names) if (!written.has(name)) fs.rmSync(at(name));
+    const { drops } = await restore(4, { dryRun: true });
+    assert.deepEqual([drops.length > 0, drops.filter(({ path }) => path === `top/${work}`)], [true, []]);
+  });
+
+test("I4: a plan never drops what was written after its dry run, even with the old size and time", async (t) => {
+  const { at, write, restore } = await fixture(t, { a: 1 });
+  const work = noise();
+  write("a", noise());
+  fs.utimesSync(at("a"), 1, 1);
+  const { id, dropped } = await restore(2, { dryRun: true });
+  await now();
+  write("a", work);
+  fs.utimesSync(at("a"), 1, 1);
+  const { progress } = await restore(2, { planId: id });
+  assert(work.equals(fs.readFileSync(at("a"))), "it has dropped what was not listed");
+  assert.deepEqual([dropped, progress.filesLeft], [["top/a@0"], 1]);
+});
+
+test("I4: a plan never drops what its caller has not saved", async (t) => {
+  const { write, restore, isKept, assertBack } = await fixture(t, { a: 1 });
+  write("a", noise());
+  const plan = await restore(2, { dryRun: true });
+  const done = await restore(2, { planId: plan.id, unsaved: ["top/a" as FilePath] });
+  assert(await isKept("a", 2), "it has dropped what was not saved");
+  assert.deepEqual([plan.dropped, done.dropped], [["top/a@0"], []]);
+  assertBack();
 });
 
 test("moved and copied files are kept without a second copy of their bytes", async (t) => {

@@ -1,4 +1,5 @@
 /** Honest work and damage on a share, drawn from a seed. It knows which contents are honest, and which ruined. */
+import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
@@ -40,10 +41,14 @@ export class Story {
   }
 
   work(): void {
-    const kind = this.pick(["new", "new", "edit", "move", "copy"]);
+    const kind = this.pick(["new", "new", "edit", "move", "copy", "archive", "convert"]);
     const file = this.pick(filesIn(this.top).filter((each) => this.honest.has(digestOf(each))));
     if (kind === "new" || !file) {
       this.tell("new", this.create(this.pick(FOLDERS), 3));
+      return;
+    }
+    if (kind === "archive" || kind === "convert") {
+      this.tell(kind, this.convert(file, kind === "archive"));
       return;
     }
     const target = path.join(file, "..", `sub${this.count++}`, path.basename(file));
@@ -91,6 +96,17 @@ export class Story {
     }
   }
 
+  /** Replaces a file with a larger one of the same stem, in a format whose magic number the classifier lacks. */
+  private convert(file: string, isArchive: boolean): string {
+    const target = file.replace(/\.\w+$/, `.${this.count++}.${isArchive ? "tar" : "bmp"}`);
+    if (isArchive) execFileSync("tar", ["-cf", target, "--mtime=@0", "-C", path.dirname(file), path.basename(file)]);
+    else fs.writeFileSync(target, Buffer.concat([Buffer.alloc(1078, "BM\0\0"), this.bytes(300_000)]));
+    this.honest.add(digestOf(target));
+    fs.rmSync(file);
+    this.settled.delete(file);
+    return target;
+  }
+
   private create(folder: string, scale = 1): string {
     fs.mkdirSync(`${this.top}/${folder}`, { recursive: true });
     return this.write(`${this.top}/${folder}/${1000 + this.count++}.${this.pick(["jpg", "jpg", "txt"])}`, scale);
@@ -103,7 +119,7 @@ export class Story {
     return file;
   }
 
-  private bytes(sizeBytes: number): Buffer {
+  bytes(sizeBytes: number): Buffer {
     return noise(`${this.seed} ${this.count++}`, sizeBytes);
   }
 

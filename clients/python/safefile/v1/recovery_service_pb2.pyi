@@ -276,7 +276,7 @@ class UndoSelector(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., operation_id: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_only: _Optional[bool] = ...) -> None: ...
 
 class StartRestoreRequest(_message.Message):
-    __slots__ = ("volume", "path", "tree", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "make_room")
+    __slots__ = ("volume", "path", "tree", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "make_room", "unsaved_paths")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -306,6 +306,7 @@ class StartRestoreRequest(_message.Message):
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
     FENCING_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
     MAKE_ROOM_FIELD_NUMBER: _ClassVar[int]
+    UNSAVED_PATHS_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     tree: bool
@@ -328,7 +329,8 @@ class StartRestoreRequest(_message.Message):
     lock_id: str
     fencing_lock_ids: _containers.RepeatedScalarFieldContainer[str]
     make_room: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., make_room: _Optional[bool] = ...) -> None: ...
+    unsaved_paths: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., make_room: _Optional[bool] = ..., unsaved_paths: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class StartRestoreResponse(_message.Message):
     __slots__ = ("restore_id", "restore", "request_id", "trace_id")
@@ -429,16 +431,18 @@ class RestoreRoom(_message.Message):
     def __init__(self, needed_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., kept_bytes: _Optional[int] = ..., fits: _Optional[bool] = ...) -> None: ...
 
 class DroppedContent(_message.Message):
-    __slots__ = ("path", "revision", "size_bytes", "damaged")
+    __slots__ = ("path", "revision", "size_bytes", "damaged", "etag")
     PATH_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
     DAMAGED_FIELD_NUMBER: _ClassVar[int]
+    ETAG_FIELD_NUMBER: _ClassVar[int]
     path: str
     revision: int
     size_bytes: int
     damaged: bool
-    def __init__(self, path: _Optional[str] = ..., revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., damaged: _Optional[bool] = ...) -> None: ...
+    etag: str
+    def __init__(self, path: _Optional[str] = ..., revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., damaged: _Optional[bool] = ..., etag: _Optional[str] = ...) -> None: ...
 
 class RestoreItem(_message.Message):
     __slots__ = ("path", "action", "revision", "source_revision", "size_bytes", "error", "type", "note", "unsteady")

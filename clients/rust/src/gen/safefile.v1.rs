@@ -4686,11 +4686,19 @@ pub struct StartRestoreRequest {
     #[prost(string, repeated, tag="21")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
-    /// the surest damage first. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
+    /// in an order that is a guess. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
     /// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo. A replica before version
     /// 0.5 ignores it and drops nothing, so files may fail with VOLUME_FULL.
+    ///
+    /// To lose nothing, make a dry run, save each content in `dropped`, and start the plan with `unsaved_paths`. Beside
+    /// `plan_id`, this field adds no drop. It makes a replica before version 0.7 answer INVALID_ARGUMENT.
     #[prost(bool, tag="60")]
     pub make_room: bool,
+    /// The live files among the plan's drops that the caller has not saved, at most 1,000. The job drops none of them: it
+    /// leaves one that has changed, and keeps any other as a revision. Only with both `plan_id` and `make_room`, so that a
+    /// replica which would ignore this field refuses the call.
+    #[prost(string, repeated, tag="61")]
+    pub unsaved_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The point to go back to. INVALID_ARGUMENT when it is not set.
     #[prost(oneof="start_restore_request::Point", tags="4, 5, 16, 17, 20")]
     pub point: ::core::option::Option<start_restore_request::Point>,
@@ -4715,7 +4723,8 @@ pub mod start_restore_request {
         #[prost(message, tag="16")]
         Undo(super::UndoSelector),
         /// The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed
-        /// since is reported as LEFT. Beside it, only `volume`, `request_id` and `lock_id` may be set.
+        /// since is reported as LEFT. Beside it, only `volume`, `request_id`, the locks, `make_room` and `unsaved_paths` may
+        /// be set.
         #[prost(string, tag="17")]
         PlanId(::prost::alloc::string::String),
         /// The name of a snapshot, as in Point. Paths that it excludes stay as they are. With delete_extra, so do files that it
@@ -4847,11 +4856,12 @@ pub struct RestoreProgress {
     /// Their sizes, added up.
     #[prost(int64, tag="62")]
     pub bytes_dropped: i64,
-    /// Only in WatchRestore: those that were dropped since the progress before, at most 500.
+    /// Only in WatchRestore: those that were dropped since the progress before, at most 500. Paths that the caller may not
+    /// read are left out, so compare the number with `contents_dropped`.
     #[prost(message, repeated, tag="63")]
     pub dropped: ::prost::alloc::vec::Vec<DroppedContent>,
-    /// At how many paths the plan drops a content that is not `damaged`, and so may be somebody's work. It is set before
-    /// the first drop. Unset if the plan drops nothing, and from a replica before version 0.6.
+    /// At how many paths the plan drops a content that is not `damaged`. Zero does not mean that no work is dropped. It is
+    /// set before the first drop. Unset if the plan drops nothing, and from a replica before version 0.6.
     #[prost(int64, optional, tag="64")]
     pub files_possible_work: ::core::option::Option<i64>,
 }
@@ -4884,9 +4894,13 @@ pub struct DroppedContent {
     /// Its size in bytes.
     #[prost(int64, tag="3")]
     pub size_bytes: i64,
-    /// True if it showed evidence of damage. Otherwise it may have been somebody's work.
+    /// True if it shows evidence of damage, and shares the pattern of the accident. This is a guess: it may still be work.
     #[prost(bool, tag="4")]
     pub damaged: bool,
+    /// For a live file: the etag that the plan saw. A read with another etag does not have this content. Empty for a
+    /// revision, and from a replica before version 0.7.
+    #[prost(string, tag="5")]
+    pub etag: ::prost::alloc::string::String,
 }
 /// One file or directory of a restore. Missing directories are created; existing ones stay as they are.
 #[derive(Clone, PartialEq, ::prost::Message)]

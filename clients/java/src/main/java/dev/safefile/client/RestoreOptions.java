@@ -80,6 +80,15 @@ public final class RestoreOptions extends AbstractCallOptions<RestoreOptions> {
         return this;
     }
 
+    /**
+     * For `startPlan`, after the caller has saved the plan's dropped contents: the live files that it could not read
+     * with their listed etag. The job does not drop these. A replica before version 0.7 refuses even an empty list.
+     */
+    public RestoreOptions unsavedPaths(Collection<String> paths) {
+        request.setMakeRoom(true).addAllUnsavedPaths(paths);
+        return this;
+    }
+
     /** Act under this lock of the caller. The job fails if the lock ends before it does. */
     public RestoreOptions lockId(String id) {
         request.setLockId(Failures.guard("lock_id", id));
