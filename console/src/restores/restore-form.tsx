@@ -88,7 +88,8 @@ export function RestoreForm({ args }: { args: Arguments }) {
           <label class="switch">
             <input type="checkbox" checked={makeRoom} onChange={(event) => setMakeRoom(event.currentTarget.checked)} />
             <span>
-              Make room <small>If space is short, drops for good what other programs wrote since then.</small>
+              Make room{" "}
+              <small>If space is short, lists what other programs wrote since then, to save elsewhere or drop.</small>
             </span>
           </label>
         )}

@@ -24,7 +24,7 @@ import { ActionProblem, Loaded, Notice, Problem } from "../parts/status.js";
 import { Badge, PathLink, Sentence, type Tone } from "../parts/text.js";
 import { Caveats } from "./caveats.js";
 import { preview, start, withPoint } from "./plan.js";
-import { ConfirmDrops, Dropped, type Drops, noDrops, noteDrops, PossibleWork, Room } from "./room.js";
+import { ConfirmDrops, Dropped, type Drops, DropWarning, noDrops, noteDrops, Room } from "./room.js";
 import { hasEnded, Point, State, titleOf } from "./summary.js";
 
 /** The actions that are listed, in their order. */
@@ -111,7 +111,7 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
       {!error && restore.progress?.incompleteError && (
         <Notice tone="warn">{restore.progress.incompleteError.message}</Notice>
       )}
-      {restore.progress && <PossibleWork progress={restore.progress} />}
+      {asks && restore.progress && <DropWarning planId={restoreId} progress={restore.progress} />}
       {started.warnings.map((warning) => (
         <Notice key={warning} tone="warn">
           {warning}
@@ -129,7 +129,12 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
       {restore.progress && <Progress progress={restore.progress} isPreview={isPreview} />}
       <Room restore={restore} />
       {isAsking && restore.progress && (
-        <ConfirmDrops progress={restore.progress} action={action} onClose={() => setIsAsking(false)} />
+        <ConfirmDrops
+          planId={restoreId}
+          progress={restore.progress}
+          action={action}
+          onClose={() => setIsAsking(false)}
+        />
       )}
       {Boolean(restore.progress?.contentsDropped) && <Dropped drops={seen.drops} isPreview={isPreview} />}
       <Card title={isPreview ? "What would change" : "What changed"}>

@@ -13,8 +13,8 @@ import { preview } from "./plan.js";
 export type Drops = Readonly<Record<"unsure" | "damaged", Group<DroppedContent & Searchable>>>;
 
 export const noDrops = (): Drops => ({
-  unsure: groupOf("May be somebody's work", "bad"),
-  damaged: groupOf("Damaged", "warn"),
+  unsure: groupOf("Most likely to be work", "bad"),
+  damaged: groupOf("Looks damaged", "warn"),
 });
 
 export function noteDrops(drops: Drops, { dropped }: RestoreProgress): void {
@@ -43,8 +43,8 @@ export function MakeRoom({ wanted }: { wanted: Parameters<typeof preview>[0] }) 
   return (
     <Notice tone="info">
       <p>
-        An administrator can make room: the restore then keeps what fits, and drops the rest of what other programs
-        wrote.
+        An administrator can make room: the restore then keeps what fits, and the rest of what other programs wrote is
+        saved to another disk, or else dropped for good. A preview shows how much that is.
       </p>
       {mayAdminister && (
         <button type="button" aria-busy={action.isBusy} onClick={action.run}>
@@ -63,7 +63,9 @@ export const Dropped = ({ drops, isPreview }: { drops: Drops; isPreview: boolean
       columns={{
         Path: ({ path }) => <PathLink path={path} />,
         Content: ({ revision }) => (revision > 0n ? `revision ${revision}` : "never stored"),
-        Evidence: ({ damaged }) => <Badge tone={damaged ? "warn" : "bad"}>{damaged ? "Damaged" : "None"}</Badge>,
+        Guess: ({ damaged }) => (
+          <Badge tone={damaged ? "warn" : "bad"}>{damaged ? "Looks damaged" : "May be work"}</Badge>
+        ),
         Size: ({ sizeBytes }) => bytes(sizeBytes),
       }}
       right={["Size"]}
@@ -72,14 +74,34 @@ export const Dropped = ({ drops, isPreview }: { drops: Drops; isPreview: boolean
   </Card>
 );
 
-export const PossibleWork = ({ progress: { filesPossibleWork: files } }: { progress: RestoreProgress }) =>
-  files === undefined ? null : (
-    <Notice tone={files > 0n ? "bad" : "info"}>This drops {counted(files, "file")} that may be somebody's work.</Notice>
-  );
+/** The way to apply a preview that loses nothing, and what the other way costs. */
+export const DropWarning = ({ planId, progress }: { planId: string; progress: RestoreProgress }) => (
+  <>
+    <Notice tone="info">
+      <p>
+        To lose nothing, run <code>safefile apply-plan {planId} --save-to DIRECTORY</code>. It first copies all that
+        would be dropped, and needs {bytes(progress.bytesDropped)} on another disk.
+      </p>
+    </Notice>
+    <Notice tone="bad">
+      If you apply the preview here, all dropped contents are gone for good. Their order is a guess: any of them may be
+      somebody's work.
+    </Notice>
+  </>
+);
 
-export const ConfirmDrops = ({ progress, ...rest }: { progress: RestoreProgress; action: Action; onClose(): void }) => (
+export const ConfirmDrops = ({
+  planId,
+  progress,
+  ...rest
+}: {
+  planId: string;
+  progress: RestoreProgress;
+  action: Action;
+  onClose(): void;
+}) => (
   <Dialog title="Drop data to make room?" verb="Drop and restore" {...rest}>
-    <PossibleWork progress={progress} />
+    <DropWarning planId={planId} progress={progress} />
     <p class="muted">
       In all, it drops {counted(progress.contentsDropped, "content")} of other programs, with{" "}
       {bytes(progress.bytesDropped)}. No undo brings them back.

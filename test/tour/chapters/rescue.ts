@@ -26,7 +26,7 @@ export const rescue: Chapter = {
     const refused = await run(alarm.command.replace(/^safefile /, ""), { code: 1 });
     const cure = `${/`safefile (restore .* --make-room)/.exec(refused.stderr)?.[1]} --yes`;
     assert.match((await run(cure, { code: 1 })).stderr, /administer/);
-    assert.match((await admin(cure)).stdout, /^dropped .* of photos\/\d+\.jpg \(.*, damaged\)$/m);
+    assert.match((await admin(cure)).stdout, /^dropped .* of photos\/\d+\.jpg \(.*, looks damaged\)$/m);
     await shows("photos", good);
     assert.match((await admin("audit --path photos --json")).stdout, /dropped to make room/);
     await admin(`close-incident ${incidentId}`);

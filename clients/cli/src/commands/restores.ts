@@ -15,7 +15,12 @@ Examples:
   safefile restore notes.txt --revision 3  # an earlier revision
   safefile restore team --as-of 10:30 --dry-run
   safefile restore team --snapshot nightly --delete-extra --keep-times
-What a restore replaces or deletes stays as a revision, unless --make-room drops it.`;
+  safefile restore team --snapshot nightly --make-room --save-to /mnt/spare/rescue
+What a restore replaces or deletes stays as a revision, unless --make-room drops it.
+Without --save-to, a dropped content is gone for good.`;
+
+const saveTo = () =>
+  new Option("--save-to <directory>", "first copy all that --make-room drops to this local directory, on another disk");
 
 /** Adds the commands that bring many files back. */
 export function addRestores(program: Command, { connected, around }: Invocation): void {
@@ -40,10 +45,12 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     )
     .option("--allow-writers", "do not lock the tree; files that others change meanwhile are left alone")
     .addOption(
-      new Option("--make-room", "if space is short, drop for good what other programs wrote after the point").conflicts(
-        ["to", "revision"],
-      ),
+      new Option("--make-room", "if space is short, drop what other programs wrote after the point").conflicts([
+        "to",
+        "revision",
+      ]),
     )
+    .addOption(saveTo().conflicts(["to", "revision"]))
     .option("--yes", "with --make-room: do not ask")
     .option("--dry-run", "only print what would be done")
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
@@ -62,6 +69,7 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .description("do what a dry run of restore or undo listed; files that have changed since are left alone")
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
     .option("--no-watch", "start the job and return")
+    .addOption(saveTo())
     .option("--yes", "for a plan of --make-room: do not ask")
     .addOption(underLock())
     .action(connected(applyPlan));

@@ -28,7 +28,7 @@ export const space: Check = {
     if ((blocks - bavail) * bsize > freeBytes && (await mayHoldMore(scratch, freeBytes)))
       return warn(
         seen,
-        "The files may take more than is free. If all were overwritten, their restore would need --make-room; `safefile status` has the figures.",
+        "The files may take more than is free. If all were overwritten, their restore would need --make-room --save-to; `safefile status` has the figures.",
       );
     return freeBytes < FREE_BYTES_MIN || (counted && ffree < FREE_INODES_MIN)
       ? warn(

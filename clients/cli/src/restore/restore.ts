@@ -14,7 +14,8 @@ import { shownName } from "../names.js";
 import { Reasons } from "../reasons.js";
 import { itemDocument, nameOf, progressDocument, sizeText } from "../shown.js";
 import { treeExcludes, withoutRepeats } from "../tree-excludes.js";
-import { confirmDrops, proposeMakeRoom, spaceLines } from "./space.js";
+import { checkSaveTo, saveDrops, tooOldToSave } from "./save-drops.js";
+import { confirmDrops, proposeMakeRoom, savingLine, spaceLines } from "./space.js";
 import { checkComplete, checkFinished, followJob } from "./watch.js";
 
 export interface RestoreFlags extends PointFlags {
@@ -28,6 +29,7 @@ export interface RestoreFlags extends PointFlags {
   readonly overwrite: RestoreOptions["overwrite"];
   readonly allowWriters?: boolean;
   readonly makeRoom?: boolean;
+  readonly saveTo?: string;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly requestId?: string;
@@ -44,6 +46,9 @@ const VERBS: Readonly<Partial<Record<RestoreAction, readonly [done: string, plan
 
 /** Actions that a dry run counts but does not print, so that it lists only changes. */
 const QUIET: ReadonlySet<RestoreAction> = new Set([RestoreAction.UNCHANGED, RestoreAction.KEPT]);
+
+/** Saving can take hours. If others fill the volume meanwhile, `--save-to` makes up to this many plans. */
+const PLANS_MAX = 3;
 
 /** `restore PATH` to a point in the past. Retries as a tree if the service reports that the path is a directory. */
 export async function restoreAt(context: CommandContext, typed: string, flags: RestoreFlags): Promise<void> {
@@ -68,19 +73,16 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
         return client.startRestore(path, { ...options, tree: true });
       });
   };
-  const asks = flags.makeRoom && !flags.yes && !flags.dryRun;
-  const planId = asks ? await planWithDrops(context, start) : undefined;
-  if (planId) {
-    await confirmDrops(context, planId);
-    return await applyPlan(context, planId, { ...flags, yes: true });
-  }
+  const { saveTo } = flags;
+  await checkSaveTo(context, flags);
+  const plansFirst = flags.makeRoom && !flags.dryRun && (saveTo !== undefined || !flags.yes);
+  if (plansFirst && (await restoreByPlan(context, start, flags))) return;
   let started: StartRestoreResponse | undefined;
   try {
-    // `asks` means that the user must confirm before --make-room drops any data. If it is set here, the dry run found
-    // nothing to drop, so no question was asked. Turn `makeRoom` off then: if free space has shrunk since, the real run
-    // must not drop data without confirmation.
-    started = await start(asks ? { makeRoom: false } : {});
-    if (flags.makeRoom && !asks && !started.restore?.request?.makeRoom)
+    // If `plansFirst` is set here, the dry run found nothing to drop. Turn `makeRoom` off then: if free space has shrunk
+    // since, the job must not drop data that nobody has saved or confirmed.
+    started = await start(plansFirst ? { makeRoom: false } : {});
+    if (flags.makeRoom && !plansFirst && !started.restore?.request?.makeRoom)
       context.output.doubt(path, "this replica is too old for --make-room, and drops nothing");
     await showStarted(context, started, flags);
   } catch (error) {
@@ -90,27 +92,42 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
 }
 
 /**
- * Makes a dry run that lists the data which `--make-room` would drop to free space. Returns the id of that dry run, or
- * undefined if nothing would be dropped.
+ * Makes a dry run of `--make-room`, saves its drops or asks about them, and applies exactly that plan. Returns false, and
+ * changes nothing, if nothing would be dropped.
  */
-async function planWithDrops(
+async function restoreByPlan(
   context: CommandContext,
   start: (more: Partial<RestoreOptions>) => Promise<StartRestoreResponse>,
-): Promise<string | undefined> {
-  if (!context.output.isAttended)
+  flags: RestoreFlags,
+): Promise<boolean> {
+  const { client, output, signal } = context;
+  const savesDrops = flags.saveTo !== undefined;
+  if (!savesDrops && !output.isAttended)
     throw new CliError(
-      "--make-room drops data for good. Nothing was done; try --dry-run, then give --yes.",
+      "--make-room drops data for good. Nothing was done; give --save-to DIRECTORY to save that data first, or try --dry-run and give --yes to its apply-plan.",
       EXIT.usage,
     );
-  const { restoreId } = await start({ dryRun: true, requestId: undefined });
-  const last = await listDrops(context, restoreId);
-  await checkFinished(context, restoreId, last);
-  if (last.room?.fits === false) checkComplete(restoreId, last, {});
-  return last.contentsDropped > 0n ? restoreId : undefined;
+  for (let plans = 1; ; plans++) {
+    const { restoreId: planId } = await start({ dryRun: true, requestId: undefined });
+    const last = await listDrops(context, planId, savesDrops);
+    await checkFinished(context, planId, last);
+    if (last.room?.fits === false) checkComplete(planId, last, {});
+    if (last.contentsDropped === 0n) return false;
+    if (!savesDrops) await confirmDrops(context, planId);
+    const started = await startPlan(context, planId, flags);
+    try {
+      await showStarted(context, started, flags);
+      return true;
+    } catch (error) {
+      if (!savesDrops || plans === PLANS_MAX || !(error instanceof CliError) || signal.aborted) throw error;
+      if ((await client.getRestore(started.restoreId, { signal })).progress?.room?.fits !== false) throw error;
+      output.note("The volume has less free space than the plan found, so a new plan is made.");
+    }
+  }
 }
 
-const listDrops = (context: CommandContext, planId: string) =>
-  followJob(context, planId, { label: "plan", dryRun: true, notableOnly: true }, async () => {});
+const listDrops = (context: CommandContext, planId: string, savesDrops = false) =>
+  followJob(context, planId, { label: "plan", dryRun: true, notableOnly: true, savesDrops }, async () => {});
 
 /** Whether an option is given that only a directory takes. */
 const isAboutTree = ({ tree, include, exclude, excludeFrom, deleteExtra }: RestoreFlags): boolean =>
@@ -120,18 +137,32 @@ const isAboutTree = ({ tree, include, exclude, excludeFrom, deleteExtra }: Resto
 export async function applyPlan(
   context: CommandContext,
   planId: string,
-  flags: Pick<RestoreFlags, "requestId" | "lockId" | "watch" | "yes">,
+  flags: Pick<RestoreFlags, "requestId" | "lockId" | "watch" | "yes" | "saveTo">,
 ): Promise<void> {
+  await checkSaveTo(context, flags);
+  if (flags.saveTo === undefined && !flags.yes) await confirmDrops(context, planId, () => listDrops(context, planId));
+  await showStarted(context, await startPlan(context, planId, flags), flags);
+}
+
+/** Starts the job of a plan. With `saveTo`, it first saves what the plan drops. */
+async function startPlan(
+  context: CommandContext,
+  planId: string,
+  { requestId, lockId, saveTo }: Pick<RestoreFlags, "requestId" | "lockId" | "saveTo">,
+): Promise<StartRestoreResponse> {
   const { client, signal } = context;
-  const { requestId, lockId } = flags;
-  if (!flags.yes) await confirmDrops(context, planId, () => listDrops(context, planId));
-  await showStarted(context, await client.startPlan(planId, { requestId, lockId, signal }), flags);
+  const unsavedPaths = saveTo === undefined ? undefined : await saveDrops(context, planId, saveTo);
+  return await client.startPlan(planId, { requestId, lockId, unsavedPaths, signal }).catch((error: unknown) => {
+    const isOld =
+      error instanceof SafefileError && error.reason === "ARGUMENT_INVALID" && error.metadata.field === "make_room";
+    throw isOld ? tooOldToSave() : error;
+  });
 }
 
 async function showStarted(
   context: CommandContext,
   { restoreId, restore: started }: StartRestoreResponse,
-  flags: Pick<RestoreFlags, "dryRun" | "watch">,
+  flags: Pick<RestoreFlags, "dryRun" | "watch" | "saveTo">,
 ): Promise<void> {
   const { output } = context;
   for (const warning of withoutRepeats(started?.warnings)) output.doubt(started?.request?.path ?? "", warning);
@@ -145,17 +176,18 @@ async function showStarted(
   }
   await output.item({ event: "started", restoreId });
   output.note(`restore ${restoreId}${flags.dryRun ? " (dry run: nothing is changed)" : ""}`);
-  await watchRestore(context, restoreId, { dryRun: flags.dryRun ?? false, isPlan: flags.dryRun ?? false });
+  const { dryRun = false, saveTo } = flags;
+  await watchRestore(context, restoreId, { dryRun, isPlan: dryRun, saveTo });
 }
 
 /** `watch-restore RESTORE_ID`. `restore` does the same unless --no-watch is given. */
 export async function watchRestore(
   context: CommandContext,
   restoreId: string,
-  flags: { readonly dryRun?: boolean; readonly isPlan?: boolean; readonly cursor?: string },
+  flags: { readonly dryRun?: boolean; readonly isPlan?: boolean; readonly cursor?: string; readonly saveTo?: string },
 ): Promise<void> {
   const { output } = context;
-  const { dryRun = await isDryRun(context, restoreId), isPlan, cursor = "" } = flags;
+  const { dryRun = await isDryRun(context, restoreId), isPlan, cursor = "", saveTo } = flags;
   const notes = new Reasons();
   const failures = new Reasons();
   let named = 0n;
@@ -163,7 +195,7 @@ export async function watchRestore(
   const last = await followJob(
     context,
     restoreId,
-    { label: "restore", cursor, notableOnly, dryRun },
+    { label: "restore", cursor, notableOnly, dryRun, savesDrops: saveTo !== undefined && !dryRun },
     async (item, seen) => {
       const isFew = item.note === "" || notes.add(item.path, shownName(item.note));
       const isShown = dryRun ? !QUIET.has(item.action) : item.action === RestoreAction.LEFT && isFew;
@@ -179,12 +211,14 @@ export async function watchRestore(
   if (last.filesFailed + last.filesLeft > named && cursor === "") output.note(`safefile: ${HIDDEN}`);
   await output.item({ event: "end", restoreId, ...progressDocument(last) }, summary(last, dryRun));
   for (const line of remarksOn(last, dryRun)) output.note(`safefile: ${line}`);
-  for (const line of spaceLines(last, dryRun)) output.note(line);
+  for (const line of spaceLines(last, dryRun, saveTo)) output.note(line);
   const hasChanges = last.filesRestored + last.filesDeleted > 0n;
   if (hasChanges && !dryRun && last.contentsDropped === 0n)
     output.note(`${output.proposal`undo --restore ${restoreId}`} takes this back`);
   await checkFinished(context, restoreId, last);
-  if (hasChanges && isPlan && last.room?.fits !== false)
+  const hasDrops = last.contentsDropped > 0n;
+  if (isPlan && hasDrops) output.note(savingLine(context, restoreId, last, saveTo));
+  if (hasChanges && isPlan && last.room?.fits !== false && !(hasDrops && saveTo))
     output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);
   checkComplete(restoreId, last, {
     nothing_selected:

@@ -1,6 +1,6 @@
 /**
- * Output about the disk space that a restore needs, and about `--make-room`. That option frees space by permanently
- * dropping content that other programs wrote after the point being restored.
+ * Output about the disk space that a restore needs, and about `--make-room`. That option frees space by dropping
+ * content that other programs wrote after the point being restored.
  */
 import { type DroppedContent, type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
 import { type CommandContext, count } from "../command-context.js";
@@ -13,57 +13,72 @@ import { sizeText } from "../shown.js";
 const REPEATED =
   "snapshot asOf asOfOperation tree include exclude excludeFrom deleteExtra keepTimes allowWriters lockId dryRun";
 
-const workLine = (files: bigint, verb: string): string =>
-  `${count(Number(files), "file")} that may be somebody's work ${verb} dropped for good`;
+const WARNING = [
+  "All dropped contents are gone for good, unless they were saved first, as by --save-to.",
+  "Their order is a guess: any of them may be somebody's work.",
+];
 
-/** Prints what a job drops: first how much may be work, then the damaged contents, and at the end the possible work. */
+export const contentName = ({ path, revision }: DroppedContent): string =>
+  `${revision > 0n ? `revision ${revision}` : "the unstored content"} of ${shownName(path)}`;
+
+/** Prints what a job drops: a warning, then the contents that look damaged, and at the end the others. */
 export class DropReport {
   private hasBegun = false;
-  private readonly work: DroppedContent[] = [];
+  private readonly others: DroppedContent[] = [];
 
   constructor(
     private readonly output: CommandContext["output"],
     private readonly dryRun: boolean,
+    /** The command saves the contents, and names each one then. */
+    private readonly savesDrops: boolean,
   ) {}
 
-  async add({ dropped, filesPossibleWork }: RestoreProgress): Promise<void> {
-    const { output, dryRun } = this;
-    if (filesPossibleWork !== undefined && !this.hasBegun) {
-      this.hasBegun = true;
-      if (!output.json) await output.item({}, workLine(filesPossibleWork, dryRun ? "would be" : "will be"));
-    }
+  async add({ dropped }: RestoreProgress): Promise<void> {
+    const { output } = this;
+    if (dropped.length === 0 || (this.savesDrops && (this.dryRun || !output.json))) return;
+    if (!this.hasBegun && !output.json) await output.item({}, ...WARNING);
+    this.hasBegun = true;
     for (const each of dropped)
       if (each.damaged || output.json) await this.show(each);
-      else this.work.push(each);
+      else this.others.push(each);
   }
 
   async end(): Promise<void> {
-    if (this.work.length > 0) await this.output.item({}, "", "These may be somebody's work:");
-    for (const each of this.work) await this.show(each);
+    if (this.others.length > 0) await this.output.item({}, "", "These are the most likely to be somebody's work:");
+    for (const each of this.others) await this.show(each);
   }
 
-  private show({ path, revision, sizeBytes, damaged }: DroppedContent): Promise<void> {
-    const what = revision > 0n ? `revision ${revision}` : "the unstored content";
-    const facts = `${sizeText(Number(sizeBytes))}, ${damaged ? "damaged" : "no sign of damage"}`;
+  private show(content: DroppedContent): Promise<void> {
+    const { path, revision, sizeBytes, damaged } = content;
     return this.output.item(
       { event: "dropped", path, revision: Number(revision), sizeBytes: Number(sizeBytes), damaged },
-      `${this.dryRun ? "would drop" : "dropped"} ${what} of ${shownName(path)} (${facts})`,
+      `${this.dryRun ? "would drop" : "dropped"} ${contentName(content)} (${sizeText(Number(sizeBytes))}${damaged ? ", looks damaged" : ""})`,
     );
   }
 }
 
-export function spaceLines(progress: RestoreProgress, dryRun: boolean): string[] {
-  const { room, contentsDropped, bytesDropped, filesPossibleWork } = progress;
-  const lines = dryRun && filesPossibleWork !== undefined ? [workLine(filesPossibleWork, "would be")] : [];
+export function spaceLines(progress: RestoreProgress, dryRun: boolean, saveTo?: string): string[] {
+  const { room, contentsDropped, bytesDropped } = progress;
+  const lines: string[] = [];
   if (dryRun && room?.fits && room.neededBytes > 0n)
     lines.push(
       `needs ${sizeText(Number(room.neededBytes))} of free space, and finds ${sizeText(Number(room.freeBytes))}`,
     );
   const contents = `${count(Number(contentsDropped), "content")} of other programs`;
+  const fate = saveTo === undefined ? "dropped for good" : `moved to ${shownName(saveTo)}`;
   if (contentsDropped > 0n)
-    lines.push(`${contents} ${dryRun ? "would be " : ""}dropped for good; ${sizeText(Number(bytesDropped))}`);
+    lines.push(`${contents} ${dryRun ? "would be " : ""}${fate}; ${sizeText(Number(bytesDropped))}`);
   return lines;
 }
+
+/** The command that applies a dry run and loses nothing, with the space that it needs. */
+export const savingLine = (
+  { output }: CommandContext,
+  planId: string,
+  { bytesDropped }: RestoreProgress,
+  saveTo = "DIRECTORY",
+): string =>
+  `${output.proposal`apply-plan ${planId} --save-to ${saveTo}`} saves them first, and needs ${sizeText(Number(bytesDropped))} on another disk`;
 
 /**
  * Asks the user to confirm if applying the dry run `planId` would permanently drop data. Throws if the user declines,
@@ -80,13 +95,17 @@ export async function confirmDrops(
     throw new CliError("The dry run has not listed all that it drops. Nothing was done; wait for its end.");
   if (!progress?.contentsDropped) return;
   if (!context.output.isAttended)
-    throw new CliError("This plan drops data for good. Nothing was done; give --yes to apply it.", EXIT.usage);
+    throw new CliError(
+      `This plan drops data for good. Nothing was done; give --save-to DIRECTORY to save its ${sizeText(Number(progress.bytesDropped))} first, or give --yes to drop them.`,
+      EXIT.usage,
+    );
   await list?.();
-  for (const line of spaceLines(progress, true)) context.output.note(line);
+  for (const line of [...spaceLines(progress, true), ...WARNING, savingLine(context, planId, progress)])
+    context.output.note(line);
   if (!(await agrees(context))) throw new CliError("Nothing was changed.");
 }
 
-/** Prints the same command with `--make-room`, if the restore has failed for lack of space and that may help. */
+/** Prints the same command with the ways to make room, if the restore has failed for lack of space and that may help. */
 export async function proposeMakeRoom(
   { client, output, signal }: CommandContext,
   path: string,
@@ -109,8 +128,10 @@ export async function proposeMakeRoom(
       texts.push(...(value === true ? [option] : [`${option} `, ""]));
       if (value !== true) values.push(value instanceof Date ? value.toISOString() : String(value));
     }
-  texts.push(`${texts.pop()} --make-room`);
-  output.note(
-    `${output.proposal(Object.assign(texts, { raw: texts }), ...values)} keeps what fits, and drops the rest`,
-  );
+  const commandWith = (options: string) => {
+    const all = [...texts.slice(0, -1), `${texts.at(-1)} ${options}`];
+    return output.proposal(Object.assign(all, { raw: all }), ...values);
+  };
+  output.note(`${commandWith("--make-room --save-to DIRECTORY")} keeps what fits, and moves the rest to another disk`);
+  output.note(`${commandWith("--make-room")} drops the rest for good`);
 }

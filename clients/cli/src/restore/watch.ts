@@ -12,14 +12,21 @@ export async function followJob(
   {
     label,
     dryRun = false,
+    savesDrops = false,
     ...options
-  }: { readonly label: string; readonly dryRun?: boolean; readonly cursor?: string; readonly notableOnly?: boolean },
+  }: {
+    readonly label: string;
+    readonly dryRun?: boolean;
+    readonly savesDrops?: boolean;
+    readonly cursor?: string;
+    readonly notableOnly?: boolean;
+  },
   onItem: (item: RestoreItem, cursor: string) => Promise<void>,
 ): Promise<RestoreProgress> {
   const { client, output, signal } = context;
   const bar = new Progress(output, label, context.progress);
   const again = `watch it again with ${output.proposal`jobs watch ${restoreId}`}, or stop it with ${output.proposal`jobs cancel ${restoreId}`}`;
-  const drops = new DropReport(output, dryRun);
+  const drops = new DropReport(output, dryRun, savesDrops);
   let last: RestoreProgress | undefined;
   try {
     for await (const { event, cursor: seen } of client.watchRestore(restoreId, { ...options, signal })) {

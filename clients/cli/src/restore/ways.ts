@@ -16,6 +16,8 @@ type Flags = RestoreFlags & { readonly revision?: RevisionName };
 /** `restore PATH` */
 export async function restore(context: CommandContext, typed: string, flags: Flags): Promise<void> {
   const { client, output, signal } = context;
+  if (flags.saveTo !== undefined && !flags.makeRoom)
+    throw new CliError("--save-to goes only with --make-room. Nothing was done.", EXIT.usage);
   if (flags.revision) return await restoreRevision(context, filePath(typed), flags.revision, flags);
   if (asOfFrom(flags)) return await restoreAt(context, typed, flags);
   const path = volumePath(typed);
