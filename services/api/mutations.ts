@@ -11,7 +11,10 @@ import {
 } from "../errors/index.js";
 import type { ClientLocks, NamedLocks } from "../locks/client-locks/client-locks.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
+import type { WholeChange } from "../locks/client-locks/passed-locks.js";
+import { leasePassingLocks } from "../locks/client-locks/passing-lease.js";
 import type { Leases } from "../locks/leases/leases.js";
+import { subtreeTarget } from "../locks/leases/target.js";
 import { leaseTrees } from "../locks/leases/tree-lease.js";
 import { WRITE_BYTES_MIN } from "../memory/consumers.js";
 import type { LargeChange } from "../model/large-change.js";
@@ -80,7 +83,7 @@ export class Mutations {
     readonly files: Files,
     private readonly gate: ChangeGate,
     private readonly leases: Leases,
-    private readonly locks: Pick<ClientLocks, "assertLasts" | "using">,
+    private readonly locks: Pick<ClientLocks, "assertLasts" | "using" | "passed">,
     /** Checks file contents against the configured content rules. Undefined if there are no rules. */
     readonly contents?: Contents,
   ) {}
@@ -100,19 +103,30 @@ export class Mutations {
     return this.gate.refusal() instanceof DrainingError;
   }
 
-  /** Locks whole trees while `work` lists and changes them. With `validate_only` it locks nothing. */
+  /**
+   * Locks whole trees while `work` lists and changes them. With `validate_only` it locks nothing. If `whole` says what
+   * `work` changes, client locks on other paths of the trees are not waited for.
+   */
   async inTrees<T>(
     trees: readonly FilePath[],
     { validateOnly, lockWaitMs, priority, underLock, fencingLocks, requestId }: Options,
     { caller, traceId, signal, deadlineMs }: CallContext,
     work: (standing: Lease | undefined) => Promise<T>,
+    whole?: WholeChange,
   ): Promise<T> {
     this.enter();
     if (validateOnly) return await work(undefined);
     const waitMs = beforeDeadline(lockWaitMs, deadlineMs);
     const leasing = this.locks
       .using({ underLock, fencingLocks, identity: caller.identity }, trees[0] ?? "")
-      .then((lock) => leaseTrees(this.leases, trees, { waitMs, priority, traceId, signal, lock }));
+      .then((lock) => {
+        const wanted = { waitMs, priority, traceId, signal, lock };
+        if (!whole) return leaseTrees(this.leases, trees, wanted);
+        return leasePassingLocks({ leases: this.leases, clientLocks: this.locks }, trees.map(subtreeTarget), {
+          ...wanted,
+          prepare: ({ passed }) => passed?.assertWholeFree(whole),
+        });
+      });
     using claim = await leasing.catch((cause: unknown) => {
       const error = endedUnder(underLock, cause, trees[0]);
       // The client's lock has ended, but this may be the retry of a request that committed earlier (I5). So continue

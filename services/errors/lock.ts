@@ -4,6 +4,18 @@ import { SafeOperationError } from "./safe-operation-error.js";
 /** A change could not get its lease, or lost it. */
 export class LockError extends SafeOperationError {}
 
+interface Wait {
+  readonly path: string;
+  readonly waitedMs: number;
+  readonly holder?: string | undefined;
+  /** The client's lock that was in the way, with the path at which it was. */
+  readonly lock?: { readonly id: string; readonly path: string };
+  /** The request of a job has no lock_wait. */
+  readonly isJob?: boolean | undefined;
+  /** A sentence about another way out. */
+  readonly advice?: string | undefined;
+}
+
 export class LockTimeoutError extends LockError {
   /**
    * Whether the path is held by another running call, so that it will become free without anyone's intervention. False
@@ -11,14 +23,18 @@ export class LockTimeoutError extends LockError {
    */
   isHeldByCall = false;
 
-  constructor(details: { path: string; waitedMs: number; holder?: string | undefined }) {
-    const { path, holder } = details;
+  constructor(details: Wait) {
+    const { path, holder, lock, isJob, advice } = details;
     const waitedMs = Math.round(details.waitedMs);
+    const first = lock
+      ? `. Let its owner release the lock on ${lock.path}, or end it with \`safefile break-lock ${lock.id} --reason TEXT\`. Then`
+      : ";";
+    const blocking = lock && { blocking_lock_id: lock.id, blocking_lock_path: lock.path };
     super(
       "LOCK_TIMEOUT",
       "ABORTED",
-      `${path} was busy for ${waitedMs} ms${holder ? `: ${holder} has it` : ""}. Nothing was changed; try again, or allow a longer lock_wait.`,
-      { metadata: { path, waited_ms: waitedMs, ...(holder ? { holder } : {}) }, retryAfterMs: 100 },
+      `${path} was busy for ${waitedMs} ms${holder ? `: ${holder} has it` : ""}. Nothing was changed${first} try again${isJob ? "" : ", or allow a longer lock_wait"}.${advice ? ` ${advice}` : ""}`,
+      { metadata: { path, waited_ms: waitedMs, ...(holder ? { holder } : {}), ...blocking }, retryAfterMs: 100 },
     );
   }
 }

@@ -1,14 +1,16 @@
 import type { ClientLocks } from "../locks/client-locks/client-locks.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
+import { leasePassingLocks, type PassingRequest } from "../locks/client-locks/passing-lease.js";
 import type { Leases } from "../locks/leases/leases.js";
-import { leaseTrees, type TreeLease } from "../locks/leases/tree-lease.js";
+import { subtreeTarget } from "../locks/leases/target.js";
+import type { TreeLease } from "../locks/leases/tree-lease.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Job, JobRequest } from "./job.js";
 
 export interface JobLocks {
   readonly leases: Leases;
-  readonly clientLocks: Pick<ClientLocks, "assertLasts" | "using">;
+  readonly clientLocks: Pick<ClientLocks, "assertLasts" | "using" | "passed">;
   readonly limits: { readonly lockWaitMs: number };
 }
 
@@ -21,14 +23,15 @@ export async function jobLease(
   { request, traceId }: Job<JobRequest & { readonly priority: number; readonly lockId?: LeaseId | undefined }>,
   trees: readonly (FilePath | "")[],
   signal: AbortSignal,
+  passing: PassingRequest,
   /** Further trees, which the job only reads. */
   read: readonly FilePath[] = [],
 ): Promise<TreeLease> {
   const { lockId, identity, priority } = request;
   const [first = ""] = trees;
   const lock = await clientLocks.using({ underLock: lockId, identity }, first);
-  const wanted = { waitMs: limits.lockWaitMs, priority, traceId, signal, lock, read, isJob: true as const };
-  return await leaseTrees(leases, trees, wanted).catch((error: unknown) => {
+  const wanted = { ...passing, waitMs: limits.lockWaitMs, priority, traceId, signal, lock, read, isJob: true as const };
+  return await leasePassingLocks({ leases, clientLocks }, trees.map(subtreeTarget), wanted).catch((error: unknown) => {
     throw endedUnder(lockId, error, first);
   });
 }

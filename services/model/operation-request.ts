@@ -170,6 +170,8 @@ export interface Lease {
   readonly lost: AbortSignal;
   /** Throws LOCK_LOST when the lease may have ended. */
   assertHeld(): void;
+  /** Set if clients hold locks inside the lease. `assertFree` throws LOCK_TIMEOUT for a path that they cover. */
+  readonly passed?: { assertFree(path: FilePath): void } | undefined;
 }
 
 /**

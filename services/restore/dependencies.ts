@@ -2,6 +2,7 @@ import type { History } from "../history/history.js";
 import type { Archive } from "../history/store/archive.js";
 import type { JobsDependencies } from "../jobs/dependencies.js";
 import type { JobAction } from "../jobs/job-rights.js";
+import type { PassingRequest } from "../locks/client-locks/passing-lease.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
 import type { CapturedTree } from "../model/captured-state.js";
 import type { RequestName } from "../model/owned-id.js";
@@ -58,7 +59,7 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Re
     earlier(request: RequestName & { readonly isRepeatable: boolean }): Promise<OperationRecord | undefined>;
   };
   /** Takes a lease on a tree. */
-  claim(job: RestoreJob, tree: FilePath | "", signal: AbortSignal): Promise<TreeLease>;
+  claim(job: RestoreJob, tree: FilePath | "", signal: AbortSignal, passing: PassingRequest): Promise<TreeLease>;
   /** Throws LOCK_LOST if the request names a lock that its caller does not hold. */
   checkLock(request: RestoreRequest): Promise<void>;
 }

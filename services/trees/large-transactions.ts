@@ -9,10 +9,11 @@ import { isClosed } from "../history/coordination/members.js";
 import { hotAmong } from "../history/coordination/reservation.js";
 import { claimOf, type TreeClaim } from "../history/manifest/tree-claim.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
+import { leasePassingLocks, type PassingLease } from "../locks/client-locks/passing-lease.js";
 import { pathTarget, subtreeTarget } from "../locks/leases/target.js";
-import { leaseTargets, type TreeLease } from "../locks/leases/tree-lease.js";
+import type { TreeLease } from "../locks/leases/tree-lease.js";
 import { eachOf } from "../model/async/each.js";
-import { forEachInSlices } from "../model/async/event-loop.js";
+import { forEachInSlices, inSlices } from "../model/async/event-loop.js";
 import { SingleFlight } from "../model/async/serial.js";
 import { abandoning } from "../model/async/waiting.js";
 import { sameBytes } from "../model/content.js";
@@ -162,6 +163,7 @@ export class LargeTransactions {
           // the listing. So the trees are listed again. The claim keeps cooled paths cold, so this ends.
           for (;;) {
             const listed = await list();
+            await assertListedFree(lease, listed);
             if (!(await cool(this.dependencies, listed, operation.signal)) || !change.wholes?.length) return listed;
             await attempt.assertHeld();
           }
@@ -240,15 +242,16 @@ export class LargeTransactions {
     trees: readonly (FilePath | "")[],
     read: readonly (FilePath | "")[],
   ): Promise<TreeLease> {
-    const { leases, clientLocks } = this.dependencies;
+    const { clientLocks } = this.dependencies;
     const { standing, underLock, priority, traceId, signal } = operation;
-    if (standing)
-      return { lost: standing.lost, assertHeld: () => standing.assertHeld(), [Symbol.dispose]: () => undefined };
+    if (standing) return { ...standing, assertHeld: () => standing.assertHeld(), [Symbol.dispose]: () => undefined };
     const lock = await clientLocks.using(operation, trees[0] ?? "");
     const changed = trees.filter((tree) => !read.includes(tree));
     const targets = change.yields ? change.intents.map(targetOf) : changed.map(subtreeTarget);
+    const prepare = (lease: PassingLease) => assertAskedFree(lease, change);
+    const wanted = { priority, traceId, signal, lock, prepare, read: change.yields ? [] : read };
     return await acrossMove(operation.lockWaitMs, signal, (waitMs) =>
-      leaseTargets(leases, targets, { waitMs, priority, traceId, signal, lock, read: change.yields ? [] : read }),
+      leasePassingLocks(this.dependencies, targets, { ...wanted, waitMs }),
     ).catch((error: unknown) => Promise.reject(endedUnder(underLock, error, trees[0])));
   }
 
@@ -345,6 +348,19 @@ export class LargeTransactions {
       }
     }
   }
+}
+
+/** A precondition waits for a lock as it does in an ordinary transaction. The source of a copy does not. */
+async function assertAskedFree({ passed }: PassingLease, { intents, wholes = [], checks = [] }: LargeChange) {
+  if (!passed) return;
+  await forEachInSlices(intents, ({ path }) => passed.assertFree(path));
+  await forEachInSlices(checks, ({ path }) => passed.assertFree(path, "check"));
+  for await (const whole of inSlices(wholes)) await passed.assertWholeFree(whole);
+}
+
+/** Another program may have created a file under a locked name since the lease was taken. */
+async function assertListedFree({ passed }: TreeLease, { all, specials }: TreeIntents): Promise<void> {
+  if (passed) await forEachInSlices([...all, ...specials.values()], ({ path }) => passed.assertFree(path));
 }
 
 const targetOf = ({ path, kind }: TreeIntent) => (kind === "REMOVE_DIRECTORY" ? subtreeTarget : pathTarget)(path);

@@ -24,7 +24,7 @@ async function begun(times: number, underLock?: LeaseId, source?: Source): Promi
   const incarnation = { nextOperation: () => `01ARZ3NDEKTSV4RRFFQ69G5FA1.${ids.length + 1}` } as Incarnation;
   const none = {} as never;
   const gate = { refusal: () => undefined };
-  const locks = { assertLasts: async () => undefined, using: async () => undefined };
+  const locks = { assertLasts: async () => undefined, using: async () => undefined, passed: async () => undefined };
   const mutations = new Mutations("v", none, submitTo(pipeline, incarnation, none), none, none, gate, none, locks);
   const intent = toWrite("f", "x");
   const change = { intents: [{ ...intent, source: source ?? intent.source }] };

@@ -21,6 +21,7 @@ import {
   LockTimeoutError,
   type SafeOperationError,
 } from "../../services/errors/index.js";
+import { errorOf, storedError } from "../../services/jobs/stored-error.js";
 
 const permit = (action: string, place: string, when = "") =>
   `permit (principal, action == Safefile::Action::"${action}", resource in Safefile::Path::"${place}") ${when};`;
@@ -88,4 +89,16 @@ test("errors name no path that the caller has neither sent nor may read, nor who
   assert.doesNotMatch(shown(new EntryNotNamedError({ path: "a", name: "zebra", problem: "is odd" })), /zebra/);
   assert.doesNotMatch(shown(new LockTimeoutError({ path: "a", waitedMs: 5, holder: "zebra" })), /zebra/);
   assert.match(shown(new LockTimeoutError({ path: "a", waitedMs: 5, holder: "zebra" })), /a was busy for 5 ms/);
+});
+
+test("the error of a call or job names the lock in its way only if the caller may read the lock's path", () => {
+  const { rights } = rightsBy(`${permit("delete", "a")} ${permit("read", "a/open")}`, "deleteFile");
+  rights.admit(create(DeleteFileRequestSchema, { path: "a/open", recursive: true }));
+  for (const path of ["/", "a", "a/open"]) {
+    const error = new LockTimeoutError({ path: "a/open/f", waitedMs: 5, holder: "zebra", lock: { id: "zebra", path } });
+    for (const each of [error, errorOf(storedError(error))]) {
+      const { message, metadata } = shownError(each, rights);
+      assert.equal(/zebra/.test(JSON.stringify([message, metadata])), path === "a/open", path);
+    }
+  }
 });

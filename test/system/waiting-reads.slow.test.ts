@@ -46,8 +46,9 @@ const CALLS: Record<string, (source: string, target: string) => Promise<unknown>
 };
 
 let count = 0;
+// A lock on the source holds up a precondition, but no copy.
 for (const [name, call] of Object.entries(CALLS))
-  for (const locked of ["target/file", "source/other"])
+  for (const locked of name === "a transaction" ? ["target/file", "source/other"] : ["target/file"])
     test(`${name} that waits for a lock on ${locked} lets others write the source, and then reads what they wrote`, async () => {
       const top = `top${count++}`;
       for (const file of ["file", "other"]) await client.write(`${top}/source/${file}`, Buffer.from("old"));

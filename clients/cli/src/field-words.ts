@@ -39,12 +39,14 @@ function wordFor(field: string, { options, registeredArguments }: Command): stri
 }
 
 /** Rewrites the error's message to name an option or argument. Returns undefined if there is nothing to rewrite. */
-export function inCommandWords({ reason, metadata }: SafefileError, command: Command): string | undefined {
+export function inCommandWords({ reason, metadata, message }: SafefileError, command: Command): string | undefined {
   if (reason === "LOCK_TIMEOUT" && metadata.waited_ms !== undefined) {
     const { path, waited_ms: waitedMs, holder } = metadata;
     const flag = wordFor("lock_wait", command);
+    const longer = flag ? `, or give a longer ${flag}` : "";
+    if (metadata.blocking_lock_id) return message.replace(", or allow a longer lock_wait", longer);
     const cause = `${path || "."} was busy for ${waitedMs} ms${holder ? `: ${holder} has it` : ""}.`;
-    return `${cause} Nothing was changed; try again${flag ? `, or give a longer ${flag}` : ""}.`;
+    return `${cause} Nothing was changed; try again${longer}.`;
   }
   const { field, problem, spelling } = metadata;
   if (!field || !problem) return undefined;

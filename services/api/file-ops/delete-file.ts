@@ -26,7 +26,9 @@ export const deleteFile =
       return await mutations.finish({ ...change, asked, standing }, options, context);
     };
     const isTree = request.recursive && (await isDirectory());
-    const removed = isTree ? await mutations.inTrees([path], options, context, removeAll) : undefined;
+    const removed = isTree
+      ? await mutations.inTrees([path], options, context, removeAll, { action: "delete", path })
+      : undefined;
     const intents = [{ ...plain, path, kind: "DELETE" as const, precondition }];
     const finished = removed ?? (await mutations.finish({ intents, asked }, options, context));
     const receipt = await outcomes.withChangesAt(finished.receipt, [path]);

@@ -53,7 +53,9 @@ export const moveFile = (dependencies: MoveDependencies): Handler<"moveFile"> =>
     };
     const isTree = await isTreeToMove(dependencies, source, target);
     if (isTree) context.rights.confirmTrees();
-    const moved = isTree ? await mutations.inTrees([source, target], options, context, moveAll) : undefined;
+    const moved = isTree
+      ? await mutations.inTrees([source, target], options, context, moveAll, { action: "move", path: source, target })
+      : undefined;
     const intents = moveOf(source, target, { precondition, targetPrecondition, overwrite });
     const finished = moved ?? (await mutations.finish({ intents, asked }, options, context));
     const receipt = await dependencies.outcomes.withChangesAt(finished.receipt, [source, target]);

@@ -67,15 +67,16 @@ export const shownStored = (error: SafeOperationError, rights: Rights): SafeOper
   error.reason === "LOCK_DEADLOCK" && !rights.mayReadAll("") ? hidden(error) : shownError(error, rights);
 
 function withoutHidden(error: SafeOperationError, rights: Rights): SafeOperationError {
-  const { path: named = "", holder, waited_ms: waitedMs } = error.metadata;
+  const { path: named = "", holder, waited_ms: waitedMs, blocking_lock_path: locked = named } = error.metadata;
   // Lock errors write the volume's root as "/".
   const path = named === "/" ? "" : named;
   const isHidden = (each: string): boolean => !rights.mayRead(each);
   if (error instanceof LockDeadlockError) return rights.mayReadAll("") ? error : error.without(isHidden);
   if (path !== "" && !rights.hasSent(path) && isHidden(path)) return hidden(error);
   // Omit the lock's holder unless the caller may read everything at and below the request's paths. The conflicting lock
-  // could be on any of those paths.
-  if (error instanceof LockTimeoutError && holder !== undefined && (isHidden(path) || !rights.mayReadAllSent()))
+  // could be on any of those paths, or above them. The error of a job has lost its class, so its reason counts.
+  const isLockHidden = () => isHidden(path) || isHidden(locked === "/" ? "" : locked) || !rights.mayReadAllSent();
+  if (error.reason === "LOCK_TIMEOUT" && holder !== undefined && isLockHidden())
     return new LockTimeoutError({ path: named, waitedMs: Number(waitedMs) });
   // The error names a directory entry that has no valid path, found during a move or delete of a tree. Hide the error
   // unless the caller may read such entries.

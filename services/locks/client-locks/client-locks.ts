@@ -7,22 +7,29 @@ import {
   LockUnavailableError,
   RequestIdReusedError,
 } from "../../errors/index.js";
+import { eachOf } from "../../model/async/each.js";
 import { Semaphore } from "../../model/async/serial.js";
+import { until } from "../../model/async/waiting.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import { CallerTally } from "../../model/tally.js";
 import type { Fence } from "../../storage/protocol/fence.js";
+import type { LockEntry } from "../leases/entry.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
 import { formatEntry, type LockRow } from "../leases/server.js";
 import type { Target } from "../leases/target.js";
 import type { OuterLock } from "../leases/tree-lease.js";
 import { askAll, errorPathOf, getLease, listLeases, releaseAll } from "./lease-queries.js";
+import { PassedLocks } from "./passed-locks.js";
 import { isLockId, type LockRecord } from "./record.js";
 import type { LockRecords } from "./records.js";
 
 /** How many new locks flush their files at once. A renewal's calls to the volume queue behind those flushes. */
 const ESTABLISHING_MAX = 32;
+/** How long a lease waits for a lock that it passes to get its file. That lock's replica may have died. */
+const ESTABLISHING_MS_MAX = 2_000;
+const ESTABLISHING_POLL_MS = 10;
 
 /** A client's request for a lock. */
 export interface ClientLockRequest extends Pick<LockRecord, "ttlMs" | "firstTtlMs"> {
@@ -275,6 +282,29 @@ export class ClientLocks {
     const removed = await this.records.remove([entry.id]);
     await releaseAll(this.quorum, entry, why);
     return removed.length > 0 ? line : undefined;
+  }
+
+  /**
+   * Returns those of the entries that a lease has passed which are locks; undefined for none. One server alone may have
+   * an entry that no majority has granted. A lock without its file is still fencing its paths, which would stop a large
+   * transaction around them, so this waits for the file.
+   */
+  async passed(entries: readonly LockEntry[], signal: AbortSignal): Promise<PassedLocks | undefined> {
+    if (entries.length === 0) return undefined;
+    const locks = new Set(entries);
+    const filed = new Set((await this.records.all()).map(({ entry }) => entry.id));
+    const unfiled = new Set(entries.filter(({ id }) => !filed.has(id)));
+    await until({ msMax: ESTABLISHING_MS_MAX, pauseMs: ESTABLISHING_POLL_MS, signal }, async () => {
+      await eachOf([...unfiled], ESTABLISHING_MAX, async (entry) => {
+        // The order matters: a lock writes its file, and then fails unless a majority still has its entry.
+        const isGranted = await getLease(this.quorum, entry.id, errorPathOf(entry.targets));
+        const hasFile = await this.records.isThere(entry.id);
+        if (hasFile || !isGranted) unfiled.delete(entry);
+        if (!hasFile && !isGranted) locks.delete(entry);
+      });
+      return unfiled.size === 0;
+    });
+    return locks.size > 0 ? new PassedLocks(this.records.volume, [...locks]) : undefined;
   }
 
   /** Throws LOCK_LOST unless all of the locks are held at this moment. */

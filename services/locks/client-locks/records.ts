@@ -56,7 +56,7 @@ export class LockRecords {
   /** The time-to-live markers in the last listing, by the id of their lock. */
   private seenMarkers = new Map<string | undefined, string[]>();
 
-  constructor(private readonly volume: Volume) {}
+  constructor(readonly volume: Volume) {}
 
   private name(leaf: string): Name {
     return this.volume.control(`${DIRECTORY}/${leaf}`);

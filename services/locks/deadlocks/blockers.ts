@@ -56,8 +56,27 @@ export class Blockers {
           if (isInTheWay(other, entry) && conflict(theirs, target)) yield { entry: other, isHeld: true, target };
         // `under` names an outer lease that the caller already holds, such as a client's lock. Such a request skips the
         // queue, because the waiters may be waiting for that very lease.
-        if (entry.under === "") yield* ahead(queue.waiters, entry, target, which);
+        if (entry.under === "") yield* this.ahead(queue.waiters, entry, target, which);
       }
+  }
+
+  private *ahead(waiters: readonly QueuedTarget[], entry: LockEntry, target: Target, which: "nearest" | "all") {
+    const position = firstIndex(waiters.length, (at) => !goesBefore(waiters[at]!.entry, entry));
+    for (let at = position - 1; at >= 0; at--) {
+      const { entry: other, target: theirs } = waiters[at] as QueuedTarget;
+      if (!conflict(theirs, target) || (entry.owner.atLocks && this.waitsForClientLock(other))) continue;
+      yield { entry: other, isHeld: false, target };
+      // Stop here: `other` is exclusive, so it has its own edges to the waiters further ahead.
+      if (which === "nearest" && theirs.mode === "exclusive" && other.under === "" && !other.owner.atLocks) return;
+    }
+  }
+
+  private waitsForClientLock(entry: LockEntry): boolean {
+    for (const target of entry.targets)
+      for (const { holders } of this.near(target))
+        for (const { entry: other, target: theirs } of holders)
+          if (other.owner.isClientLock && isInTheWay(other, entry) && conflict(theirs, target)) return true;
+    return false;
   }
 
   /**
@@ -86,18 +105,7 @@ export class Blockers {
 /**
  * Whether a holder can block `entry`, regardless of paths. An entry is not blocked by itself, or by the outer lease
  * that its caller holds (`under`). Nor do a replica's lease on a tree and its leases on single paths block each other,
- * because the replica orders its own changes locally.
+ * because the replica orders its own changes locally. For client locks, see `Owner.atLocks`.
  */
-export const isInTheWay = ({ id }: LockEntry, entry: LockEntry): boolean =>
-  id !== entry.id && id !== entry.under && !areCompatible(id, entry.id);
-
-function* ahead(waiters: readonly QueuedTarget[], entry: LockEntry, target: Target, which: "nearest" | "all") {
-  const position = firstIndex(waiters.length, (at) => !goesBefore(waiters[at]!.entry, entry));
-  for (let at = position - 1; at >= 0; at--) {
-    const { entry: other, target: theirs } = waiters[at] as QueuedTarget;
-    if (!conflict(theirs, target)) continue;
-    yield { entry: other, isHeld: false, target };
-    // Stop here: `other` is exclusive, so it has its own edges to the waiters further ahead.
-    if (which === "nearest" && theirs.mode === "exclusive" && other.under === "") return;
-  }
-}
+export const isInTheWay = ({ id, owner }: LockEntry, entry: LockEntry): boolean =>
+  id !== entry.id && id !== entry.under && !areCompatible(id, entry.id) && !(owner.isClientLock && entry.owner.atLocks);

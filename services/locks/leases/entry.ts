@@ -20,6 +20,12 @@ export interface Owner {
   readonly isClientLock: boolean;
   /** True for the lease of a restore or a tree job, which may last for hours. */
   readonly isJob?: true | undefined;
+  /**
+   * How the change of a tree treats client locks (client-locks/passing-lease.ts). With "pass", neither a held lock nor
+   * a request that waits for one blocks it. With "drain" they do, but the wait ends by itself, and so is no deadlock.
+   * Replicas up to 0.6.0 ignore this field, and see an ordinary lease.
+   */
+  readonly atLocks?: "pass" | "drain" | undefined;
   readonly priority: number;
   /**
    * When the request began to wait, in milliseconds since 1970 by the replica's clock. Of several parties in a deadlock
@@ -65,11 +71,11 @@ export const isKeptTreeLease = (id: string): boolean => id[id.indexOf(".") + 1] 
 export type LeaseState = "holding" | "waiting";
 
 /**
- * Returns the path if the entry is of the simplest kind: an exclusive lock on exactly one path, with no party and not
- * under another lease. Otherwise returns undefined.
+ * Returns the path if the entry is of the simplest kind: an exclusive lock on exactly one path, with no party, not
+ * under another lease, and passing no lock. Otherwise returns undefined.
  */
 export function soloPath({ targets, under, owner }: Omit<LockEntry, "id" | "rank">): FilePath | undefined {
   const [only] = targets;
-  if (!only || targets.length > 1 || under !== "" || owner.party !== "") return undefined;
+  if (!only || targets.length > 1 || under !== "" || owner.party !== "" || owner.atLocks) return undefined;
   return only.scope === "path" && only.mode === "exclusive" ? (only.path as FilePath) : undefined;
 }

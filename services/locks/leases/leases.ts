@@ -152,9 +152,9 @@ export class Leases {
   async acquire(request: LeaseRequest): Promise<HeldLease> {
     const several = request.isShortLived ? alonePaths(request) : undefined;
     // One rank for all attempts, so that the request keeps its place in the queue.
-    const rank = this.entries.rankOf(request);
+    const rank = request.rank ?? this.entries.rankOf(request);
     if (!several && !request.read?.length) return this.acquireOne(request, rank);
-    const timed = { ...request, sinceMs: performance.now() };
+    const timed = { ...request, sinceMs: request.sinceMs ?? performance.now() };
     const subleased = (each: LeaseRequest) => this.acquireOne(each, rank, true);
     const sublease = several && (await this.trees.ready(several)) && (await takeSubleases(subleased, several, timed));
     if (sublease) return sublease;
@@ -260,10 +260,11 @@ export class Leases {
     return undefined;
   }
 
-  private hold(waiter: Waiter, { lock, endsMs, wanted }: Granted, name: string): GrantedLease {
+  private hold(waiter: Waiter, { lock, endsMs, wanted, passedLocks }: Granted, name: string): GrantedLease {
     const { entry } = waiter;
     const held = new GrantedLease(this.quorum, entry, lock, endsMs, this.limits.leaseMs, name);
     this.held.set(entry.id, held);
+    waiter.passedLocks = passedLocks;
     held.want(wanted);
     held.want(waiter.wantedRank);
     const path = soloPath(entry);
@@ -300,6 +301,7 @@ export class Leases {
     return {
       id: held.entry.id,
       entry: held.entry,
+      passedLocks: waiter.passedLocks,
       get lost() {
         return held.lost;
       },

@@ -29,6 +29,7 @@ export interface Granted {
   readonly endsMs: number;
   /** The lowest rank among the requests that wait for this lease; undefined if none waits. */
   readonly wanted: number | undefined;
+  readonly passedLocks: readonly LockEntry[];
 }
 
 /**
@@ -112,6 +113,13 @@ function wantedOf({ replies }: Asking): number | undefined {
   return ranks.length > 0 ? Math.min(...ranks) : undefined;
 }
 
+/** The client locks that any granting server has passed. Two majorities share a server, so no held lock is missing. */
+function passedLocksOf({ entry, replies }: Asking): LockEntry[] {
+  if (entry.owner.atLocks !== "pass") return [];
+  const lines = new Map(grants(replies).flatMap(([, , , , passed]) => passed as [id: string, text: string][]));
+  return [...lines].flatMap(([id, text]) => parseRow(id, text, 0)?.entry ?? []);
+}
+
 const VERBS = ["acquire", "extend", "release"] as const;
 const verbOf = new Map(VERBS.map((verb) => [createHash("sha1").update(verb).digest("hex"), verb]));
 
@@ -152,7 +160,8 @@ export class Quorum {
     this.asking.set(entry.id, asking);
     try {
       const lock = await this.redlock.acquire([entry.id], termMs, { retryCount: 0 });
-      return { is: "granted", lock, endsMs: this.leaseEndOf(askedMs, asking), wanted: wantedOf(asking) };
+      const endsMs = this.leaseEndOf(askedMs, asking);
+      return { is: "granted", lock, endsMs, wanted: wantedOf(asking), passedLocks: passedLocksOf(asking) };
     } catch (error) {
       return this.refusal(asking, error);
     } finally {

@@ -15,6 +15,8 @@ export interface LeaseRequest {
   readonly waitMs: number;
   /** The time from which `waitMs` counts, by the monotonic clock. The default is now. */
   readonly sinceMs?: number;
+  /** The rank of an earlier request of the same caller, whose place in the queues this request takes. */
+  readonly rank?: number;
   readonly signal: AbortSignal;
   readonly owner: Omit<Owner, "sinceMs" | "incarnation">;
   /**
@@ -46,6 +48,8 @@ export interface LeaseRequest {
 export interface HeldLease {
   readonly id: LeaseId;
   readonly entry: LockEntry;
+  /** The client locks in spite of which the lease was granted (`Owner.atLocks`). */
+  readonly passedLocks?: readonly LockEntry[];
   /** Aborted with LOCK_LOST when the term ran out, by the monotonic clock, before it could be renewed. */
   readonly lost: AbortSignal;
   /** Throws LOCK_LOST when the term has run out, even if the timer that aborts `lost` is late. */

@@ -30,39 +30,65 @@ local function areCompatible(one, other)
 end
 
 -- Returns the id that keeps this one from holding a target on a path: a holder, or a waiter with a lower rank.
-local function blockerAt(path, onlySubtrees, mode, id, rank, to)
+-- 'passes', if given, says which of them do not count.
+local function blockerAt(path, onlySubtrees, mode, id, rank, to, passes)
   local function matters(member)
     return not (onlySubtrees and string.sub(member, 2, 2) == 'p') and (mode == 'x' or string.sub(member, 1, 1) == 'x')
       and not areCompatible(string.sub(member, 3), id[1])
   end
   for member, score in members(path, '-inf', to, matters) do
     local theirs = string.sub(member, 3)
-    if theirs ~= id[1] and theirs ~= id[2] and not (score == rank and theirs > id[1]) then return theirs end
+    if theirs ~= id[1] and theirs ~= id[2] and not (score == rank and theirs > id[1])
+      and not (passes and passes(theirs)) then return theirs end
   end
 end
 
-local function blocker(target, id, rank, to)
-  local found = blockerAt(target[1], false, target[3], id, rank, to)
+local function blocker(target, id, rank, to, passes)
+  local found = blockerAt(target[1], false, target[3], id, rank, to, passes)
   if found then return found end
   for _, path in ipairs(over(target[1])) do
-    found = blockerAt(path, true, target[3], id, rank, to)
+    found = blockerAt(path, true, target[3], id, rank, to, passes)
     if found then return found end
   end
   if target[2] == 's' then
     for _, path in ipairs(below(target[1])) do
-      found = blockerAt(path, false, target[3], id, rank, to)
+      found = blockerAt(path, false, target[3], id, rank, to, passes)
       if found then return found end
     end
   end
 end
 
--- An entry that acts under another lease, or that holds already, is blocked by holders only and not by waiters.
-local function blockerOf(entry, id, isHolder)
-  local to = (isHolder or entry.u ~= '') and -1 or entry.r
+local function firstBlocker(entry, id, to, passes)
   for _, target in ipairs(entry.t) do
-    local found = blocker(target, { id, entry.u }, entry.r, to)
+    local found = blocker(target, { id, entry.u }, entry.r, to, passes)
     if found then return found end
   end
+end
+
+-- No name or path can contain this text, because JSON escapes their quotes.
+local function isClientLock(line) return string.find(line, '"isClientLock":true', 1, true) ~= nil end
+local function isPassing(entry) return entry.o and entry.o.atLocks == 'pass' end
+
+local function waitsForClientLock(id, line)
+  local entry = cjson.decode(string.sub(line, 2))
+  return not isPassing(entry)
+    and firstBlocker(entry, id, -1, function(theirs) return not isClientLock(lineOf(theirs)) end) ~= nil
+end
+
+-- An entry that acts under another lease, or that holds already, is blocked by holders only and not by waiters.
+-- For an entry that passes client locks, the second result has the id and line of each held lock that it has passed.
+local function blockerOf(entry, id, isHolder)
+  local to = (isHolder or entry.u ~= '') and -1 or entry.r
+  if not isPassing(entry) then return firstBlocker(entry, id, to) end
+  local isPassed, locks = {}, {}
+  local found = firstBlocker(entry, id, to, function(theirs)
+    if isPassed[theirs] then return true end
+    local line = lineOf(theirs)
+    if string.sub(line, 1, 1) == 'w' then isPassed[theirs] = waitsForClientLock(theirs, line)
+    elseif isClientLock(line) then isPassed[theirs], locks[#locks + 1] = true, { theirs, line } end
+    return isPassed[theirs]
+  end)
+  return found, locks
 end
 
 local function put(targets, id, score)
@@ -141,7 +167,8 @@ local function wake(targets)
         waiting[#waiting + 1] = id
       end
       -- An exclusive waiter blocks all with a higher rank, so the search ends here. Waiters under another lease all
-      -- have rank 1 and do not block each other, so it goes on behind them.
+      -- have rank 1 and do not block each other, so it goes on behind them. A waiter that passes client locks
+      -- may be missed, and then finds out when it polls.
       if string.sub(member, 1, 1) == 'x' and entries[id].u == '' then last = last or score end
       -- Wakes 32 waiters on a path at most. The others are woken when one of these ends, or ask again by themselves.
       count = count + 1

@@ -71,7 +71,7 @@ if verb == 'acquire' then
   local remainingMs = termOf(entry.u)
   if not remainingMs then return { -2, now } end
   relist(entry.t)
-  local found = blockerOf(entry, id)
+  local found, passed = blockerOf(entry, id)
   if found then
     local theirs = lineOf(found)
     if waitMs > 0 then
@@ -85,7 +85,7 @@ if verb == 'acquire' then
   end
   hold(id, entry, entryText, termMs)
   announce('holds', id, entryText)
-  return { 1, now, remainingMs, wanted(entry.t, id) }
+  return { 1, now, remainingMs, wanted(entry.t, id), passed }
 end
 
 if verb == 'renew' then

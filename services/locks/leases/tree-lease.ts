@@ -1,7 +1,7 @@
 import type { Lease } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { LockEntry } from "./entry.js";
-import type { Leases } from "./leases.js";
+import type { HeldLease, LeaseRequest, Leases } from "./leases.js";
 import { subtreeTarget, type Target } from "./target.js";
 
 /**
@@ -29,28 +29,25 @@ export interface TreeLeaseRequest {
 /** A lease on whole trees for a caller that changes them by several operations. Disposing of it gives it back. */
 export type TreeLease = Lease & Disposable;
 
-/** Waits until no other caller changes anything in `trees`. Throws like `Leases.acquire`. */
-export const leaseTrees = (
+/** Waits until no other caller changes or locks anything in `trees`. Throws like `Leases.acquire`. */
+export const leaseTrees = async (
   leases: Leases,
   trees: readonly (FilePath | "")[],
   request: TreeLeaseRequest,
-): Promise<TreeLease> => leaseTargets(leases, trees.map(subtreeTarget), request);
+): Promise<TreeLease> => treeLeaseOf(await leases.acquire(leaseRequestOf(trees.map(subtreeTarget), request)));
 
-export async function leaseTargets(
-  leases: Leases,
+export function leaseRequestOf(
   targets: readonly Target[],
   { waitMs, priority, traceId, signal, lock, read, isJob }: TreeLeaseRequest,
-): Promise<TreeLease> {
+): LeaseRequest {
   const { party = "", name = "" } = lock?.owner ?? {};
   const owner = { party, name, operation: "", traceId, spanId: "", isClientLock: false, isJob, priority };
-  const hold = await leases.acquire({
-    targets,
-    read: read?.map(subtreeTarget),
-    path: targets[0]?.path || "/",
-    waitMs,
-    signal,
-    owner,
-    under: lock?.id ?? "",
-  });
-  return { lost: hold.lost, assertHeld: () => hold.assertHeld(), [Symbol.dispose]: () => hold.release() };
+  const path = targets[0]?.path || "/";
+  return { targets, read: read?.map(subtreeTarget), path, waitMs, signal, owner, under: lock?.id ?? "" };
 }
+
+export const treeLeaseOf = (held: HeldLease): TreeLease => ({
+  lost: held.lost,
+  assertHeld: () => held.assertHeld(),
+  [Symbol.dispose]: () => held.release(),
+});

@@ -1,6 +1,7 @@
 import { LockDeadlockError, LockTimeoutError, LockUnavailableError } from "../../errors/index.js";
-import type { Owner } from "./entry.js";
+import type { LockEntry, Owner } from "./entry.js";
 import type { EndReason } from "./quorum.js";
+import { conflict, type Target } from "./target.js";
 import type { Waiter } from "./waiter.js";
 
 /** How error messages name the holder. */
@@ -12,15 +13,25 @@ function holderOf(owner: Owner | undefined): string | undefined {
   return `operation ${operation} of replica ${incarnation}`;
 }
 
+/** How an error names a client's lock that blocks `targets`. */
+export function lockInTheWay(lock: LockEntry, targets: readonly Target[]) {
+  const met = lock.targets.find((theirs) => targets.some((own) => conflict(own, theirs)));
+  return { holder: holderOf(lock.owner), lock: { id: lock.id, path: met?.path || "/" } };
+}
+
 /**
  * Builds the error for a request whose wait has timed out. `first` is the head of this replica's queue for the path.
  * Only the head asks the lock servers, so it may know the blocker when `waiter` does not.
  */
 export function timeoutOf(waiter: Waiter, first: Waiter | undefined, path: string, waitedMs: number): Error {
   if (waiter.unavailable) return new LockUnavailableError({ path }, waiter.unavailable);
-  const error = new LockTimeoutError({ path, waitedMs, holder: holderOf(waiter.blocker?.entry.owner) });
   const blocker = waiter.blocker ?? first?.blocker;
   const { isClientLock, isJob } = blocker?.entry.owner ?? {};
+  const obstacle =
+    isClientLock && blocker?.state === "holding"
+      ? lockInTheWay(blocker.entry, waiter.entry.targets)
+      : { holder: holderOf(waiter.blocker?.entry.owner) };
+  const error = new LockTimeoutError({ path, waitedMs, isJob: waiter.entry.owner.isJob, ...obstacle });
   error.isHeldByCall = blocker?.state !== "waiting" && !isClientLock && !isJob;
   return error;
 }

@@ -44,6 +44,8 @@ export class Waiter {
   unavailable: unknown;
   /** The holder or waiter in the way, as far as this replica saw it. */
   blocker: LockRow | undefined;
+  /** See `HeldLease.passedLocks`. */
+  passedLocks: readonly LockEntry[] = [];
   /** See `WaitingRequest.mayDeadlock`. */
   mayDeadlock = false;
   /**

@@ -44,7 +44,7 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
     aborting,
     archives,
     submit: (wanted, onBegin) => submit(wanted, onBegin).then(assertPublished),
-    claim: (job, tree, signal) => jobLease({ ...engine, limits: config }, job, [tree], signal),
+    claim: (job, tree, signal, passing) => jobLease({ ...engine, limits: config }, job, [tree], signal, passing),
     checkLock: ({ lockId, path, identity }) => clientLocks.assertLasts({ underLock: lockId, identity }, path),
     rights: jobRights(options, ({ archive, dryRun }: RestoreRequest) => ({
       method: methodOf(archive !== undefined),

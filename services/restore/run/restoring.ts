@@ -62,6 +62,8 @@ export class Restoring {
    * Returns the result of a step. Throws if `signal` or a lost lease interrupts it; the step then remains unfinished.
    */
   async carryOut(step: Step, position: number, signal: AbortSignal): Promise<Step> {
+    // Only a step of `Reopening` can fail here, because it runs before the plan is checked. The job then waits.
+    if (step.change) this.standing?.passed?.assertFree(step.path);
     const obstacle = await this.blocked.get(step.serves ?? step.path);
     if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
     const result = await this.withRetries(() => this.attempt(step, position, signal), signal).catch(
@@ -224,7 +226,8 @@ export class Restoring {
     if (change.switchText) return await submit(intent, undefined);
     if (change.kind !== "REMOVE_DIRECTORY") return await submit(this.guarded(intent, step), this.standing);
     // There is no precondition for "empty", so a lease keeps writers out between the listing and the removal.
-    using lease = this.standing ? undefined : await dependencies.claim(job, path, signal);
+    const prepare = ({ passed }: Lease) => passed?.assertFree(path);
+    using lease = this.standing ? undefined : await dependencies.claim(job, path, signal, { prepare });
     const live = await dependencies.files.peek(path);
     if (live && live.type !== "directory") return await this.conflict(step);
     if (live && (await dependencies.volume.listLive(path)).length > 0) return left(step, NOT_EMPTY);

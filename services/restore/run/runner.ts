@@ -100,9 +100,9 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     this.stop.throwIfAborted();
     await recorder.keepUp();
     await this.hold();
-    using lease = await this.claim();
+    using lease = await this.claimAndPlan();
     const restoring = new Restoring(dependencies, job, lease, this.isResumed, this.spill);
-    const { after, drops = [] } = this.plan ?? (await tracedStage("restore.plan", () => this.makePlan(restoring)));
+    const { after, drops = [] } = this.plan as RestorePlan;
     if (job.request.dryRun) {
       for await (const [position, step] of this.open) {
         this.stop.throwIfAborted();
@@ -173,16 +173,24 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
 
   /**
    * Takes a lease on the target tree, if the job needs one. Other changes there then come before or after the whole
-   * restore.
+   * restore. A plan that would change a locked path is not stored: the job waits for that lock, and plans again.
    */
-  private async claim(): Promise<TreeLease | undefined> {
-    const { tree, dryRun, undo, allowWriters, path, target = path } = this.job.request;
-    return tree && !dryRun && !undo && !allowWriters
-      ? await tracedStage("restore.lock", () => this.dependencies.claim(this.job, target, this.stop))
-      : undefined;
+  private async claimAndPlan(): Promise<TreeLease | undefined> {
+    const { tree, dryRun, undo, allowWriters, archive, path, target = path } = this.job.request;
+    if (!tree || dryRun || undo || allowWriters) return void (await this.prepare(undefined));
+    return await this.dependencies.claim(this.job, target, this.stop, {
+      prepare: (lease) => this.prepare(lease),
+      traced: (wait) => tracedStage("restore.lock", wait),
+      ...(!archive && { advice: "To restore the other files first, leave this path out with --exclude." }),
+    });
   }
 
-  private async makePlan(restoring: Restoring): Promise<RestorePlan> {
+  private async prepare(lease: TreeLease | undefined): Promise<void> {
+    if (!this.plan) await tracedStage("restore.plan", () => this.makePlan(lease));
+    else if (lease?.passed) for await (const [, step] of this.open) if (step.change) lease.passed.assertFree(step.path);
+  }
+
+  private async makePlan(lease: TreeLease | undefined): Promise<RestorePlan> {
     const { dependencies, job, stop } = this;
     const { progress } = this.recorder;
     using drawn = drawFor(permitOf(job.request), "plans");
@@ -191,7 +199,10 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       progress.filesExamined = Math.max(progress.filesExamined, examined);
     });
     try {
-      return await this.storePlan(await planner.run(new Reopening(restoring, stop, spill)), planner);
+      const restoring = new Restoring(dependencies, job, lease, this.isResumed, spill);
+      const plan = await planner.run(new Reopening(restoring, stop, spill));
+      if (lease?.passed) for await (const step of plan.steps) if (step.change) lease.passed.assertFree(step.path);
+      return await this.storePlan(plan, planner);
     } catch (error) {
       progress.room = planner.remarks.room;
       throw error instanceof LimitExceededError && spill.isVolumeFull ? noSpaceForRestore(job.request) : error;

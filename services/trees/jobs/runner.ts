@@ -23,7 +23,7 @@ import {
   type TreeJobView,
   treesOfJob,
 } from "./job.js";
-import { isCounted, remainderOf } from "./remainder.js";
+import { isCounted, remainderOf, targetOf } from "./remainder.js";
 
 /**
  * How long a job retries while a lock, the volume or Redis is unavailable. A job that has begun to commit waits longer,
@@ -43,7 +43,7 @@ const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND", "D
  *
  * - `settle` looks up the pending batch. If the last batch has committed, the job ends without a walk, and so leaves
  *   alone what others have put at the source since.
- * - `count` walks the trees once, to find the total and any error that would stop the job.
+ * - `count` walks the trees once, to find the total and any error or client lock that would stop the job.
  * - Each batch is then announced, committed, and counted in the log.
  *
  * There is no stored plan. After a transient error or a takeover, the runner starts again at `settle` and walks the
@@ -75,8 +75,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     if (action !== "move" && action !== "copy" && action !== "delete") unknownKind(action);
     const changed = treesOfJob(job.request);
     const read = changed.splice(0, job.request.action === "copy" ? 1 : 0);
-    using lease = await jobLease(dependencies, job, changed, this.stop, read);
-    if (recorder.progress.counting) await this.count();
+    using lease = await jobLease(dependencies, job, changed, this.stop, { prepare: (held) => this.count(held) }, read);
     const { volume, limits } = dependencies;
     for await (const batch of TreeJobBatch.split(volume, job.request, this.remainder(), limits.treeBatchEntriesMax)) {
       const { intents, specials, entries, isLast } = batch;
@@ -118,14 +117,19 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     }
   }
 
-  private async count(): Promise<void> {
+  private async count({ passed }: TreeLease): Promise<void> {
+    const { request } = this.job;
+    const { counting } = this.recorder.progress;
+    if (!counting && !passed) return;
     let entriesTotal = 0;
     const warnings = new Warnings();
     for await (const step of this.remainder()) {
-      entriesTotal += Number(isCounted(this.job.request, step));
-      if (step.kind === "special" && this.job.request.action === "copy") warnings.add(skipped(step.path));
+      entriesTotal += Number(isCounted(request, step));
+      if (request.action !== "copy") passed?.assertFree(step.path);
+      if (step.kind === "special" && request.action === "copy") warnings.add(skipped(step.path));
+      else if (request.target && step.kind !== "leave") passed?.assertFree(targetOf(request, step.path));
     }
-    await this.recorder.flush({}, { counting: false, entriesTotal, warnings: warnings.stored });
+    if (counting) await this.recorder.flush({}, { counting: false, entriesTotal, warnings: warnings.stored });
   }
 
   /** The idempotency key of the next batch. All attempts share it, so at most one commits (I5). */

@@ -67,6 +67,7 @@ export class Lock {
     const onAsking = (): void => {
       early = this.ask(operation);
     };
+    for (const { path } of operation.intents) operation.standing?.passed?.assertFree(path);
     const turn = operation.standing
       ? { lease: unowned(operation.standing) }
       : await this.grouping.turnOf(operation, this.acquire(operation, waitMs, onAsking), this.lookUp.bind(this));

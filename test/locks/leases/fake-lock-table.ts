@@ -92,7 +92,9 @@ export class FakeLockTable {
     const [blocker] = this.table.blockers(entry);
     if (!blocker) {
       this.put(id, `h${text}`, termMs);
-      return [1, nowUs, remainingMs, this.wanted(entry)];
+      if (entry.owner.atLocks !== "pass") return [1, nowUs, remainingMs, this.wanted(entry)];
+      const passed = this.table.clientLocksAt(entry).map(({ entry: { id } }) => [id, this.lines.get(id)?.text]);
+      return [1, nowUs, remainingMs, this.wanted(entry), passed];
     }
     if (waitMs > 0) {
       this.put(id, `w${text}`, waitMs);

@@ -32,6 +32,7 @@ const OVER_MS = 6;
 /** Runs the same verbs on the script in a real Redis and on the table in memory, whose clock follows the real one. */
 class TablePair {
   readonly table: FakeLockTable;
+  readonly passing = new Set<string>();
   private nowMs = 0;
   private readonly real: string[] = [];
   private readonly fake: string[] = [];
@@ -77,7 +78,9 @@ class TablePair {
     await this.listener.ping(); // everything published before has arrived
     this.nowMs = real[1] / 1000;
     const fake = this.table.run(verb, args.map(String));
-    assert.deepEqual(this.real.toSorted(), this.fake.toSorted(), "who is told");
+    // The script may leave a waiter that passes client locks to its polling.
+    const isDue = (message: string) => this.real.includes(message) || !this.passing.has(message.replace("go ", ""));
+    assert.deepEqual(this.real.toSorted(), this.fake.filter(isDue).toSorted(), "who is told");
     assert.equal(new Set(this.real).size, this.real.length, "nobody is told twice");
     return [real, fake];
   }
@@ -156,7 +159,10 @@ class RandomHistory {
     const [real, fake] = await this.tables.run("acquire", this.life, id, text, termMs, waitMs, solo);
     assert.equal(real[0], fake[0]);
     assert.equal(real[0], isUnderNothing ? -2 : blockers.length === 0 ? 1 : 0);
-    if (real[0] === 1) this.near(real, fake);
+    if (real[0] === 1) {
+      for (const [, , , , passed] of [real, fake]) (passed as string[][] | undefined)?.sort();
+      this.near(real, fake);
+    }
     if (real[0] !== 0) return;
     // Any entry that is in the way may be named. Dead entries that could wait and hold still count for a while.
     for (const [, , theirs, text] of [real, fake]) {
@@ -193,8 +199,12 @@ class RandomHistory {
   private blockers(entry: LockEntry): Listed[] {
     const isBefore = (other: LockEntry): boolean =>
       other.rank < entry.rank || (other.rank === entry.rank && other.id < entry.id);
+    const isLock = (line: Listed): boolean => line.state === "holding" && line.entry.owner.isClientLock;
+    const isPassed = (line: Listed): boolean =>
+      isLock(line) || (line.state === "waiting" && !line.entry.owner.atLocks && this.blockers(line.entry).some(isLock));
     return this.lines.filter(
       ({ entry: other, state }) =>
+        !(entry.owner.atLocks && isPassed({ entry: other, state })) &&
         other.id !== entry.id &&
         other.id !== entry.under &&
         !areCompatible(other.id, entry.id) &&
@@ -203,7 +213,7 @@ class RandomHistory {
     );
   }
 
-  /** Both tables list the same entries, each once. No two holders conflict, except those under one another. */
+  /** Both tables list the same entries, each once. Holders conflict only if one is under the other, or passes it. */
   private async look(): Promise<void> {
     const count = this.random.of([3, 100]);
     const found = new Map<string, Found>();
@@ -228,6 +238,8 @@ class RandomHistory {
       for (const { entry: other } of holders)
         if (
           entry.id < other.id &&
+          !(entry.owner.atLocks && other.owner.isClientLock) &&
+          !(other.owner.atLocks && entry.owner.isClientLock) &&
           entry.under !== other.id &&
           other.under !== entry.id &&
           !areCompatible(entry.id, other.id)
@@ -241,6 +253,7 @@ class RandomHistory {
     const isNew = known.length === 0 || (known.length < 14 && this.random.chance(0.3));
     const entry = isNew ? this.entry() : (this.entries.get(this.random.of(known)) as LockEntry);
     this.entries.set(entry.id, entry);
+    if (entry.owner.atLocks) this.tables.passing.add(entry.id);
     return [entry.id, entry];
   }
 
@@ -254,7 +267,8 @@ class RandomHistory {
       Array.from({ length: random.chance(0.3) ? 1 + random.below(3) : 1 }, () => this.target(over?.targets)),
     );
     const party = random.chance(0.2) ? "party" : "";
-    const owner = { ...NOBODY, party };
+    const kind = random.of([{}, {}, { isClientLock: true, party: "client" }, { atLocks: "pass" as const }]);
+    const owner = { ...NOBODY, party, ...kind };
     const under = over?.id ?? "";
     const isAlone = soloPath({ targets, under, owner }) !== undefined && random.chance(0.7);
     return { id: this.id(isAlone ? "p" : ""), targets, rank: over ? 1 : 1 + random.below(12), under, owner };

@@ -40,7 +40,19 @@ export class LockTable {
    */
   *blockers(entry: LockEntry): Generator<Listed> {
     for (const target of entry.targets)
-      for (const line of this.near(target)) if (blocks(line, entry, target)) yield line;
+      for (const line of this.near(target)) if (blocks(line, entry, target) && !this.passes(entry, line)) yield line;
+  }
+
+  /** The held client locks that conflict with `entry`. */
+  clientLocksAt(entry: LockEntry): Listed[] {
+    const met = entry.targets.flatMap((target) => [...this.near(target)].filter((line) => blocks(line, entry, target)));
+    return [...new Set(met)].filter((line) => line.state === "holding" && line.entry.owner.isClientLock);
+  }
+
+  private passes({ owner }: LockEntry, { entry, state }: Listed): boolean {
+    if (owner.atLocks !== "pass") return false;
+    if (state === "holding") return entry.owner.isClientLock;
+    return entry.owner.atLocks !== "pass" && this.clientLocksAt(entry).length > 0;
   }
 
   isBlocked(entry: LockEntry): boolean {
