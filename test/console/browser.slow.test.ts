@@ -131,7 +131,7 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     assert.equal(await onVolume("config/features.json"), "good config/features.json\n");
   });
 
-  await step("previews the restore of a tree, applies it, and undoes it", async () => {
+  await step("previews the restore of a tree, applies it beside a leader, and undoes it", async () => {
     const tree = async () => [
       ...(await readdir(path.join(site.volume, "web"))).sort(),
       await onVolume("web/index.html"),
@@ -149,6 +149,7 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     await tab.sees("Previewed");
     await tab.inspect("preview", "light");
     assert.deepEqual(await tree(), damaged);
+    const leader = await ci.locks.acquire("web/leader", { ttlMs: 300_000 });
     await tab.press("Apply 3 changes");
     await tab.sees("Succeeded");
     assert.deepEqual(await tree(), ["index.html", "prices.csv", "style.css", "good web/index.html\n"]);
@@ -156,6 +157,7 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     await tab.press("Apply 3 changes");
     await tab.sees("Succeeded");
     assert.deepEqual(await tree(), damaged);
+    assert.ok(await ci.locks.release(leader.lockId));
     await tab.follow("Restores");
     for (const job of [/^Undo in web.*Succeeded/, /^Restore of web.*Succeeded.*Yesterday/])
       await tab.row(job).waitFor();
