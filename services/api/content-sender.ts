@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { createHash, type Hash, hash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
@@ -120,6 +121,7 @@ export class ContentSender {
 
   /**
    * Reads an open live file. On a network file system, the handle may go stale if the file is replaced during the read.
+   * The file may also end early: another program truncates it, or this host has cached its size from before an append.
    * The remaining bytes are then read from the same revision in the store.
    */
   private async *bytesOf(open: Handle, info: FileInfo, from: number, to: number): AsyncGenerator<Uint8Array> {
@@ -130,10 +132,17 @@ export class ContentSender {
         at += data.length;
       }
     } catch (error) {
-      const isLost = info.revision > 0 && meaningOf(codeOf(error) ?? "") === "disconnected";
-      const content = isLost ? (await this.revisions.find(info.path as FilePath, info.revision)).content : undefined;
-      if (!content) throw error;
+      if (info.revision === 0 || meaningOf(codeOf(error) ?? "") !== "disconnected") throw error;
+    }
+    if (at === to || info.revision === 0) return;
+    const { path, revision } = info;
+    const { content } = await this.revisions.find(path as FilePath, revision);
+    assert(content, "a file that is a revision has a content");
+    try {
       yield* this.store.read(content, at, to - at);
+    } catch (error) {
+      if (!(error instanceof ContentCorruptError)) throw error;
+      throw new RevisionCorruptError({ path, revision, where: error.where }, error);
     }
   }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { writeFile } from "node:fs/promises";
+import { truncate, writeFile } from "node:fs/promises";
 import nodePath from "node:path";
 import { type TestContext, test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
@@ -142,4 +142,17 @@ test("bytes that differ from the revision's hash are not sent from a read in one
   await core.write(PATH, "text");
   assert.equal(textOf(await read(core)), "text");
   assert.equal(reads, 1);
+});
+
+test("I2: a read whose file ends early gives the whole revision, and reports no damage", async (t) => {
+  const { world, core } = await begin(t);
+  const text = "a line\n".repeat(20_000);
+  const open = core.files.open.bind(core.files);
+  t.mock.method(core.files, "open", (path: FilePath) =>
+    open(path).finally(() => truncate(`${world.root}/${path}`, 100)),
+  );
+  for (const offset of [0, 50]) {
+    await core.write(PATH, text);
+    assert.equal(textOf(await read(core, { offset, limit: 0 })), text.slice(offset));
+  }
 });
