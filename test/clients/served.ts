@@ -1,6 +1,5 @@
 import { readFile } from "node:fs/promises";
 import path from "node:path";
-import type { TestContext } from "node:test";
 import { SafefileClient } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
@@ -9,7 +8,7 @@ import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 
 /** Starts a replica on an empty volume, with a client and the command for it. */
-export async function served(t: TestContext) {
+export async function served(t: Parameters<typeof Cleanup.of>[0]) {
   const cleanup = Cleanup.of(t);
   const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
   const replica = await startReplica({ cleanup, volume, redis: [redis.url] });

@@ -1,4 +1,4 @@
-import { BATCH, mapBatches } from "../../model/async/batches.js";
+import { BATCH, inBatches, mapBatches } from "../../model/async/batches.js";
 import { batchesOf } from "../../model/async/each.js";
 import { chained, flattened, type Items, mapped, repeatable } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -18,7 +18,7 @@ import { switchSteps, withSwitchFirst } from "../release-switch.js";
 import { type Reopening, withoutListingErrors } from "../reopening.js";
 import { Fitting } from "../space/fitting.js";
 import { fits, noSpaceForRestore } from "../space/refusal.js";
-import type { RestorePlan, Step } from "../step.js";
+import type { DirectoryState, RestorePlan, Step } from "../step.js";
 import { withTransactions } from "../transactions.js";
 import { Undo } from "../undo/undo.js";
 import { RestoreComparison } from "./comparison.js";
@@ -91,6 +91,12 @@ export class Planner {
       hasHardLinks ||= step.change?.hardLink !== undefined;
       return directoriesOf(step);
     });
+    // A directory may get its old time without any step, and an undo must take that back, too.
+    const existing = async ({ path }: DirectoryState) =>
+      !(await touched.has(path)) && (await this.dependencies.files.peekAnyway(path))?.type === "directory"
+        ? path
+        : undefined;
+    for await (const batch of inBatches(after, existing)) for (const path of batch) await touched.add(path);
     // Enable the format feature that hard links need. If an older replica blocks it, they are restored as copies, each
     // with a note.
     if (hasHardLinks) await history.tryExactTrees(this.stop);

@@ -93,6 +93,10 @@ export class Undo {
     const steps = chained(await this.hiddenSteps(), this.capture ? withoutParents(arranged) : arranged);
     if (!earlier) return { steps, after: await this.timesAfter(steps) };
     const touched = await spill.setOf(steps, directoriesOf);
+    // The job has also set the times of directories in which it has changed nothing.
+    for await (const { path } of earlier.after)
+      if (dependencies.rights.allows(this.job, "restore", path) && (await this.globs.selects(path)))
+        await touched.add(path);
     const after = mapped(earlier.before, async (state) =>
       state.mtimeNs !== undefined && (await touched.has(state.path)) ? state : undefined,
     );
