@@ -3,6 +3,7 @@
  * Alarms and `--make-room` both rest on `damageOf` (docs/internals/alarms.md).
  */
 import { isUtf8 } from "node:buffer";
+import { extname } from "node:path/posix";
 import { deflateRawSync } from "node:zlib";
 import type { Damage, EvidenceKind } from "../../model/damage.js";
 
@@ -29,8 +30,8 @@ export const VERDICTS = ["ruined", "opaque", "unknown", "sound"] as const;
 export type Verdict = (typeof VERDICTS)[number];
 
 /**
- * The magic numbers of common formats, in hex. If the new content begins with one of them, `damageOf` reports an
- * ordinary edit. Do not list encrypted formats, or ransomware that uses them would go unnoticed.
+ * The magic numbers of common formats, in hex. A content that begins with one of them has not lost its type, which says
+ * nothing about its other bytes. Do not list encrypted formats, or ransomware that uses them would go unnoticed.
  */
 const MAGIC = new RegExp(
   `^(${[
@@ -47,7 +48,8 @@ const TRANSIENT = /[._-](log|out|err|lock|pid|tmp|wal|shm|journal)$/;
 /** The shortest sample whose compression ratio is meaningful. Shorter ones hardly compress, whatever they hold. */
 const COMPRESSED_BYTES_MIN = 256;
 
-const hasMagic = (sample: Buffer): boolean => MAGIC.test(sample.toString("hex", 0, 8));
+const magicOf = (sample: Buffer): string | undefined => MAGIC.exec(sample.toString("hex", 0, 8))?.[0];
+const hasMagic = (sample: Buffer): boolean => magicOf(sample) !== undefined;
 
 /** Whether a sample looks like text: UTF-8, UTF-16 with a byte order mark, or a single-byte encoding. */
 function isText(sample: Buffer): boolean {
@@ -83,9 +85,9 @@ function damageInPlace(path: string, before: Buffer, after: Buffer): Damage {
   if (after.length === 0)
     return TRANSIENT.test(path) ? { kind: "replaced", evidence: [] } : { kind: "emptied", evidence: ["EMPTIED"] };
   const evidence: EvidenceKind[] = [];
-  if (before.length === 0 || hasMagic(after)) return { kind: "edited", evidence };
+  if (before.length === 0) return { kind: "edited", evidence };
   const wasText = isText(before);
-  if (hasMagic(before) || (wasText && !isText(after))) evidence.push("TYPE_LOST");
+  if (!hasMagic(after) && (hasMagic(before) || (wasText && !isText(after)))) evidence.push("TYPE_LOST");
   if (isIncompressible(after) && ratioOf(before) < 0.8) evidence.push("INCOMPRESSIBLE");
   if (evidence.length > 0) return { kind: "ruined", evidence };
   const isRelated = wasText ? keepsWords(before, after) : before.subarray(0, 2).equals(after.subarray(0, 2));
@@ -96,10 +98,15 @@ function damageInPlace(path: string, before: Buffer, after: Buffer): Damage {
 export function damageOf(before: ContentSample, after: ContentSample): Damage {
   if (before.path === after.path) return damageInPlace(before.path, before.bytes, after.bytes);
   const isSuffixed = after.path.startsWith(before.path);
-  // A readable file under another name is a conversion, or unrelated.
-  if (!isSuffixed && isText(after.bytes)) return DELETION;
+  const magic = magicOf(after.bytes);
+  // Another known format under another name is a conversion. The original counts as lost all the same.
+  if (magic && magic !== magicOf(before.bytes)) return DELETION;
   const { kind, evidence } = damageInPlace(before.path, before.bytes, after.bytes);
-  const isRuined = kind === "ruined" || (kind === "replaced" && isSuffixed && after.bytes.length > 0);
+  // A text under another name is a conversion, or unrelated. A byte order mark alone does not make a text.
+  if (!isSuffixed && isText(after.bytes) && !evidence.includes("INCOMPRESSIBLE")) return DELETION;
+  // A kept header does not explain a foreign suffix, as in `a.jpg.locked`.
+  const isUnrelated = kind === "replaced" || (magic && extname(after.path) !== extname(before.path));
+  const isRuined = kind === "ruined" || (isUnrelated && isSuffixed && after.bytes.length > 0);
   return isRuined ? { kind: "ruined", evidence: [...evidence, "NEW_SUFFIX"] } : DELETION;
 }
 
@@ -110,7 +117,8 @@ export function verdictOf(content: ContentSample, originals: readonly ContentSam
   const from = (kind: Damage["kind"]) => originals.filter((each) => damageOf(each, content).kind === kind);
   const ruined = from("ruined");
   // A text under a new suffix counts towards an alarm, but it may be a sidecar file such as `a.jpg.xmp`.
-  if (ruined.some((each) => !isReadable || each.path === path)) return "ruined";
+  // So does a known format that has stopped compressing, but it may have been saved with compression.
+  if (!hasMagic(bytes) && ruined.some((each) => !isReadable || each.path === path)) return "ruined";
   if (from("edited").length > 0) return "sound";
   if (isReadable) return ruined.length + from("replaced").length > 0 ? "unknown" : "sound";
   return isIncompressible(bytes) ? "opaque" : "unknown";

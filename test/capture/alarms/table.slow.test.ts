@@ -46,6 +46,11 @@ function encryptStart(file: string): void {
   fs.writeFileSync(file, encrypted(fs.readFileSync(file).subarray(0, 4096)), { flag: "r+" });
 }
 
+function encryptBody(file: string): void {
+  const bytes = fs.readFileSync(file);
+  fs.writeFileSync(file, Buffer.concat([bytes.subarray(0, 8), encrypted(bytes.subarray(8))]));
+}
+
 function lock(file: string, name = `${file}.locked`): void {
   fs.writeFileSync(name, encrypted(fs.readFileSync(file)));
   fs.rmSync(file);
@@ -118,6 +123,21 @@ const ACCIDENTS: Record<string, Row> = {
     alarm: /new suffix \.x/,
   },
   "only the first 4 KiB of each file": { steps: [encryptStart], alarm: /lost their file type/ },
+  "one folder of PDFs encrypted behind their headers": {
+    before: "mkdir scans; for n in {0..109}; do (echo %PDF-1.4; cat bob/$n.txt src/$n.ts) > scans/$n.pdf; done",
+    steps: [(file) => file.endsWith(".pdf") && encryptBody(file)],
+    alarm: /scans stopped compressing/,
+  },
+  "photos encrypted behind their headers, under a new suffix": {
+    steps: [
+      (file) => {
+        if (!file.endsWith(".png")) return;
+        encryptBody(file);
+        fs.renameSync(file, `${file}.locked`);
+      },
+    ],
+    alarm: /110 files in \w+\/photos got another content under the new suffix \.locked/,
+  },
   "captures in the middle of the attack": {
     steps: [
       [0, 1],
