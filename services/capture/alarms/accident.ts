@@ -4,14 +4,16 @@
  */
 
 import { yieldIfDue } from "../../model/async/event-loop.js";
+import type { Items } from "../../model/async/sequences.js";
 import { type Evidence, LOSS_KINDS, type LossKind } from "../../model/damage.js";
-import { commonTreeOf, type FilePath, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
+import { commonTreeOf, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
 import { type Losses, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
-import { isTreeGone } from "../gone.js";
-import { holdsFile } from "../verdicts/move-candidates.js";
+import type { MoveDependencies } from "../verdicts/crossing-moves.js";
+import { holdsFile, type MoveCandidate } from "../verdicts/move-candidates.js";
 import { type AlarmLimits, LossCounter } from "./loss-counter.js";
+import { restoreTreeOf, withGoneParents } from "./restore-tree.js";
 import { isReported, mainKindsOf, STRAY_MAX, totalOf } from "./rounds.js";
 import { isCreatedAfter, type LossTally } from "./tally.js";
 
@@ -36,8 +38,10 @@ export interface AlarmDetails {
   readonly evidence: readonly Evidence[];
   /** The sizes of the lost files, added up. */
   readonly lostBytes: number;
-  /** The smallest tree that holds the losses, if it lies below that of the good state. */
+  /** The tree to restore (see `restoreTreeOf`), if it lies below that of the good state. */
   readonly tree?: string | undefined;
+  /** The smallest tree that holds all losses but the edits, if it lies below the tree to restore. It is only advice. */
+  readonly severeTree?: string | undefined;
   /**
    * Set if `Accident.latest` is not the good state: the name of that snapshot, and how many of the lost files were
    * already lost when it was taken.
@@ -54,7 +58,7 @@ export interface AssessedTree {
 
 type Archive = CaptureDependencies["archive"];
 
-interface AccidentDependencies extends Pick<CaptureDependencies, "archive" | "volume"> {
+interface AccidentDependencies extends MoveDependencies {
   readonly alarms: { detailsOf(incident: string): Promise<AlarmDetails | undefined> };
   readonly limits: AlarmLimits;
 }
@@ -62,10 +66,12 @@ interface AccidentDependencies extends Pick<CaptureDependencies, "archive" | "vo
 const SEVERE_KINDS = LOSS_KINDS.filter((kind) => kind !== "edited");
 
 export async function accidentOf(
-  { archive, volume, alarms, limits }: AccidentDependencies,
+  dependencies: AccidentDependencies,
   { tally, isGone, isEmpty }: AssessedTree,
+  arrivals: Items<MoveCandidate>,
   signal: AbortSignal | undefined,
 ): Promise<Accident | undefined> {
+  const { archive, alarms, limits } = dependencies;
   const { rounds } = tally;
   const top = rounds[0]!.snapshot.path;
   /** For each reported round, the tree that its alarm restores. */
@@ -81,21 +87,22 @@ export async function accidentOf(
   if (found < 0)
     found = restored.findLastIndex((tree = top, at) => tree !== top && hasSpread(tally, censuses, at, tree));
   if (found < 0) return undefined;
-  // Edits beside an accident are somebody's work, unless the accident consists of them.
-  const { counts, hasLostShare } = censuses[found]!;
-  const kinds = hasLostShare && mainKindsOf(counts).includes("edited") ? LOSS_KINDS : SEVERE_KINDS;
-  const treeSince = (from: number): string =>
+  const treeSince = (from: number, kinds: readonly LossKind[]): string =>
     [...treesOf(censuses.slice(from), kinds), ...restored.slice(from), isGone || isEmpty ? top : undefined]
       .filter((each) => each !== undefined)
       .reduce(commonTreeOf);
   // An earlier beginning can widen the tree, and a wider tree can hold yet earlier damage.
   let at = beginningOf(tally, censuses, found);
-  for (let before = -1; at > 0 && at !== before; )
-    [before, at] = [at, await firstDamageOf(archive, tally, censuses, at, treeSince(at))];
-  let tree = treeSince(at) as FilePath;
-  // A missing parent may have had empty directories, too.
-  while (isBelow(tree, top) && (await isTreeGone(volume, parentOf(tree) as FilePath)))
-    tree = parentOf(tree) as FilePath;
+  let tree: string = top;
+  for (let before = -1; at !== before; ) {
+    before = at;
+    // The tree includes the edits: the alarm counts them, and damage without evidence looks like an edit.
+    tree = await restoreTreeOf(dependencies, rounds[at]!.snapshot, treeSince(at, LOSS_KINDS), arrivals, signal);
+    if (at > 0) at = await firstDamageOf(archive, tally, censuses, at, tree);
+  }
+  const severeTree = mainKindsOf(censuses[at]!.counts).some((kind) => kind !== "edited")
+    ? await withGoneParents(dependencies.volume, treeSince(at, SEVERE_KINDS), top)
+    : tree;
   const { files, lost, deleted, evidence } = censuses[at]!;
   const since = rounds.slice(at).filter((each, index) => index === 0 || !isReported(each));
   const good = since[0]!.snapshot;
@@ -106,6 +113,7 @@ export async function accidentOf(
     evidence: evidence.map((each) => (each.kind === "NEW_SUFFIX" ? { ...each, suffix } : each)),
     lostBytes: since.reduce((sum, each) => sum + each.lostBytes, 0),
     tree: isBelow(tree, good.path) ? tree : undefined,
+    severeTree: isBelow(severeTree, tree) ? severeTree : undefined,
     later: later.lost > 0 ? later : undefined,
   };
   const latest = details.later ? last.snapshot : good;
@@ -127,7 +135,7 @@ function hasSpread(tally: LossTally, censuses: readonly LossCounter[], at: numbe
   const isSame = (kind: LossKind) => kind === "ruined" || (tally.isRecent(at) && own.includes(kind));
   const later = censuses.filter((_, index) => index > at && !isReported(tally.rounds[index]!));
   return (
-    !isUndone(tally, censuses, at) && treesOf(later, SEVERE_KINDS.filter(isSame)).some((each) => !isWithin(each, tree))
+    !isUndone(tally, censuses, at) && treesOf(later, LOSS_KINDS.filter(isSame)).some((each) => !isWithin(each, tree))
   );
 }
 

@@ -39,7 +39,7 @@ export async function addLateNames(
         if (stat?.type !== "file" || !isRecent(stat) || candidates.has(path, stat)) continue;
         if (!(await globs.selects(path))) continue;
         const head = await archive.headOf(path);
-        candidates.see(path, stat);
+        candidates.see(stat);
         candidates.add({ ...stat, path, isNew: !holdsFile(head) });
       }
   });

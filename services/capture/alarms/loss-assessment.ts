@@ -2,6 +2,7 @@ import type { History } from "../../history/history.js";
 import { memory } from "../../memory/budget.js";
 import { batchesOf } from "../../model/async/each.js";
 import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
+import { type Items, repeatable } from "../../model/async/sequences.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { leavesNothing } from "../../model/record.js";
 import { type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
@@ -13,7 +14,8 @@ import type { Item } from "../engine/item.js";
 import { differenceKeyOf, type LossFiles, REBUILT } from "../engine/loss-files.js";
 import type { CaptureRequest, WalkResult } from "../engine/outcome.js";
 import { isTreeGone } from "../gone.js";
-import { holdsFile, MoveCandidates } from "../verdicts/move-candidates.js";
+import type { MoveDependencies } from "../verdicts/crossing-moves.js";
+import { holdsFile, type MoveCandidate, MoveCandidates } from "../verdicts/move-candidates.js";
 import { DELETION } from "../verdicts/verdict.js";
 import { type AssessedTree, accidentOf, EMPTIED_FILES_MIN } from "./accident.js";
 import type { Alarms } from "./alarms.js";
@@ -27,7 +29,8 @@ import { LossTally } from "./tally.js";
 /** How many possibly lost files are classified with one read of the manifest and the batons. */
 const BATCH = 2048;
 
-export interface AssessmentDependencies extends ClassifierDependencies, Pick<CaptureDependencies, "revisions"> {
+export interface AssessmentDependencies extends ClassifierDependencies {
+  readonly revisions: CaptureDependencies["revisions"] & MoveDependencies["revisions"];
   readonly captures: Pick<Captures, "capture" | "estimate" | "comparison" | "walk" | "hasHistory">;
   readonly history: History;
   readonly files: LossFiles;
@@ -101,7 +104,7 @@ export class LossAssessment implements Disposable {
   /** The callback that the walk calls for each entry. */
   readonly see = (item: Item): void => {
     const stat = item.walked?.stat;
-    if (stat && stat.type !== "directory") this.moveCandidates.see(item.path, stat);
+    if (stat && stat.type !== "directory") this.moveCandidates.see(stat);
     if (stat?.type === "file" && item.verdict === "open")
       this.moveCandidates.add({ ...stat, path: item.path, isNew: !holdsFile(item.head) });
     if (item.verdict === "open") this.filter.add(item);
@@ -117,6 +120,7 @@ export class LossAssessment implements Disposable {
   /** Counts the losses, and opens the alarms. Call this after the walk. */
   async run(found: WalkResult | undefined): Promise<void> {
     const { trees, open } = await this.counted(found);
+    const arrivals = repeatable(() => this.arrivals(found));
     const alarmed: Watched[] = [];
     for (const tree of trees) {
       // Avoid two alarms for one accident. If an enclosing tree has just opened an alarm, and this tree is empty or has
@@ -126,7 +130,7 @@ export class LossAssessment implements Disposable {
       if (isHit && (await isCoveredBy(alarmed, tree.path))) {
         await tree.tally.dismiss();
         await this.save(tree);
-      } else if (await this.judge(tree, open)) alarmed.push(tree);
+      } else if (await this.judge(tree, open, arrivals)) alarmed.push(tree);
       this.versions.set(tree.path, tree.tally.version);
     }
   }
@@ -200,6 +204,14 @@ export class LossAssessment implements Disposable {
       for (const item of items) if (isSuspect(item) && this.filter.has(item.path)) yield item;
   }
 
+  /** Yields the new and changed files and links, in the same way. */
+  private async *arrivals(found: WalkResult | undefined): AsyncGenerator<MoveCandidate> {
+    for await (const items of found ? [found.items] : this.dependencies.captures.walk(this.request))
+      for (const { path, head, verdict, walked } of items)
+        if (verdict === "open" && walked?.stat && walked.stat.type !== "directory")
+          yield { ...walked.stat, path, isNew: !holdsFile(head) };
+  }
+
   private noteDamage({ path, head }: Suspect, successor: string | undefined): void {
     this.pendingBytes += head.sizeBytes;
     this.filter.addDamage(path);
@@ -207,7 +219,11 @@ export class LossAssessment implements Disposable {
   }
 
   /** Opens an alarm if the tree's losses exceed a threshold, and returns whether they do. */
-  private async judge(tree: Seen & AssessedTree, open: readonly OpenAlarm[]): Promise<boolean> {
+  private async judge(
+    tree: Seen & AssessedTree,
+    open: readonly OpenAlarm[],
+    arrivals: Items<MoveCandidate>,
+  ): Promise<boolean> {
     const { alarms, wallMs } = this.dependencies;
     const { signal, id: captureId = "" } = this.request;
     const { tally, isGone } = tree;
@@ -216,7 +232,7 @@ export class LossAssessment implements Disposable {
     // finished. That is normally the round just added. It may also come from a capture that died before opening its
     // alarm.
     if (!tally.rounds.some((round) => round.captures === 0 && !isReported(round))) return false;
-    const accident = await accidentOf(this.dependencies, tree, signal);
+    const accident = await accidentOf(this.dependencies, tree, arrivals, signal);
     if (!accident) return false;
     const { deleted, rewritten } = accident.losses;
     const last = open.findLast(({ good }) => good.path === tree.path)?.finding;

@@ -13,6 +13,7 @@ import type { Captures } from "../engine/captures.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 import { type Item, isProven } from "../engine/item.js";
 import { isTreeGone } from "../gone.js";
+import { GitPacks } from "../verdicts/git-packs.js";
 import { holdsFile, type MoveCandidates } from "../verdicts/move-candidates.js";
 import { ContentProbe, type ProbeDependencies } from "../verdicts/probe.js";
 import { DELETION, EDITED } from "../verdicts/verdict.js";
@@ -72,6 +73,7 @@ export class LossClassifier {
   private readonly samples = new Map<string, { count: number; last: Promise<Damage | number> }>();
   /** The manifest generation from before the walk, if it is known. */
   private readonly generation: number | undefined;
+  private readonly gitPacks: GitPacks;
 
   constructor(
     private readonly dependencies: ClassifierDependencies,
@@ -80,6 +82,7 @@ export class LossClassifier {
     isWalkOver: boolean,
   ) {
     this.generation = isWalkOver ? undefined : dependencies.archive.generation;
+    this.gitPacks = new GitPacks(dependencies);
   }
 
   /** Classifies the suspects. The result omits those that the service is changing, or has changed since the walk. */
@@ -157,8 +160,6 @@ export class LossClassifier {
     const { moveCandidates } = this;
     const { head, path, walked } = suspect;
     const stat = walked?.stat;
-    // `git gc` deletes what it has packed, and shortens or empties the reflogs.
-    if ((!stat || path.includes("logs/refs/")) && moveCandidates.isRepacked(head)) return {};
     const renamed = moveCandidates.withInodeOf(head);
     // Accept a move without reading the file if its ctime is unchanged, as after the rename of a parent directory. A
     // moved file with a new ctime may also have been encrypted, so it is probed below.
@@ -168,6 +169,7 @@ export class LossClassifier {
       (!renamed || renamed.ctimeNs === head.ctimeNs)
     )
       return { at: renamed?.path };
+    if (await this.gitPacks.explains(head, stat)) return {};
     const isInPlace = head.type === "file" && stat?.type === "file";
     const isGrown = renamed && head.sizeBytes > 0 && renamed.sizeBytes >= head.sizeBytes;
     const moved = renamed && (isGrown || moveCandidates.hasIdentityOf(head)) ? [renamed] : [];

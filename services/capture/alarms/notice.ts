@@ -53,6 +53,8 @@ export function noticeOf(
     details && rewritten > 0 && evidence.length === 0 && "The contents show no sign of encryption.",
     restorePath &&
       `The damage lies in ${restorePath}. Capture again once its cause has stopped, in case it has spread.`,
+    details?.severeTree &&
+      `Outside of ${details.severeTree}, files seem only edited or moved. The command takes that back too, since damage can look the same.`,
     isFollowUp && "The damage has gone on, so this alarm replaces the one before it.",
     // Name the good state first: a reader in a hurry copies the first snapshot name in the message.
     later &&

@@ -1,8 +1,10 @@
 import { memory } from "../../memory/budget.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { Items } from "../../model/async/sequences.js";
+import type { RevisionInfo } from "../../model/file-info.js";
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import { baseNameOf, type FilePath } from "../../model/paths/path.js";
+import { changeOf } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Stat } from "../../volume/volume.js";
 
@@ -22,6 +24,16 @@ type Attributes = Pick<Stat, "inode" | "sizeBytes" | "mtimeNs">;
 /** A stored file, whose fate is in question. */
 export type Original = Attributes & Pick<HeadEntry, "path" | "type" | "sha256" | "operation" | "revision">;
 
+/** Undefined unless the revision holds a file or link. */
+export function storedFileOf({ path, revision, record, content, mtimeNs = 0n }: RevisionInfo): Original | undefined {
+  if (!content) return undefined;
+  const change = changeOf(record, path);
+  const inode = change?.revision === revision ? change.inode : 0n;
+  const { link, sizeBytes, sha256 } = content;
+  const type = link ? "link" : "file";
+  return { type, path, revision, operation: record.operation, inode, mtimeNs, sizeBytes, sha256 };
+}
+
 /** A file that is new or changed. */
 export interface MoveCandidate extends Attributes {
   readonly path: FilePath;
@@ -34,16 +46,6 @@ export const holdsFile = (head: HeadEntry | undefined): boolean => head?.type ==
 /** A fingerprint of the attributes that a rename preserves. */
 const identityOf = ({ inode, mtimeNs, sizeBytes, type }: Stat | Original): number =>
   fingerprintOf(`${inode} ${mtimeNs} ${type === "file" ? sizeBytes : ""}`);
-
-/**
- * What `git gc` writes, and what it removes. The text before a match is the repository. The index stands for its pack,
- * because git renews the mtime of a pack whenever it reuses one of its objects.
- */
-const GIT_PACK = /(?<=^|\/)(?:(objects)\/pack\/pack-\w+\.idx|packed-refs)$/;
-const GIT_LOOSE =
-  /(?<=^|\/)(?:(objects)\/(?:\w\w\/[\da-f]{38,62}|pack\/[^/]+)$|(?:logs\/)?refs\/(?:heads|tags|remotes)\/)/;
-const packKeyOf = (path: string, match: RegExpExecArray): number =>
-  fingerprintOf(`git ${match[1] ?? "refs"} ${path.slice(0, match.index)}`);
 
 const inodeKeysOf = ({ inode }: Attributes): number[] => (inode ? [fingerprintOf(`inode ${inode}`)] : []);
 
@@ -100,12 +102,8 @@ export class MoveCandidates {
    * Notes any live file, even an unchanged one, because a move target can look unchanged. That happens if a capture
    * stored the new name of a moved file, and was killed before it stored the deletion of the old name.
    */
-  see(path: FilePath, stat: Stat): void {
+  see(stat: Stat): void {
     this.identities.set(identityOf(stat));
-    const pack = GIT_PACK.exec(path);
-    if (!pack || stat.sizeBytes === 0) return;
-    const key = packKeyOf(path, pack);
-    this.identities.set(key, Math.max(this.identities.get(key) ?? 0, Number(stat.mtimeNs)));
   }
 
   add({ path, inode, sizeBytes, mtimeNs, ctimeNs, isNew }: MoveCandidate): void {
@@ -132,12 +130,6 @@ export class MoveCandidates {
 
   withInodeOf(head: Original): MoveCandidate | undefined {
     return this.find(head, () => inodeKeysOf(head))[0];
-  }
-
-  /** Whether `head` is a file of git, and its repository has a later pack, into which `git gc` moves such files. */
-  isRepacked({ path, mtimeNs }: Original): boolean {
-    const loose = GIT_LOOSE.exec(path);
-    return loose !== null && (this.identities.get(packKeyOf(path, loose)) ?? -Infinity) >= Number(mtimeNs);
   }
 
   /** The files that may have exactly the bytes of `head`. */

@@ -64,6 +64,13 @@ export class ContentProbe {
     return path === this.head.path ? EDITED : DELETION;
   }
 
+  /** Whether the file at `path` could be an edit of the revision. Call `isAt` for it first. */
+  async resembles(path: FilePath): Promise<boolean> {
+    const after = this.samples.get(path);
+    const before = after && (await this.stored(0));
+    return !before || damageOf({ path, bytes: before }, { path, bytes: after }).kind === "edited";
+  }
+
   private async isPrefix(sample: Buffer, read: ReadRange): Promise<boolean> {
     const { sizeBytes, sha256 } = this.head;
     if (sizeBytes <= WHOLE_BYTES_MAX) {
@@ -95,7 +102,7 @@ export class ContentProbe {
    * Reads a sample of the head's stored content. Returns undefined if the content is too costly to read, or is damaged.
    * Damage to the history is reported elsewhere.
    */
-  private async stored(position: number): Promise<Buffer | undefined> {
+  async stored(position: number): Promise<Buffer | undefined> {
     const { heads, store } = this.dependencies;
     const { path, operation, revision } = this.head;
     try {

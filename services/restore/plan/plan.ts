@@ -25,6 +25,7 @@ import { RestoreComparison } from "./comparison.js";
 import { type Compared, withoutCovered, withoutNeeded } from "./contradictions.js";
 import { HardLinks } from "./hard-links.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
+import { leavingMovedIn } from "./moved-in.js";
 import { Parents } from "./parents.js";
 import type { Selected } from "./selection.js";
 import { Selection } from "./selection.js";
@@ -186,7 +187,8 @@ export class Planner {
     const isExcluded = async (directory: FilePath): Promise<boolean> =>
       globs ? !(await globs.selects(directory)) : ((await point.captures?.excludes(directory)) ?? false);
     const mustStay = async (directory: FilePath) => target === undefined && (await isExcluded(directory));
-    const steps = await this.arrange(wanted, { mayReplace: request.deleteExtra, parentOf, mustStay });
+    const allowed = await leavingMovedIn(dependencies, job, spill, wanted, this.stop);
+    const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay });
     const timeOf = (directory: FilePath) => parents.timeOf(directory);
     const after = await timesAfter(dependencies, job, spill, this.directories, steps, this.times, timeOf);
     const all = chained(await parents.leftBeside(steps), steps);

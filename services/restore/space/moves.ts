@@ -1,4 +1,4 @@
-import { MoveCandidates, type Original } from "../../capture/verdicts/move-candidates.js";
+import { MoveCandidates, type Original, storedFileOf } from "../../capture/verdicts/move-candidates.js";
 import { ContentProbe } from "../../capture/verdicts/probe.js";
 import { inBatches } from "../../model/async/batches.js";
 import { flattened, type Items, mapped } from "../../model/async/sequences.js";
@@ -6,20 +6,14 @@ import { DELTA_CONTENT_BYTES_MIN } from "../../model/delta.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { changeOf } from "../../model/record.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { Step } from "../step.js";
 import { phaseOf } from "../transactions.js";
 import type { Cost } from "./cost.js";
 
-export function originalOf({ path, revision, record, content, mtimeNs = 0n }: RevisionInfo): Original | undefined {
-  if (!content || content.link) return undefined;
-  const change = changeOf(record, path);
-  const inode = change?.revision === revision ? change.inode : 0n;
-  const { sizeBytes, sha256 } = content;
-  return { type: "file", path, revision, operation: record.operation, inode, mtimeNs, sizeBytes, sha256 };
-}
+export const originalOf = (info: RevisionInfo): Original | undefined =>
+  info.content?.link ? undefined : storedFileOf(info);
 
 /**
  * Finds the unstored files that were only moved or copied within `tree`. The history has their bytes, so a step keeps

@@ -95,7 +95,7 @@ test("alarms", async (t) => {
   await t.test("restore the smallest tree with the damage, which grows when that spreads", async () => {
     const treesOf = async () => (await alarmsOf("wide")).map(({ command }) => command.split(" ")[2]);
     await capture("wide", `for d in x/a x/b y; do mkdir -p $d; (cd $d; ${write("1..25", "good work")}); done`);
-    await capture("wide", `${scramble("x/a/*")}; echo more good work > y/1`);
+    await capture("wide", `${scramble("x/a/*")}; echo more good work >> y/1`);
     assert.deepEqual(await treesOf(), ["wide/x/a"]);
     await capture("wide", scramble("x/b/1"));
     assert.deepEqual([await treesOf(), await goodText("wide", "x/a/1")], [["wide/x"], "good work 1"]);
