@@ -6,7 +6,6 @@ import { noise } from "../../history/packs/fixture.js";
 import { digestOf, FOLDER_FILES, filesIn, Story } from "../../restore/space/story.js";
 
 const INBOX_FILES = 5;
-const SCANS = 3;
 const HEADER_BYTES = 8;
 
 /**
@@ -24,16 +23,17 @@ export class MisleadingStory extends Story {
     super(share, seed);
     const text = (name: string) => `the text of ${name} in story ${seed}\n`.repeat(200);
     for (let at = 0; at < INBOX_FILES; at++) this.add(`${share}/inbox/letter${at}.txt`, text(`letter ${at}`));
-    const isPdf = this.random() < 0.5;
-    for (let at = 0; at < SCANS; at++) {
-      const photo = Buffer.concat([Buffer.from("ffd8ffe0", "hex"), noise(`scan ${seed} ${at}`, 5_000)]);
-      this.add(`${share}/scans/${at}.${isPdf ? "pdf" : "jpg"}`, isPdf ? `%PDF-1.4\n${text(`scan ${at}`)}` : photo);
-    }
+    // There is only one scan, so that its damage is a small part of an accident.
+    const photo = Buffer.concat([Buffer.from("ffd8ffe0", "hex"), noise(`scan ${seed}`, 5_000)]);
+    if (this.random() < 0.5) this.add(`${share}/scans/scan.jpg`, photo);
+    else this.add(`${share}/scans/scan.pdf`, `%PDF-1.4\n${text("a scan")}`);
   }
 
   override work(): void {
     const kind = this.pick(["move in", "move in", "move in", "move in", "copy in", "move out", "archive", "convert"]);
-    const folder = `${this.share}/${this.pick(["a", "b", "c"])}`;
+    const folders = ["a", "b", "c"].map((each) => `${this.share}/${each}`);
+    const isHit = (each: string) => filesIn(each).filter((one) => this.honest.has(digestOf(one))).length < FOLDER_FILES;
+    const folder = folders.find(isHit) ?? this.pick(folders);
     const inbox = `${this.share}/inbox`;
     const files =
       kind === "move out"
