@@ -49,6 +49,10 @@ export async function statesBefore(
 export const directoriesOf = ({ path, type, change }: Step): string[] =>
   change ? [parentOf(path), ...(type === "directory" ? [path] : [])] : [];
 
+/** Whether `path` is a directory that the service can look up. */
+export const isReachable = async ({ volume }: RestoreDependencies, path: FilePath): Promise<boolean> =>
+  (await unless(OUT_OF_REACH, volume.peek(path)).catch(ignoreNotPlain))?.type === "directory";
+
 async function stateAt(
   dependencies: RestoreDependencies,
   path: FilePath,

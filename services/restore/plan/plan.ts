@@ -10,7 +10,7 @@ import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
 import { restorePointOf } from "../admission.js";
 import { DatabaseLogs } from "../database-logs.js";
 import type { RestoreDependencies } from "../dependencies.js";
-import { directoriesOf, statesBefore } from "../directory-states.js";
+import { directoriesOf, isReachable, statesBefore } from "../directory-states.js";
 import { timesAfter } from "../directory-times.js";
 import { RestoreIntents } from "../intents.js";
 import type { Remarks, RestoreJob } from "../job.js";
@@ -94,9 +94,7 @@ export class Planner {
     });
     // A directory may get its old time without any step, and an undo must take that back, too.
     const existing = async ({ path }: DirectoryState) =>
-      !(await touched.has(path)) && (await this.dependencies.files.peekAnyway(path))?.type === "directory"
-        ? path
-        : undefined;
+      !(await touched.has(path)) && (await isReachable(this.dependencies, path)) ? path : undefined;
     for await (const batch of inBatches(after, existing)) for (const path of batch) await touched.add(path);
     // Enable the format feature that hard links need. If an older replica blocks it, they are restored as copies, each
     // with a note.
