@@ -1958,7 +1958,8 @@ type Alarm struct {
 	// If the damage took several captures: the snapshot from before the last one. It has later work than `snapshot`, and
 	// part of the damage. It is kept while the incident is open.
 	LaterSnapshot string `protobuf:"bytes,10,opt,name=later_snapshot,json=laterSnapshot,proto3" json:"later_snapshot,omitempty"`
-	// The tree that `command` restores: the smallest that holds the losses. Empty means the path of the incident.
+	// The tree that `command` restores. It holds the losses, and both ends of each move. Empty means the path of the
+	// incident.
 	RestorePath   string `protobuf:"bytes,11,opt,name=restore_path,json=restorePath,proto3" json:"restore_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -444,7 +444,8 @@ pub struct Alarm {
     /// part of the damage. It is kept while the incident is open.
     #[prost(string, tag="10")]
     pub later_snapshot: ::prost::alloc::string::String,
-    /// The tree that `command` restores: the smallest that holds the losses. Empty means the path of the incident.
+    /// The tree that `command` restores. It holds the losses, and both ends of each move. Empty means the path of the
+    /// incident.
     #[prost(string, tag="11")]
     pub restore_path: ::prost::alloc::string::String,
 }

@@ -1052,7 +1052,8 @@ export type Alarm = Message<"safefile.v1.Alarm"> & {
   laterSnapshot: string;
 
   /**
-   * The tree that `command` restores: the smallest that holds the losses. Empty means the path of the incident.
+   * The tree that `command` restores. It holds the losses, and both ends of each move. Empty means the path of the
+   * incident.
    *
    * @generated from field: string restore_path = 11;
    */

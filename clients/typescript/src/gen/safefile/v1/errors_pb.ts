@@ -15,6 +15,7 @@
 //             limit, actual    the limit, and the value that exceeds it, both with their unit
 //             lock_id       the lock of LockService
 //             holder, waited_ms, position   the lock's holder, how long the call waited, its place in the queue
+//             blocking_lock_id, blocking_lock_path   the lock of a client that was in the way, and its path
 //             upload_offset   how many bytes of an upload the server has kept
 //
 // If they apply, there are also BadRequest (the field), PreconditionFailure (the condition), RetryInfo (when to try
