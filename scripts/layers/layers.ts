@@ -9,6 +9,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["capture", "trees/jobs", "mirror/rebuild", "restore/tar"],
   ["mirror", "restore", "integrity/repair"],
   ["past", "integrity/verify", "capture/engine", "trees"],
+  ["integrity/salvage"],
   ["capture/problems.ts", "capture/verdicts"],
   ["capture/engine/difference.ts"],
   // The history knows none of its users. Its top starts the work of the folders below it.

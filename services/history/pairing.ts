@@ -45,12 +45,19 @@ const BEATS = 3;
 const namesIn = async (root: Volume, directory: string): Promise<string[]> =>
   (await root.list(root.control(directory))) ?? [];
 
-/** Opens the volume of the settings. Throws HistoryRootError unless its two roots match, or are both new. */
-export async function openPaired(config: Config, onDurabilityError?: OnDurabilityError, isRepair = false) {
+/**
+ * Opens the volume of the settings. Throws HistoryRootError unless its two roots match, or are both new. A repair
+ * passes `repairView`, through which the checks then read.
+ */
+export async function openPaired(
+  config: Config,
+  onDurabilityError?: OnDurabilityError,
+  repairView?: (volume: Volume) => Volume,
+) {
   await assertNewTreeMayBegin(config);
   const volume = await openRoots(config, onDurabilityError);
   try {
-    await new Pairing(volume, config, isRepair).assert();
+    await new Pairing(repairView?.(volume) ?? volume, config, repairView !== undefined).assert();
     if (volume.roots && !(await wasServed(volume))) await closeToOthers(volume.roots.history);
     return volume;
   } catch (error) {

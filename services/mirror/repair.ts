@@ -4,11 +4,11 @@ import { encodeManifest, type ListedPack, type Manifest } from "../history/manif
 import { BlockKind } from "../history/packs/block.js";
 import { isPackDamage } from "../history/packs/failures.js";
 import type { Packs } from "../history/packs/packs.js";
-import { isUnreadable } from "../integrity/verify/scope.js";
 import { ScheduleFiles, treeOf } from "../jobs/schedule-files.js";
 import type { OperationId } from "../model/operation.js";
 import { FOUND, fetchedManifestName } from "../storage/protocol/found.js";
 import { inHistory } from "../volume/store/history-root.js";
+import { isUnreadable } from "../volume/unreadable.js";
 import { succeeded } from "../volume/volume.js";
 import { isSound } from "./files.js";
 import { continueMirror } from "./lineage.js";

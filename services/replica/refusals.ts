@@ -5,8 +5,8 @@ import { NamedFileError } from "../config/named-files.js";
 import { ManifestLostError } from "../history/manifest/witness.js";
 import { PackKeyError } from "../history/store/locked-packs.js";
 import { NewVolumeRefusedError } from "../mirror/lost-volume.js";
-import { EXIT_CONFIG, EXIT_FAILED } from "../model/exit-codes.js";
-import { repairAdvice } from "../model/repair-advice.js";
+import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
+import { repairAdvice, unreadableAdvice } from "../model/repair-advice.js";
 import { shellWord } from "../model/shell-word.js";
 import { OldReplicaError } from "../old-formats/old-replicas.js";
 import { RedisSettingError } from "../redis/examination.js";
@@ -18,6 +18,7 @@ import { UnfinishedRepairError } from "../storage/recovery/repair-mark.js";
 import { isDenied } from "../volume/denied.js";
 import { CONTROL } from "../volume/root.js";
 import { findForeignControl } from "../volume/store/control-owner.js";
+import { unreadableFileOf } from "../volume/unreadable.js";
 import { HistoryRootError, VolumeRefusedError } from "../volume/volume.js";
 
 export interface Refusal {
@@ -60,6 +61,16 @@ export function refusalOf(error: unknown, root: string, historyRoot?: string): R
   const advice = repairAdvice(root, historyRoot);
   const [, what, isRepairable] = REFUSALS.find(([type]) => error instanceof type) ?? [];
   if (what) return { what, code: EXIT_CONFIG, error: (error as Error).message, ...(isRepairable && { advice }) };
+  const unreadable = unreadableFileOf(error);
+  // The cause may be an outage, so the exit code lets a supervisor try again.
+  if (unreadable)
+    return {
+      what: "a file of the store cannot be read",
+      code: EXIT_LEFT,
+      error: causeOf(error),
+      file: unreadable,
+      advice: unreadableAdvice(unreadable, root, historyRoot),
+    };
   if (!isDamage(error)) return undefined;
   const at = error instanceof JournalCorruptError ? error.at : undefined;
   const file = at && `.safefile/${segmentName(at.incarnation, at.segment)}`;

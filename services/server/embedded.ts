@@ -4,11 +4,12 @@ import type { Config } from "../config/config.js";
 import { NamedFileError } from "../config/named-files.js";
 import { openPaired } from "../history/pairing.js";
 import { assertNotLost, NewVolumeRefusedError } from "../mirror/lost-volume.js";
-import { repairAdvice } from "../model/repair-advice.js";
+import { repairAdvice, unreadableAdvice } from "../model/repair-advice.js";
 import { FormatDamagedError, FormatError, openFormat, UnfinishedRebuildError } from "../storage/protocol/format.js";
 import { livingReplica } from "../storage/recovery/living-replica.js";
 import { Reserve } from "../volume/reserve/reserve.js";
 import { orFromReserve } from "../volume/reserve/reserve-use.js";
+import { unreadableFileOf } from "../volume/unreadable.js";
 import { codeOf, succeeded, VolumeRefusedError } from "../volume/volume.js";
 import { checkListen } from "./port.js";
 import { findRedis } from "./redis-program.js";
@@ -53,6 +54,9 @@ export async function serveEmbedded(
       throw new StartError(`${error.message}. ${repairAdvice(volume, config.historyRoot)}`);
     if ([FormatError, VolumeRefusedError, NewVolumeRefusedError, NamedFileError].some((type) => error instanceof type))
       throw new StartError(error.message);
+    const file = unreadableFileOf(error);
+    if (file)
+      throw new StartError(`A file of the store cannot be read. ${unreadableAdvice(file, volume, config.historyRoot)}`);
     if (codeOf(error) === undefined) throw error;
     throw new StartError(
       `${state} cannot be written (${codeOf(error)}). The server's own Redis keeps its files there: ` +

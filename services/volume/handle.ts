@@ -32,6 +32,8 @@ export const release = (calls: Pick<FileCalls, "close">, fd: number): Promise<vo
 
 /** An open file of the real file system. */
 export class PosixHandle implements Handle {
+  /** Sees the error of a failed read, and throws it. */
+  onReadError: ((error: unknown) => never) | undefined;
   private syncing: Promise<void> | undefined;
 
   constructor(
@@ -75,7 +77,7 @@ export class PosixHandle implements Handle {
   async read(into: Uint8Array, position: number): Promise<number> {
     let done = 0;
     while (done < into.length) {
-      const bytesRead = await this.calls.read(this.fd, into.subarray(done), position + done);
+      const bytesRead = await this.calls.read(this.fd, into.subarray(done), position + done).catch(this.onReadError);
       if (bytesRead === 0) break;
       done += bytesRead;
     }

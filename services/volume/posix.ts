@@ -22,13 +22,14 @@ import { NFS, withoutSillyRenames } from "./network/silly-renames.js";
 import { isLive, isStale, staleIfDropped, withoutStaleNames } from "./network/stale-names.js";
 import { onDisk } from "./on-disk.js";
 import { openPlainFd } from "./plain-file.js";
-import { ABSENT_CODES, copyFile, fsync } from "./pool.js";
+import { ABSENT_CODES, copyFile, fsync, pool } from "./pool.js";
 import { setRights } from "./rights.js";
 import { CONTROL, openRoot, type Root } from "./root.js";
 import { PosixSpace } from "./space.js";
 import { ownAmong, pastForeign } from "./store/foreign-names.js";
 import { makeSymlink, readLink } from "./symlinks.js";
 import { thread, threadVolumes } from "./thread/thread.js";
+import { throwWithFile } from "./unreadable.js";
 import {
   type Direction,
   type DryRunOptions,
@@ -221,24 +222,33 @@ export class PosixVolume implements Volume {
     return this.openPlain(name, constants.O_RDONLY, mayBeShort ? withCurrentSize(this.calls, name.at) : this.calls);
   }
 
-  async openFollowed(name: Name): Promise<Handle> {
-    if (!this.caches) return this.openRead(name);
-    await this.caches.beforeStat(name.at);
+  openFollowed(name: Name): Promise<Handle> {
+    return this.caches ? this.openDirect(name) : this.openRead(name);
+  }
+
+  async openDirect(name: Name): Promise<Handle> {
+    await this.caches?.beforeStat(name.at);
     // EINVAL means that the file system does not support O_DIRECT. Fall back to cached reads then.
     const fd = await unless(["EINVAL"], openPlainFd(this.calls, name, constants.O_RDONLY | constants.O_DIRECT));
     if (fd === undefined) return this.openRead(name);
     try {
-      if (this.caches.holdsSizes) await askForSize(fd, name.at);
+      if (this.caches?.holdsSizes) await askForSize(fd, name.at);
     } catch (error) {
       await release(this.calls, fd);
       throw error;
     }
-    return new DirectHandle(this.calls, fd, this.onDurabilityError);
+    // The thread of a local volume reads into a buffer of its own, which is not aligned for O_DIRECT.
+    return this.named(name, new DirectHandle(this.caches ? this.calls : pool, fd, this.onDurabilityError));
   }
 
   private async openPlain(name: Name, access: number, calls = this.calls): Promise<Handle> {
     const fd = await openPlainFd(this.calls, name, access).catch(namingLive(name));
-    return new PosixHandle(calls, fd, this.onDurabilityError, access === constants.O_RDONLY);
+    return this.named(name, new PosixHandle(calls, fd, this.onDurabilityError, access === constants.O_RDONLY));
+  }
+
+  private named(name: Name, handle: PosixHandle): Handle {
+    handle.onReadError = (error) => throwWithFile(error, this.control(""), name);
+    return handle;
   }
 
   async createWith(name: Name, content: string, sync: boolean): Promise<void> {
@@ -256,7 +266,9 @@ export class PosixVolume implements Volume {
   }
 
   async readPiece(name: Name, sizeBytes: number, position: number): Promise<Uint8Array> {
-    const piece = await this.calls.readPiece(name.at, sizeBytes, position);
+    const piece = await this.calls
+      .readPiece(name.at, sizeBytes, position)
+      .catch((error: unknown) => throwWithFile(error, this.control(""), name));
     if (piece) return piece;
     await using handle = await this.openFollowed(name);
     const bytes = Buffer.allocUnsafe(sizeBytes);

@@ -263,6 +263,8 @@ export interface Volume {
   openRead(name: Name): Promise<Handle>;
   /** As `openRead`, for a file that another host may be appending to. Reads find what that host has made durable. */
   openFollowed(name: Name): Promise<Handle>;
+  /** As `openRead`, but reads bypass the page cache where the file system allows that. */
+  openDirect?(name: Name): Promise<Handle>;
   /** Creates a small file that must not exist. `sync` makes its content durable; its name needs `syncDirectory`. */
   createWith(name: Name, content: string, sync: boolean): Promise<void>;
   /** As `openFollowed`, then reads up to `sizeBytes` bytes at `position`. */

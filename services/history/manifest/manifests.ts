@@ -7,6 +7,7 @@ import { renameOnce } from "../../volume/network/repeats.js";
 import { readWhole } from "../../volume/network/stale-names.js";
 import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { inHistory } from "../../volume/store/history-root.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { treesFreed, withDue } from "./due.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
@@ -113,10 +114,8 @@ export class Manifests {
         .flatMap((each) => (each.startsWith(BATON) ? each.slice(BATON.length) : []))
         .sort((left, right) => numberOf(right) - numberOf(left));
       if (name === undefined || numberOf(name) < numberOf(seen.name)) continue;
-      for (const copy of copiesOf(name)) {
-        const manifest = await this.read(name, copy);
-        if (manifest) return this.see({ name, manifest });
-      }
+      const manifest = await this.readEither(name);
+      if (manifest) return this.see({ name, manifest });
     }
     if (name && numberOf(name) < numberOf(seen.name))
       throw new ManifestLostError(`it is number ${numberOf(name)}, and number ${numberOf(seen.name)} has counted`);
@@ -251,6 +250,21 @@ export class Manifests {
 
   private baton(name: string) {
     return this.volume.control(batonOfManifest(name));
+  }
+
+  /** One unreadable copy costs nothing. But it does not prove a loss, so its error is thrown if no copy is sound. */
+  private async readEither(name: string): Promise<Manifest | undefined> {
+    let failure: unknown;
+    for (const copy of copiesOf(name))
+      try {
+        const manifest = await this.read(name, copy);
+        if (manifest) return manifest;
+      } catch (error) {
+        if (!isUnreadable(error)) throw error;
+        failure = error;
+      }
+    if (failure) throw failure;
+    return undefined;
   }
 
   private async read(name: string, copy: string): Promise<Manifest | undefined> {

@@ -40,7 +40,7 @@ export class JournalSurvey {
 
   static async read(volume: Volume, recordBytesMax: number): Promise<JournalSurvey> {
     const survey = new JournalSurvey();
-    const scope = { volume, recordBytesMax, manifest: async () => EMPTY, read: async () => undefined };
+    const scope = { zeroFilled: volume, recordBytesMax, manifest: async () => EMPTY, read: async () => undefined };
     const leaders = new Map<OperationId, OperationId>();
     for (const incarnation of await journalsOf(volume)) {
       const scan = new JournalScan(scope, incarnation);

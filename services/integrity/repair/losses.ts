@@ -6,8 +6,10 @@ import { walk } from "../../read/query/tree.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { digestOf, objectNameOf } from "../../storage/objects/store.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import { type EntryType, unless, type Volume } from "../../volume/volume.js";
-import { GONE_OR_STALE, isUnreadable } from "../verify/scope.js";
+import { GONE_OR_STALE } from "../verify/scope.js";
+import { MISSING } from "./files.js";
 import type { Journaled, JournaledObject } from "./journal-survey.js";
 import { united, without } from "./ranges.js";
 import type { Report } from "./report.js";
@@ -95,7 +97,7 @@ export class RepairLosses {
   private async reads({ object, sizeBytes, sha256 }: JournaledObject): Promise<boolean> {
     const { volume } = this;
     try {
-      await using handle = await unless(GONE_OR_STALE, volume.openRead(volume.control(objectNameOf(object))));
+      await using handle = await unless(MISSING, volume.openRead(volume.control(objectNameOf(object))));
       return (
         (await handle?.stat())?.sizeBytes === sizeBytes &&
         !!handle &&

@@ -4,8 +4,8 @@ import { BY_PATH } from "../../history/packs/key-order.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { FOUND } from "../../storage/protocol/found.js";
 import { inHistory } from "../../volume/store/history-root.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import type { Volume } from "../../volume/volume.js";
-import { isUnreadable } from "../verify/scope.js";
 import { listed } from "./files.js";
 
 const PACK = /(?:^|history\.packs\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+(?:\.[0-9]+\.[0-9]+)?)$/;

@@ -6,9 +6,10 @@ import { asKey } from "../../history/packs/table.js";
 import type { Content } from "../../model/content.js";
 import { type FilePath, isBelow } from "../../model/paths/path.js";
 import { objectNameOf, readHandle } from "../../storage/objects/store.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import { JournalScan, journalsOf } from "./journal-scan.js";
-import { GONE_OR_STALE, isUnreadable, matches, readChunks, type VerifyScope } from "./scope.js";
+import { GONE_OR_STALE, matches, readChunks, type VerifyScope } from "./scope.js";
 
 export type CopyReader = () => AsyncIterable<Uint8Array>;
 

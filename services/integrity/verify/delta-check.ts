@@ -6,11 +6,14 @@ import type { RevisionId } from "../../model/delta.js";
 import { RevisionRemovedError } from "../../read/query/removed.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
+import { isUnreadable } from "../../volume/unreadable.js";
+import type { BlockCheck } from "./block-check.js";
 import type { Finding } from "./finding.js";
-import { isUnreadable, type VerifyScope } from "./scope.js";
+import { freshPacks, type VerifyScope } from "./scope.js";
 
 /** What the checks of one verification share. */
 export interface VerifyContext extends VerifyScope {
+  readonly blocks: BlockCheck;
   readonly deltas: DeltaCheck;
 }
 
@@ -23,19 +26,19 @@ export class DeltaCheck {
   private layouts: Layouts | undefined;
 
   constructor(private readonly scope: VerifyScope) {
-    this.soundness = new BlockVerifier(scope.history.packs.fresh(), scope.read);
+    this.soundness = new BlockVerifier(freshPacks(scope), scope.read);
   }
 
   /** Clears the cached results. Call it after a pack was fetched from the mirror. */
   forget(): void {
-    this.soundness = new BlockVerifier(this.scope.history.packs.fresh(), this.scope.read);
+    this.soundness = new BlockVerifier(freshPacks(this.scope), this.scope.read);
     this.layouts = undefined;
   }
 
   /** Whether all bytes of a packed delta are readable, including those of its bases in other packs. */
   async isWhole(body: DeltaBody): Promise<boolean> {
     for (;;) {
-      this.layouts ??= new Layouts(this.scope.history.packs.fresh(), await this.scope.manifest());
+      this.layouts ??= new Layouts(freshPacks(this.scope), await this.scope.manifest());
       const isSound = await this.layouts
         .of(body)
         .then((layout) => this.soundness.of(layout))

@@ -15,3 +15,5 @@ export type Finding = z.infer<typeof Finding>;
 
 /** The advice that is appended to a finding when a stored file is damaged and no intact copy was found. */
 export const FROM_BACKUP = "Put that file back from a backup of the volume, and no other one, and verify again.";
+
+export const RUN_REPAIR = "Stop all replicas and run `safefile-server repair DIR`.";

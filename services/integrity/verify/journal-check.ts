@@ -1,6 +1,7 @@
 import { BackupVersionError } from "../../errors/index.js";
 import { heldBy, type RevisionContent } from "../../history/packs/packed-change.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
+import type { OperationRecord } from "../../model/record.js";
 import { RevisionLostError } from "../../read/query/lost.js";
 import { RevisionRemovedError } from "../../read/query/removed.js";
 import { segmentName } from "../../storage/journal/position.js";
@@ -8,12 +9,13 @@ import { objectNameOf } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { inHistory } from "../../volume/store/history-root.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import { succeeded, unless } from "../../volume/volume.js";
 import { type CopyReader, IntactCopies } from "./copies.js";
 import type { VerifyContext } from "./delta-check.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
-import { GONE_OR_STALE, isUnreadable, matches, readChunks } from "./scope.js";
+import { GONE_OR_STALE, matches, readChunks } from "./scope.js";
 
 /** The maximum number of times a journal is reread to confirm that records are missing. */
 const PASSES_MAX = 8;
@@ -25,9 +27,8 @@ interface BadObject extends RevisionContent {
 
 /** Checks the uncompacted records of a journal, and the object files that hold their contents. */
 export async function* checkJournal(scope: VerifyContext, incarnation: IncarnationId): AsyncGenerator<Finding> {
-  const scan = new JournalScan(scope, incarnation);
   const bad: BadObject[] = [];
-  for await (const { sequence, record } of scan.records())
+  const holes = await scanAll(scope, incarnation, async (sequence, record) => {
     for (const held of record.changes.filter(scope.takes).flatMap(heldBy)) {
       if ("own" in held.content.body) scope.deltas.defer(held.content.body.of);
       // Only object files are checked below. Content inside the record was verified by the record's checksum during the
@@ -39,7 +40,8 @@ export async function* checkJournal(scope: VerifyContext, incarnation: Incarnati
       const isPacked = sequence <= ((await scope.manifest()).journals[incarnation]?.at.sequence ?? 0);
       if (!isPacked) bad.push({ ...held, problem, storeName });
     }
-  for (const hole of await lasting(scope, incarnation, scan.holes)) yield await findingOf(scope, incarnation, hole);
+  });
+  for (const hole of holes) yield await findingOf(scope, incarnation, hole);
   const copies = await IntactCopies.search(scope, scope.dryRun ? [] : bad);
   for (const object of bad) {
     const { problem, path, revision, storeName } = object;
@@ -49,6 +51,7 @@ export async function* checkJournal(scope: VerifyContext, incarnation: Incarnati
     const next = repaired ? " It was written again from another copy." : scope.dryRun ? "" : ` ${FROM_BACKUP}`;
     yield { problem, path, revision, storeName, repaired, message: what + next };
   }
+  yield* scope.blocks.salvageKnown();
 }
 
 async function problemOf(
@@ -59,7 +62,7 @@ async function problemOf(
   try {
     const isSound = await unless(
       GONE_OR_STALE,
-      matches(scope, content, readChunks(scope.volume, scope.volume.control(name))),
+      matches(scope, content, readChunks(scope.zeroFilled, scope.volume.control(name))),
     );
     return isSound ? undefined : isSound === false ? "CORRUPT" : "MISSING";
   } catch (error) {
@@ -80,25 +83,31 @@ async function hasCommitted(
   try {
     return (await revisions.find(path, revision)).record.operation === operation;
   } catch (error) {
-    if (isDamage(error) || error instanceof RevisionLostError) return true;
+    if (isDamage(error) || isUnreadable(error) || error instanceof RevisionLostError) return true;
     if (error instanceof BackupVersionError || error instanceof RevisionRemovedError) return false;
     throw error;
   }
 }
 
 /**
- * Returns the holes (ranges of missing records) that persist. Concurrent writes or compaction cause transient holes, so
- * the journal is rescanned until two passes agree.
+ * Calls `check` once for each record, and returns the holes (ranges of missing records) that persist. Concurrent writes
+ * or compaction cause transient holes, so the journal is rescanned until two passes agree. The records that appear in
+ * such a hole are checked, too.
  */
-async function lasting(
+async function scanAll(
   scope: VerifyContext,
   incarnation: IncarnationId,
-  first: readonly Hole[],
+  check: (sequence: number, record: OperationRecord) => Promise<void>,
 ): Promise<readonly Hole[]> {
-  let holes = first;
-  for (let pass = 0; pass < PASSES_MAX && holes.length > 0; pass++) {
+  const checked = new Set<number>();
+  let holes: readonly Hole[] = [];
+  for (let pass = 0; pass <= PASSES_MAX; pass++) {
     const scan = new JournalScan(scope, incarnation);
-    for await (const _record of scan.records());
+    for await (const { sequence, record } of scan.records()) {
+      if (!checked.has(sequence)) await check(sequence, record);
+      checked.add(sequence);
+    }
+    if (scan.holes.length === 0) return [];
     const before = new Set(holes.map(({ sequence }) => sequence));
     const packed = (await scope.manifest()).journals[incarnation];
     holes = scan.holes.filter(({ last }) => !packed?.isOver && last > (packed?.at.sequence ?? 0));

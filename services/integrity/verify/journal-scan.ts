@@ -5,9 +5,12 @@ import { JOURNAL_START, journalDirectory, type Mark, segmentName, segmentOf } fr
 import { decodeAbort, decodeOperation } from "../../storage/journal/record.js";
 import type { Scanned } from "../../storage/journal/scans.js";
 import { checkpointName } from "../../storage/protocol/names.js";
+import { untilFresh } from "../../volume/network/stale-names.js";
 import { type Handle, unless, type Volume } from "../../volume/volume.js";
-import { GONE_OR_STALE, isUnreadable, type VerifyScope } from "./scope.js";
+import type { VerifyScope } from "./scope.js";
 
+/** Compaction removes segments at any time. Any other error says nothing about their records. */
+const GONE = ["ENOENT", "ENOTDIR"];
 const WINDOW_BYTES = 256 * 1024;
 /**
  * The offset of the writer's id in a journal frame. That id names an incarnation, one run of a replica. After damage,
@@ -33,7 +36,7 @@ export async function journalsOf(volume: Volume): Promise<IncarnationId[]> {
  * What a scan needs. `incarnation` and `writer` describe the running replica's own journal, so an offline repair omits
  * them.
  */
-type ScanContext = Pick<VerifyScope, "volume" | "recordBytesMax" | "manifest" | "read"> &
+type ScanContext = Pick<VerifyScope, "zeroFilled" | "recordBytesMax" | "manifest" | "read"> &
   Partial<Pick<VerifyScope, "incarnation" | "writer">>;
 
 /** One pass over the uncompacted part of a journal. It resynchronizes after any damage, and records the gaps. */
@@ -65,20 +68,18 @@ export class JournalScan {
   /** Like `records`, but also yields the abort records. */
   async *all(): AsyncGenerator<Scanned> {
     const { scope, incarnation } = this;
-    const { volume } = scope;
+    const volume = scope.zeroFilled;
     const packed = (await scope.manifest()).journals[incarnation];
     if (packed?.isOver) return;
     this.durableSequence =
-      (incarnation === scope.incarnation?.id ? scope.writer?.end.sequence : undefined) ?? (await this.checkpointed());
+      (incarnation === scope.incarnation?.id ? scope.writer?.end.sequence : undefined) ??
+      (await untilFresh(() => this.checkpointed()));
     const from = packed?.at ?? JOURNAL_START;
     const names = (await volume.list(volume.control(journalDirectory(incarnation)))) ?? [];
     const segments = names.flatMap((name) => segmentOf(name) ?? []).filter((segment) => segment >= from.segment);
     let at = from;
     for (const segment of segments.sort((left, right) => left - right)) {
-      await using handle = await unless(
-        GONE_OR_STALE,
-        volume.openFollowed(volume.control(segmentName(incarnation, segment))),
-      );
+      await using handle = await unless(GONE, volume.openFollowed(volume.control(segmentName(incarnation, segment))));
       if (!handle) continue;
       for await (const { frame, end } of this.frames(handle, segment === from.segment ? from.offset : 0)) {
         const { sequence } = frame;
@@ -100,20 +101,18 @@ export class JournalScan {
    * discards the checkpoint of a truncated journal, and so would hide the truncation.
    */
   private async checkpointed(): Promise<number> {
-    const { volume } = this.scope;
-    await using handle = await unless(GONE_OR_STALE, volume.openRead(volume.control(checkpointName(this.incarnation))));
+    const volume = this.scope.zeroFilled;
+    await using handle = await unless(GONE, volume.openRead(volume.control(checkpointName(this.incarnation))));
     if (handle) for await (const { frame } of this.frames(handle, 0)) return frame.sequence;
     return 0;
   }
 
-  /** Yields the valid frames of a file, and skips any damage between them. Unreadable bytes are treated as zeros. */
+  /** Yields the valid frames of a file, and skips any damage between them. */
   private async *frames(handle: Handle, from: number): AsyncGenerator<{ frame: Frame; end: number }> {
-    const sizeBytes = (await unless(GONE_OR_STALE, handle.stat()))?.sizeBytes ?? 0;
+    const sizeBytes = (await unless(GONE, handle.stat()))?.sizeBytes ?? 0;
     for (let offset = from, wanted = WINDOW_BYTES; offset + FRAME_HEADER_BYTES <= sizeBytes; ) {
       const bytes = Buffer.alloc(Math.min(wanted, sizeBytes - offset));
-      await unless(GONE_OR_STALE, handle.read(bytes, offset)).catch((error: unknown) => {
-        if (!isUnreadable(error)) throw error;
-      });
+      await unless(GONE, handle.read(bytes, offset));
       let at = 0;
       for (wanted = WINDOW_BYTES; at + FRAME_HEADER_BYTES <= bytes.length; ) {
         const frame = decodeFrame(bytes, at, this.id, this.scope.recordBytesMax);

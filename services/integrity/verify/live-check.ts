@@ -8,9 +8,10 @@ import { obstacleAndRemedyOf } from "../../storage/protocol/client-error.js";
 import { type Head, isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import { committedName, namesIn } from "../../storage/protocol/names.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
-import { GONE_OR_STALE, isUnreadable, matches, readChunks, type VerifyScope } from "./scope.js";
+import { GONE_OR_STALE, matches, readChunks, type VerifyScope } from "./scope.js";
 
 /** The number of bytes that each path counts against the verification's rate limit, to account for its system calls. */
 const PATH_BYTES = 32 * 1024;

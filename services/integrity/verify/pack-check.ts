@@ -13,11 +13,12 @@ import {
 import { heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import { codeOf } from "../../volume/volume.js";
 import { IntactCopies } from "./copies.js";
 import type { VerifyContext } from "./delta-check.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
-import { isUnreadable, matches } from "./scope.js";
+import { freshPacks, matches } from "./scope.js";
 
 interface Damage {
   /** The descriptions of damage in the pack file, by byte offset. */
@@ -64,6 +65,8 @@ export async function* checkPack(
       yield { ...finding, repaired: true, message: `${found} It was fetched from the mirror.` };
   }
   if (damage.lost.length > 0 && (yield* fetchDeltaBases(scope))) damage = await again();
+  // The rewrite below reads the real files, so their bad blocks must be gone by then.
+  yield* scope.blocks.salvageKnown();
   const { problems, hit, lost, isMissing } = damage;
   // Report damage only if the manifest still lists the pack. Compaction may have replaced and deleted it (H6).
   if (!isMissing && problems.size + lost.length === 0) return;
@@ -150,7 +153,7 @@ async function inspect(
   paths: readonly FilePath[] | undefined,
   damage: Damage,
 ): Promise<void> {
-  using packs = scope.history.packs.fresh();
+  using packs = freshPacks(scope);
   const file = await packs.file(pack);
   const checked = new Set<number>();
   const isSound = async (number: number): Promise<boolean> => {
@@ -227,7 +230,7 @@ async function repair(
 async function hasBytes(scope: VerifyContext, { path, revision }: RevisionContent): Promise<boolean> {
   for (const pack of (await scope.manifest()).packs.toReversed()) {
     const found = await scope.history.packs.find(pack, path, { revision }).catch((error: unknown) => {
-      if (!isPackDamage(error)) throw error;
+      if (!isPackDamage(error) && !isUnreadable(error)) throw error;
     });
     if (!found) continue;
     const body = heldIn(found).find((held) => held.revision === revision)?.body ?? "lost";

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import type { History } from "../../history/history.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
+import { Packs } from "../../history/packs/packs.js";
 import type { Throttle } from "../../history/packs/throttle.js";
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -13,7 +14,8 @@ import type { Batons } from "../../storage/protocol/batons.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { LostBatons } from "../../storage/recovery/lost-batons.js";
-import { codeOf, type Name, type Volume } from "../../volume/volume.js";
+import type { Name, Volume } from "../../volume/volume.js";
+import type { BadBlocks } from "../salvage/bad-blocks.js";
 
 /** What a verification works on. */
 export interface VerifyDependencies {
@@ -37,6 +39,9 @@ export interface VerifyScope extends VerifyDependencies {
   readonly dryRun: boolean;
   readonly signal: AbortSignal;
   readonly throttle: Throttle;
+  readonly badBlocks: BadBlocks;
+  /** The volume with zeros for the bad blocks of the store. Reads through it add them to `badBlocks`. */
+  readonly zeroFilled: Volume;
   manifest(): Promise<Manifest>;
   /** Adds `sizeBytes` to the bytes read, and sleeps as needed to keep to the rate limit. */
   read(sizeBytes: number): Promise<void>;
@@ -49,8 +54,8 @@ export interface VerifyScope extends VerifyDependencies {
  */
 export const GONE_OR_STALE = ["ENOENT", "ENOTDIR", "ESTALE"];
 
-/** Whether `error` indicates a bad sector or a checksum failure in the file system. */
-export const isUnreadable = (error: unknown): boolean => ["EIO", "EBADMSG", "EUCLEAN"].includes(codeOf(error) ?? "");
+/** A reader of packs that has empty caches, and takes bad blocks for wrong bytes. */
+export const freshPacks = ({ zeroFilled, history }: VerifyScope): Packs => new Packs(zeroFilled, history.packs);
 
 export async function* readChunks(volume: Volume, name: Name): AsyncGenerator<Uint8Array> {
   await using handle = await volume.openRead(name);

@@ -5,6 +5,7 @@ import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { isCaptured, mayLoseRevisions, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import type { Finding } from "./finding.js";
 import type { VerifyScope } from "./scope.js";
 
@@ -67,7 +68,10 @@ const mayHaveDropped = async (snapshot: Snapshot, path: FilePath): Promise<boole
 export async function withSnapshots(scope: VerifyScope, finding: Finding): Promise<Finding> {
   const { path, revision, repaired, problem, message } = finding;
   if (!path || !revision || repaired || problem === "LIVE_DIFFERS") return finding;
-  const names = await namesWith(scope, path as FilePath, revision).catch(ignoreDamage);
+  // The names are only a hint. A bad block in a later pack must not end the run before that pack is checked.
+  const names = await namesWith(scope, path as FilePath, revision).catch((error: unknown) =>
+    isUnreadable(error) ? undefined : ignoreDamage(error),
+  );
   return names ? { ...finding, message: `${message} It is part of ${names}.` } : finding;
 }
 

@@ -4,20 +4,23 @@ import { TableReader } from "../../history/heads/table-reader.js";
 import type { ListedTable } from "../../history/manifest/manifest.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError } from "../../history/packs/pack.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
+import { isUnreadable } from "../../volume/unreadable.js";
 import { codeOf } from "../../volume/volume.js";
+import type { VerifyContext } from "./delta-check.js";
 import type { Finding } from "./finding.js";
-import { isUnreadable, type VerifyScope } from "./scope.js";
+import { freshPacks } from "./scope.js";
 
 /**
  * Checks the blocks of a head table (an index of each path's newest revision) against their digests. If the table is
  * damaged, all head tables are rebuilt from the packs.
  */
-export async function* checkTable(scope: VerifyScope, table: ListedTable): AsyncGenerator<Finding> {
-  const error = await new TableReader(scope.history.packs.fresh()).check(table, scope.read).catch((error: unknown) => {
+export async function* checkTable(scope: VerifyContext, table: ListedTable): AsyncGenerator<Finding> {
+  const error = await new TableReader(freshPacks(scope)).check(table, scope.read).catch((error: unknown) => {
     if (isUnreadable(error)) return new PackDamagedError(table.name, 0, `the volume answers ${codeOf(error)}`);
     if (!isTableDamage(error)) throw error;
     return error;
   });
+  yield* scope.blocks.salvageKnown();
   // Report the error only if the manifest still lists the table. A merge may have replaced and deleted it (H6).
   if (!error || !(await scope.manifest()).heads?.some(({ name }) => name === table.name)) return;
   let next = "";

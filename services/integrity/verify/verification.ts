@@ -1,3 +1,4 @@
+import { VolumeUnavailableError } from "../../errors/index.js";
 import { ManifestLostError } from "../../history/manifest/witness.js";
 import { fromPack } from "../../history/packs/failures.js";
 import { PACKS_DIRECTORY, type PackRef, PackRefusedError } from "../../history/packs/pack.js";
@@ -5,14 +6,18 @@ import { Throttle } from "../../history/packs/throttle.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/paths/path.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
+import { isUnreadable } from "../../volume/unreadable.js";
+import { BadBlocks, VolumeFailingError } from "../salvage/bad-blocks.js";
+import { zeroFilled } from "../salvage/zero-filled.js";
+import { BlockCheck } from "./block-check.js";
 import type { VerifyCounts, VerifyProgress } from "./bookmark.js";
 import { DeltaCheck, type VerifyContext } from "./delta-check.js";
-import type { Finding } from "./finding.js";
+import { type Finding, RUN_REPAIR } from "./finding.js";
 import { checkJournal } from "./journal-check.js";
 import { journalsOf } from "./journal-scan.js";
 import { checkBatons, checkLivePaths, checkLostBatons, checkPublished, shardsIn } from "./live-check.js";
 import { checkPack } from "./pack-check.js";
-import type { VerifyDependencies } from "./scope.js";
+import type { VerifyDependencies, VerifyScope } from "./scope.js";
 import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
 import { checkTable } from "./table-check.js";
 
@@ -61,10 +66,13 @@ export class Verification {
     const { tree } = wanted;
     const throttle = new Throttle(wanted.bytesPerSecond, wanted.signal);
     this.counts = { ...progress.counts };
-    const scope: Omit<VerifyContext, "deltas"> = {
+    const badBlocks = new BadBlocks(dependencies.volume, wanted.signal);
+    const scope: VerifyScope = {
       ...dependencies,
       ...wanted,
       throttle,
+      badBlocks,
+      zeroFilled: zeroFilled(badBlocks),
       manifest: async () => (await dependencies.history.manifests.current()).manifest,
       read: (sizeBytes) => {
         this.counts.bytes += sizeBytes;
@@ -77,7 +85,7 @@ export class Verification {
         return true;
       },
     };
-    this.scope = { ...scope, deltas: new DeltaCheck(scope) };
+    this.scope = { ...scope, blocks: new BlockCheck(scope), deltas: new DeltaCheck(scope) };
   }
 
   /** The estimated total of bytes to verify. It includes the live files only once their check has begun. */
@@ -89,6 +97,8 @@ export class Verification {
   async *findings(): AsyncGenerator<Finding> {
     const { scope } = this;
     try {
+      // This is no step that a resumed run skips: a new bad block would fail each such run at the same place.
+      for await (const finding of scope.blocks.search()) yield this.counted(finding);
       yield* this.step("history/manifests", this.checkManifest());
       if (scope.tree === "") this.expectedBytes = await this.storedBytes();
       for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
@@ -102,10 +112,16 @@ export class Verification {
       if (scope.tree === "") return yield* this.checkAllLive();
       for await (const finding of checkLivePaths(scope, this.paths.values())) yield this.counted(finding);
     } catch (error) {
+      if (error instanceof VolumeFailingError)
+        throw new VolumeUnavailableError(error, error.message, {}, "verify again when the volume works");
+      if (isUnreadable(error) && scope.blocks.hasLeftAny) {
+        const message = "The verification cannot go on while the files named before have unreadable blocks.";
+        return yield this.counted({ problem: "CORRUPT", storeName: "history", message });
+      }
       if (error instanceof ManifestLostError)
         return yield this.counted({ problem: "CORRUPT", storeName: "history", message: error.message });
       if (!(error instanceof HistoryDamagedError)) throw error instanceof PackRefusedError ? fromPack(error) : error;
-      const message = `The verification cannot go on: ${error.message}. Stop all replicas and run \`safefile-server repair DIR\`.`;
+      const message = `The verification cannot go on: ${error.message}. ${RUN_REPAIR}`;
       yield this.counted({ problem: "CORRUPT", storeName: "history", message });
     }
   }
@@ -142,7 +158,7 @@ export class Verification {
         if (paths.push(path) > LOOKED_UP_MAX) return undefined;
       return paths;
     } catch (error) {
-      if (!(error instanceof HistoryDamagedError)) throw error;
+      if (!(error instanceof HistoryDamagedError) && !isUnreadable(error)) throw error;
       return undefined;
     }
   }

@@ -10,6 +10,9 @@ import { surveyManifests } from "../../integrity/repair/manifest-survey.js";
 import type { PackChoiceOptions } from "../../integrity/repair/pack-choice.js";
 import { repair } from "../../integrity/repair/repair.js";
 import { RepairRefusedError, Report } from "../../integrity/repair/report.js";
+import { salvageAll, surveyBlocks } from "../../integrity/repair/unreadable-files.js";
+import { BadBlocks } from "../../integrity/salvage/bad-blocks.js";
+import { zeroFilled } from "../../integrity/salvage/zero-filled.js";
 import { DamagedStore } from "../../mirror/damaged-store.js";
 import { rebuildAdvice } from "../../mirror/lost-volume.js";
 import { MirrorReader } from "../../mirror/reader.js";
@@ -53,17 +56,19 @@ export async function repairVolume(config: Config, options: RepairOptions, print
   const keys = await readPackKeys(config);
   const store = await openMirrorStore(config);
   // Pass no handler for failed fsyncs: the failing file call also throws, which ends the repair.
-  const real = await openPaired(config, undefined, true);
+  const badBlocks = new BadBlocks(await openPaired(config, undefined, (volume) => zeroFilled(new BadBlocks(volume))));
+  const view = zeroFilled(badBlocks);
   try {
-    if (!(await wasServed(real))) throw noVolume();
-    const members = await membersLeft(real);
-    const other = await livingReplica(real, config.incarnationDeadMs);
+    if (!(await wasServed(view))) throw noVolume();
+    const members = await membersLeft(view);
+    const other = await livingReplica(view, config.incarnationDeadMs);
     if (other) throw new RepairRefusedError(`${other} serves it. Stop all replicas first`);
     const report = new Report(options.dryRun, print);
-    const mirrored = store && (await consultMirror(real, config, new MirrorReader(store, keys), report));
-    const foreign = await describeForeign(real);
+    await surveyBlocks({ volume: view, badBlocks }, options.readsContents, report);
+    const mirrored = store && (await consultMirror(view, config, new MirrorReader(store, keys), report));
+    const foreign = await describeForeign(view);
     if (foreign) report.note(foreign);
-    const { volume } = await Reserve.open(real, config);
+    const { volume } = await Reserve.open(view, config);
     // Let the repair use the disk space that the service has preallocated for emergencies. Otherwise a volume that is
     // both full and damaged would be stuck: the repair needs space, and freeing space needs a working store (I20).
     await fromReserve(async () => {
@@ -76,18 +81,29 @@ export async function repairVolume(config: Config, options: RepairOptions, print
       const missing = await missingDirectories(volume, format);
       if (missing.length > 0)
         await report.step(`make the missing directories ${missing.join(", ")}`, () => makeDirectories(volume, missing));
-      const work = { volume, config, format, options, report, store, mirrored, packs: new Packs(volume, { keys }) };
+      const work = {
+        volume,
+        badBlocks,
+        config,
+        format,
+        options,
+        report,
+        store,
+        mirrored,
+        packs: new Packs(volume, { keys }),
+      };
       await (options.dryRun ? runRepair(work, undefined) : repairAlone(work, members));
     });
     return report;
   } finally {
     store?.close();
-    await real.close();
+    await badBlocks.volume.close();
   }
 }
 
 interface Work {
   readonly volume: Volume;
+  readonly badBlocks: BadBlocks;
   readonly config: Config;
   readonly format: Format;
   readonly options: RepairOptions;
@@ -151,6 +167,7 @@ async function runRepair(work: Work, session: OfflineSession | undefined): Promi
   };
   await fetchFromMirror(work, () => writing().incarnation.nextOperation());
   await repair(dependencies, format, options, report);
+  await salvageAll(work, () => writing().incarnation.nextOperation(), report);
 }
 
 async function fetchFromMirror(

@@ -1,4 +1,5 @@
 import { ulid } from "ulid";
+import { linkOnce } from "../../volume/network/repeats.js";
 import { inRootOf, withinRoot } from "../../volume/store/history-root.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
@@ -27,14 +28,21 @@ export class SetAsideError extends DoubtError {}
 
 /**
  * Durably moves an internal file into `found/`. If the history is stored in a separate root directory, each root has
- * its own `found/`, and the file stays within its root. Returns the new name; undefined if the file is gone.
+ * its own `found/`, and the file stays within its root. Returns the new name; undefined if the file is gone. With
+ * "link", the file also keeps its old name.
  */
-export async function keepFound(volume: Volume, name: string): Promise<string | undefined> {
+export async function keepFound(
+  volume: Volume,
+  name: string,
+  how: "move" | "link" = "move",
+): Promise<string | undefined> {
   const found = inRootOf(volume, name, FOUND);
   await makeFound(volume, found);
   // Add a unique prefix, so that the rename cannot replace an earlier file of the same name.
   const kept = `${found}/${ulid()}.${withinRoot(name).replaceAll("/", ".")}`;
-  if (!(await succeeded(volume.rename(volume.control(name), volume.control(kept)), ["ENOENT"]))) return undefined;
+  const names = [volume.control(name), volume.control(kept)] as const;
+  if (!(await succeeded(how === "link" ? linkOnce(volume, ...names) : volume.rename(...names), ["ENOENT"])))
+    return undefined;
   await volume.syncDirectory(volume.control(found));
   return kept;
 }

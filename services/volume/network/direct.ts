@@ -29,7 +29,7 @@ export class DirectHandle extends PosixHandle {
       // After a short read, continue at the start of the partial block, to keep the offset aligned. If that returns no
       // new bytes, the file ends there.
       const at = done - (done % BLOCK_BYTES);
-      const end = at + (await this.direct.read(this.descriptor, bytes.subarray(at), from + at));
+      const end = at + (await this.direct.read(this.descriptor, bytes.subarray(at), from + at).catch(this.onReadError));
       if (end <= done) break;
       done = end;
     }

@@ -10,6 +10,7 @@ const BY_NAME = [
   "openWrite",
   "openRead",
   "openFollowed",
+  "openDirect",
   "createWith",
   "readPiece",
   "readSmall",
@@ -41,7 +42,7 @@ export function joinRoots<Tree extends Volume>(roots: Roots & { readonly tree: T
   };
   const routed = BY_NAME.map((call) => [
     call,
-    (name: Name, ...rest: unknown[]) => Reflect.apply(rootOf(name)[call], rootOf(name), [name, ...rest]),
+    (name: Name, ...rest: unknown[]) => Reflect.apply(rootOf(name)[call]!, rootOf(name), [name, ...rest]),
   ]);
   const own: Partial<Volume> = {
     roots,

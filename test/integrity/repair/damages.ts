@@ -4,6 +4,7 @@ import { cpSync, existsSync, readFileSync, rmSync, statSync, truncateSync, write
 import path from "node:path";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { pathHash } from "../../../services/model/paths/path.js";
+import { makeUnreadable } from "../bad-sectors.js";
 import { storeOf } from "./site.js";
 import type { Template } from "./template.js";
 
@@ -64,6 +65,9 @@ export const DAMAGES: Readonly<Record<string, (file: string, kind: string, templ
     const start = middleOf(bytes) - (middleOf(bytes) % 4096);
     return bytes.fill(0, start, Math.min(bytes.length, start + 4096));
   }),
+  "an unreadable block": (file) => {
+    if (statSync(file).size > 0) makeUnreadable(file, middleOf(readFileSync(file)));
+  },
   "cut short": (file) => truncateSync(file, middleOf(readFileSync(file))),
   deleted: (file) => rmSync(file),
   "an older copy": (file, kind, template) => {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import path from "node:path";
+import { forgetBadSectors } from "../bad-sectors.js";
 import { ACCIDENTS, DAMAGES, filesOf, isDirectory, isKnown, KINDS } from "./damages.js";
 import { PostRepairCheck } from "./post-repair-check.js";
 import { storeOf } from "./site.js";
@@ -60,6 +61,7 @@ export function casesOf(template: Template, wanted: string | undefined): Case[] 
 
 /** False if the damage cannot happen to that kind, as a flipped byte to an empty file. */
 export async function runCase(template: Template, { name, hasRedis, damage }: Case): Promise<boolean> {
+  forgetBadSectors();
   await template.reset(hasRedis);
   damage();
   const isSame = String([...storeOf(template.site.root)]) === String([...template.store]);

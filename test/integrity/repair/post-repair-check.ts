@@ -10,6 +10,7 @@ import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { refusalOf } from "../../../services/replica/refusals.js";
 import { listOf } from "../../history/packs/fixture.js";
 import { until } from "../../support/eventually.js";
+import { unreadableIn } from "../bad-sectors.js";
 import { stored } from "../verify/store.js";
 import { storeOf } from "./site.js";
 import { PINNED, type Revision, type Template } from "./template.js";
@@ -64,6 +65,10 @@ export class PostRepairCheck {
   async repairAndCheck(): Promise<void> {
     const { site } = this.template;
     const report = await site.repair();
+    assert.deepEqual(
+      unreadableIn(`${site.root}/.safefile`).filter((name) => !/^(found|reserve|batons)\//.test(name)),
+      [],
+    );
     await using served = await site.serve();
     const { client, logged } = served;
     try {
