@@ -7,6 +7,7 @@
 import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/paths/path.js";
+import type { CopyReader } from "../deltas/appended-bytes.js";
 import { deltasOn, memberOf } from "../deltas/dependents.js";
 import { type AddWhole, DeltaRebaser } from "../deltas/rebaser.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -20,14 +21,14 @@ import { assertStillExpired, type ExpiredChange } from "../retention/retention.j
 import { Layouts } from "../store/layouts.js";
 import { fromReceipt } from "../store/receipt.js";
 import { objectOf, objectsOf } from "../writers/loose.js";
-import { type Bytes, gapOf, idOf, NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";
+import { gapOf, idOf, NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";
 import { commitPacks } from "../writers/new-table.js";
 import { halvesOf } from "./halves.js";
 import { bringForward, draftNameOf, draftsUnderWay } from "./rewrite-draft.js";
 import { salvageTables } from "./salvage.js";
 
 /** Finds another copy of a damaged content. Its bytes are checked when they are read. */
-export type CopyOf = (content: Content, path: FilePath) => Promise<Bytes | undefined>;
+export type CopyOf = (content: Content, path: FilePath) => Promise<CopyReader | undefined>;
 
 export interface Rewrite {
   readonly sources: readonly ListedPack[];
@@ -177,8 +178,11 @@ export async function copyInto(
     isNewlyLost ||= isLost && own !== undefined;
     return isLost ? "lost" : added;
   };
-  const hasCopy = copyOf && (async (content: Content, path: FilePath) => (await copyOf(content, path)) !== undefined);
-  const rebaser = new DeltaRebaser(new Layouts(packs, manifest), pack, { isGoing, addWhole, hasCopy, throttle });
+  const count = (outcome: keyof typeof found): void => {
+    found[outcome] += 1;
+    isNewlyLost ||= outcome === "lost";
+  };
+  const rebaser = new DeltaRebaser(new Layouts(packs, manifest), pack, { isGoing, addWhole, copyOf, count, throttle });
   const parted = new Set<PackedChange>();
   const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
     // A loose content may stay in its object, unless its change was split in two above. Garbage collection keeps an

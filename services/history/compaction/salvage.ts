@@ -4,12 +4,12 @@ import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { digestOf, readHandle } from "../../storage/objects/store.js";
 import { codeOf, NotPlainError, type Volume } from "../../volume/volume.js";
+import type { CopyReader } from "../deltas/appended-bytes.js";
 import { EMPTY, type ListedPack, packsOf } from "../manifest/manifest.js";
 import type { PackDamagedError, PackedPath } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 import { salvageTable } from "../packs/salvaged-table.js";
 import type { Throttle } from "../packs/throttle.js";
-import type { Bytes } from "../writers/new-pack.js";
 import { keepObjects } from "./quarantine.js";
 
 const changesIn = (paths: readonly PackedPath[]): number => paths.reduce((sum, { changes }) => sum + changes.length, 0);
@@ -44,7 +44,7 @@ export async function salvageTables(packs: Packs, pack: ListedPack, throttle: Th
  * Returns a reader for the live file at `path`, if the file has the bytes of `content`. The file may change before it
  * is read, so the caller must verify the digest again.
  */
-export async function liveCopyOf(volume: Volume, content: Content, path: FilePath): Promise<Bytes | undefined> {
+export async function liveCopyOf(volume: Volume, content: Content, path: FilePath): Promise<CopyReader | undefined> {
   const open = async () => {
     try {
       await using live = await volume.locate(path);
@@ -58,8 +58,8 @@ export async function liveCopyOf(volume: Volume, content: Content, path: FilePat
   await using handle = await open();
   if (!handle || (await handle.stat()).sizeBytes !== content.sizeBytes) return undefined;
   if (!sameBytes(await digestOf(handle, content.sizeBytes), content.sha256)) return undefined;
-  return async function* () {
+  return async function* (from = 0) {
     await using again = await open();
-    if (again) yield* readHandle(again, 0, content.sizeBytes);
+    if (again) yield* readHandle(again, from, content.sizeBytes);
   };
 }

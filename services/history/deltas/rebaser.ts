@@ -1,15 +1,27 @@
 import type { Content } from "../../model/content.js";
-import { isFromBase, keyOf, lengthOf, lostPartOf, type RevisionId, type Run } from "../../model/delta.js";
+import {
+  addRun,
+  baseRange,
+  DELTA_CONTENT_BYTES_MIN,
+  isFromBase,
+  keyOf,
+  lengthOf,
+  lostPartOf,
+  type RevisionId,
+  type Run,
+} from "../../model/delta.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { allows } from "../../old-formats/capabilities.js";
-import { isPackDamage } from "../packs/failures.js";
+import { ignorePackDamage, isPackDamage } from "../packs/failures.js";
 import { type DeltaBody, isDelta, type PackedBody } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
 import type { AddedBody } from "../packs/writer.js";
 import { type ByteSource, type Layouts, piecesIn, type RevisionLayout } from "../store/layouts.js";
 import type { Bytes, NewPack } from "../writers/new-pack.js";
+import { AppendedBytes, type CopyReader } from "./appended-bytes.js";
 import { BlockVerifier } from "./block-verifier.js";
 import { deltaByLocation } from "./by-location.js";
+import { deltasOn } from "./dependents.js";
 import { partialContentOf } from "./partial-content.js";
 
 /**
@@ -22,9 +34,21 @@ export interface RebaserOptions {
   /** Whether a revision is about to be removed, from any pack. */
   isGoing(id: Omit<RevisionId, "operation">): boolean;
   readonly addWhole: AddWhole;
-  /** Set in a repair: whether a damaged content has a copy somewhere. */
-  readonly hasCopy: ((content: Content, path: FilePath) => Promise<boolean>) | undefined;
+  /** Set in a repair: finds a copy of a damaged content. */
+  readonly copyOf: ((content: Content, path: FilePath) => Promise<CopyReader | undefined>) | undefined;
+  /** Counts a damaged content that does not reach `addWhole`. */
+  count(outcome: "repaired" | "lost"): void;
   readonly throttle: Throttle;
+}
+
+/** The revision that was added last. */
+interface Previous {
+  readonly id: RevisionId;
+  readonly content: Content;
+  /** Where its bytes lie in the old packs, if it is a delta there. */
+  readonly layout: RevisionLayout | undefined;
+  /** Set if this repair has given it up: whether its intact bytes were stored, or an earlier revision has them all. */
+  readonly loss: "partial" | "skipped" | undefined;
 }
 
 interface BaseCandidate {
@@ -41,7 +65,8 @@ interface BaseCandidate {
  * oldest dependent, and later dependents are rebased onto that one.
  */
 export class DeltaRebaser {
-  private before: RevisionId | undefined;
+  private before: Previous | undefined;
+  private readonly appended: AppendedBytes;
   /** In a repair: the revisions that were added to the new pack intact. */
   private readonly sound = new Set<string>();
   private readonly verifier: BlockVerifier;
@@ -51,22 +76,60 @@ export class DeltaRebaser {
     private readonly pack: NewPack,
     private readonly options: RebaserOptions,
   ) {
+    this.appended = new AppendedBytes(options.throttle);
     this.verifier = new BlockVerifier(layouts.packs, (sizeBytes) => options.throttle.spend(sizeBytes));
   }
 
   /** Call this for the revisions of each path in their order. */
   async add(id: RevisionId, content: Content, body: PackedBody): Promise<AddedBody | "lost"> {
-    const { packs } = this.layouts;
+    const { layouts } = this;
+    await this.options.throttle.spend(0);
+    const layout = isDelta(body) ? await layouts.of(body) : undefined;
     const added = isDelta(body)
-      ? await this.addDependent(id, content, body)
-      : await this.addWhole(id, content, body === "lost" ? undefined : () => packs.read(content, body));
-    this.before = id;
-    return added === "lost" && body !== "lost" ? await this.addPartialContent(id, content, body) : added;
+      ? await this.addDependent(id, content, body, layout!)
+      : body === "lost"
+        ? ((await this.addAppended(id, content)) ?? (await this.addWhole(id, content, undefined)))
+        : await this.addWhole(id, content, () => layouts.packs.read(content, body));
+    const isPartial = added === "lost" && body !== "lost";
+    this.before = { id, content, layout, loss: added === "skipped" ? added : isPartial ? "partial" : undefined };
+    if (isPartial) return await this.addPartialContent(id, content, body);
+    return added === "skipped" ? "lost" : added;
+  }
+
+  /** In a repair: stores a content from its copy as an append to the revision before it, if it is one. */
+  private async addAppended(id: RevisionId, content: Content): Promise<AddedBody | undefined> {
+    const { before, options } = this;
+    if (before?.id.path !== id.path || !this.sound.has(keyOf(before.id))) return undefined;
+    if (before.content.sizeBytes < DELTA_CONTENT_BYTES_MIN || !allows(this.layouts.manifest, "loans")) return undefined;
+    const copy = await options.copyOf?.(content, id.path);
+    const own = copy && (await this.appended.of(before.content, content, copy));
+    if (!own) return undefined;
+    const runs: Run<"own">[] = baseRange(0, before.content.sizeBytes);
+    addRun(runs, { source: "own", offset: 0, length: lengthOf(own) });
+    const added = await this.pack.addDelta(id, content, before.id, runs, own);
+    if (added instanceof Error) return undefined;
+    this.sound.add(keyOf(id));
+    options.count("repaired");
+    return added;
+  }
+
+  /**
+   * Whether a damaged delta needs no partial content: it adds only damaged bytes to a revision that was just given up,
+   * and no delta has it as its base. Otherwise each line in a damaged block would store all the log before it again.
+   */
+  private async maySkip(id: RevisionId, { pack }: DeltaBody, { deltaBase, runs }: BaseCandidate): Promise<boolean> {
+    const { packs, manifest } = this.layouts;
+    const { path, revision } = id;
+    if (!this.before?.loss || keyOf(this.before.id) !== keyOf(deltaBase)) return false;
+    for (const run of runs) if (!isFromBase(run) && (await this.verifier.of({ runs: [run] }))) return false;
+    // The newest revision in the pack may be the base of a delta in a journal.
+    if (!(await packs.find(pack, path, { revision: revision + 1 }).catch(ignorePackDamage))) return false;
+    return (await deltasOn(packs, manifest, [{ path, first: revision, last: revision }])).length === 0;
   }
 
   private async addPartialContent(id: RevisionId, content: Content, body: Exclude<PackedBody, "lost">) {
     const { layouts } = this;
-    if (!this.options.hasCopy || !allows(layouts.manifest, "loans")) return "lost";
+    if (!this.options.copyOf || !allows(layouts.manifest, "loans")) return "lost";
     const runs = await partialContentOf((await layouts.of(body, content)).runs, this.verifier);
     return (runs && (await this.addDelta(id, content, { deltaBase: lostPartOf(id), runs }))) ?? "lost";
   }
@@ -79,21 +142,30 @@ export class DeltaRebaser {
     return added instanceof Error ? undefined : added;
   }
 
-  private async addDependent(id: RevisionId, content: Content, body: DeltaBody): Promise<AddedBody | "lost"> {
-    const { hasCopy, throttle } = this.options;
-    await throttle.spend(0);
-    const layout = await this.layouts.of(body);
+  private async addDependent(
+    id: RevisionId,
+    content: Content,
+    body: DeltaBody,
+    layout: RevisionLayout,
+  ): Promise<AddedBody | "lost" | "skipped"> {
+    const { copyOf, count } = this.options;
     const candidate = await this.bestBase(id, body, layout);
+    const isUsable = candidate !== undefined && (!copyOf || (await this.isUsable(candidate)));
     const isSound =
-      !hasCopy || (candidate && this.sound.has(keyOf(candidate.deltaBase))) || (await this.verifier.of(layout));
+      !copyOf || (isUsable && this.sound.has(keyOf(candidate.deltaBase))) || (await this.verifier.of(layout));
+    const hasCopy = !isSound && (await copyOf?.(content, id.path)) !== undefined;
     // Keep the content as a delta, unless it is damaged and an intact copy exists elsewhere. Even a damaged delta is
     // worth keeping: it becomes readable again if its base is repaired later.
-    if (candidate && (isSound || !(await hasCopy?.(content, id.path)))) {
-      const added = await this.addDelta(id, content, candidate);
-      if (added) {
-        if (hasCopy && isSound) this.sound.add(keyOf(id));
-        return added;
-      }
+    const added = hasCopy
+      ? await this.addAppended(id, content)
+      : isUsable && (await this.addDelta(id, content, candidate));
+    if (added) {
+      if (copyOf && isSound) this.sound.add(keyOf(id));
+      return added;
+    }
+    if (!isSound && !hasCopy && candidate && (await this.maySkip(id, body, candidate))) {
+      count("lost");
+      return "skipped";
     }
     const pieces = piecesIn(layout.runs);
     if (pieces) return await this.addWhole(id, content, () => this.layouts.packs.read(content, pieces));
@@ -101,9 +173,15 @@ export class DeltaRebaser {
     return await this.addWhole(id, content, damage && (() => failing(damage)));
   }
 
+  /** In a repair: whether the literal bytes of a delta are intact, and its base has kept its bytes. */
+  private async isUsable({ deltaBase, runs }: BaseCandidate): Promise<boolean> {
+    if (this.before?.loss === "skipped" && keyOf(this.before.id) === keyOf(deltaBase)) return false;
+    return await this.verifier.of({ runs: runs.filter((run) => !isFromBase(run)) });
+  }
+
   private async addWhole(id: RevisionId, content: Content, bytes: Bytes | undefined): Promise<AddedBody | "lost"> {
     const added = await this.options.addWhole(content, id.path, bytes);
-    if (this.options.hasCopy && added !== "lost") this.sound.add(keyOf(id));
+    if (this.options.copyOf && added !== "lost") this.sound.add(keyOf(id));
     return added;
   }
 
@@ -116,11 +194,12 @@ export class DeltaRebaser {
     let best: BaseCandidate | undefined;
     const ask = async (deltaBase: RevisionId | undefined): Promise<void> => {
       if (!deltaBase || (best && keyOf(best.deltaBase) === keyOf(deltaBase))) return;
-      const runs = deltaByLocation(layout.runs, (await this.layouts.at(deltaBase)).runs);
+      const known = deltaBase === this.before?.id ? this.before.layout : undefined;
+      const runs = deltaByLocation(layout.runs, (known ?? (await this.layouts.at(deltaBase))).runs);
       const reusedBytes = lengthOf(runs.filter(isFromBase));
       if (reusedBytes > (best?.reusedBytes ?? 0)) best = { deltaBase, runs, reusedBytes };
     };
-    const before = this.before?.path === id.path ? this.before : undefined;
+    const before = this.before?.id.path === id.path ? this.before.id : undefined;
     const isOrphan = isGoing(body.deltaBase);
     await ask(isOrphan && before?.revision !== id.revision - 1 ? await this.keptBefore(id) : before);
     if (isOrphan && body.deltaBase.path !== id.path) await ask(await this.keptBefore(body.deltaBase));

@@ -2,6 +2,7 @@
 
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/paths/path.js";
+import { firstIndex } from "../../model/search.js";
 import { walk } from "../../read/query/tree.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
@@ -12,7 +13,7 @@ import { GONE_OR_STALE } from "../verify/scope.js";
 import { MISSING } from "./files.js";
 import type { Journaled, JournaledObject } from "./journal-survey.js";
 import { united, without } from "./ranges.js";
-import type { Report } from "./report.js";
+import type { RepairLoss, Report } from "./report.js";
 import type { HistorySurvey } from "./survey.js";
 
 const NO_RECORD = "no sound record is left";
@@ -116,18 +117,20 @@ export class RepairLosses {
     const journaled = [...survey.journals.paths].flatMap((path) =>
       this.committedOf(path).flatMap(({ deltas }) => deltas),
     );
-    const byDeltaBase = Map.groupBy([...survey.packs.deltas, ...journaled], ({ deltaBase }): string => deltaBase.path);
+    const deltas = [...survey.packs.deltas, ...journaled].sort(
+      (left, right) => left.deltaBase.revision - right.deltaBase.revision,
+    );
+    const byDeltaBase = Map.groupBy(deltas, ({ deltaBase }): string => deltaBase.path);
+    const dependentsOf = ({ path, first, last }: NonNullable<RepairLoss["revisions"]>) => {
+      const all = byDeltaBase.get(path) ?? [];
+      const indexOf = (revision: number) => firstIndex(all.length, (at) => all[at]!.deltaBase.revision >= revision);
+      return all.slice(indexOf(first), indexOf(last + 1));
+    };
     const reported = new Set(report.losses.map(({ revisions }) => `${revisions?.first} ${revisions?.path}`));
     // The loop appends to `report.losses`, and so also visits the losses that it adds.
     for (const { revisions: lost } of report.losses)
-      for (const { path, revision, deltaBase } of (lost && byDeltaBase.get(lost.path)) ?? []) {
-        if (
-          !lost ||
-          deltaBase.revision < lost.first ||
-          deltaBase.revision > lost.last ||
-          reported.has(`${revision} ${path}`)
-        )
-          continue;
+      for (const { path, revision, deltaBase } of lost ? dependentsOf(lost) : []) {
+        if (reported.has(`${revision} ${path}`)) continue;
         reported.add(`${revision} ${path}`);
         const why = `it has bytes of revision ${deltaBase.revision} of ${JSON.stringify(deltaBase.path)}`;
         report.loseRevisions(path, revision, revision, why);

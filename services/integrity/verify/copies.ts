@@ -1,7 +1,8 @@
+import type { CopyReader } from "../../history/deltas/appended-bytes.js";
 import { isPackDamage } from "../../history/packs/failures.js";
 import { isDelta, PACKS_DIRECTORY, type PackRef } from "../../history/packs/pack.js";
 import { refOf } from "../../history/packs/pack-file.js";
-import { heldBy, heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
+import { changeIn, heldBy, heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import { asKey } from "../../history/packs/table.js";
 import type { Content } from "../../model/content.js";
 import { type FilePath, isBelow } from "../../model/paths/path.js";
@@ -9,9 +10,8 @@ import { objectNameOf, readHandle } from "../../storage/objects/store.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import { JournalScan, journalsOf } from "./journal-scan.js";
+import { LiveCopies } from "./live-copies.js";
 import { GONE_OR_STALE, matches, readChunks, type VerifyScope } from "./scope.js";
-
-export type CopyReader = () => AsyncIterable<Uint8Array>;
 
 /** How many candidate locations are kept for one content. */
 const LOCATIONS_MAX = 256;
@@ -22,19 +22,33 @@ function ignoreUnusable(error: unknown): undefined {
   return undefined;
 }
 
+/** Ends early, instead of failing, where the copy is gone or damaged. */
+async function* usable(bytes: AsyncIterable<Uint8Array> | Uint8Array[]): AsyncGenerator<Uint8Array> {
+  try {
+    yield* bytes;
+  } catch (error) {
+    ignoreUnusable(error);
+  }
+}
+
 /**
  * Finds intact copies of damaged contents, by digest. It searches journal records, object files and packs, and also the
- * live file of each path that ever had such a content.
+ * live file of each path that ever had such a content, under its present name.
  */
 export class IntactCopies {
   /** The readers for possible copies, keyed by the content's digest and then by the name of the location. */
   private readonly locations: Map<string, Map<string, CopyReader>>;
+  /** The paths that had a wanted content, by its digest. */
+  private readonly paths = new Map<string, Set<FilePath>>();
+  private readonly live: LiveCopies;
 
   private constructor(
     private readonly scope: VerifyScope,
     wanted: readonly RevisionContent[],
   ) {
     this.locations = new Map(wanted.map(({ content }) => [asKey(content.sha256), new Map()]));
+    this.live = new LiveCopies(scope, (path, sizeBytes) => usable(this.readLive(path, 0, sizeBytes)));
+    for (const held of wanted) this.addLive(held);
   }
 
   /** Collects the possible locations of the `wanted` contents, in one pass over all records of the store. */
@@ -50,7 +64,7 @@ export class IntactCopies {
   }
 
   /**
-   * A reader for a copy that has just matched the digest. If the copy vanishes later, the stream ends early without an
+   * A reader for a copy that has matched the digest. If the copy vanishes later, the stream ends early without an
    * error, so the caller must verify the bytes again.
    */
   async of(content: Content): Promise<CopyReader | undefined> {
@@ -59,29 +73,44 @@ export class IntactCopies {
       if (await matches(this.scope, content, bytes())) return bytes;
       locations?.delete(name);
     }
+    for (const path of this.paths.get(asKey(content.sha256)) ?? []) {
+      const file = await this.live.fileWith(path, content);
+      if (file) return (from = 0) => usable(this.readLive(file, from, content.sizeBytes));
+    }
     return undefined;
   }
 
   private async searchJournals(): Promise<void> {
     const { volume } = this.scope;
     for (const incarnation of await journalsOf(volume))
-      for await (const { record } of new JournalScan(this.scope, incarnation).records())
-        for (const { path, content } of record.changes.flatMap(heldBy)) {
+      for await (const { record } of new JournalScan(this.scope, incarnation).records()) {
+        for (const held of record.changes.flatMap(heldBy)) {
+          const { content } = held;
           const { body } = content;
-          if ("inline" in body) this.add(content, "record", () => [body.inline]);
-          else if ("object" in body)
-            this.add(content, body.object, () => readChunks(volume, volume.control(objectNameOf(body.object))));
-          this.addLive(content, path);
+          if ("inline" in body) this.add(content, "record", (from) => [body.inline.subarray(from)]);
+          else this.live.noteMove(body.delta?.deltaBase, held.path);
+          if ("object" in body)
+            this.add(content, body.object, (from) =>
+              readChunks(volume, volume.control(objectNameOf(body.object)), from),
+            );
+          this.addLive(held);
         }
+        for (const { movedFrom, path } of record.changes) this.live.noteMove(movedFrom, path);
+      }
   }
 
   private async searchPack(pack: PackRef): Promise<void> {
     const { history, throttle } = this.scope;
-    for await (const { changes } of history.packs.paths(pack, { throttle, onDamage: () => undefined }))
-      for (const { path, content, body } of changes.flatMap(heldIn)) {
-        if (body !== "lost" && !isDelta(body)) this.add(content, pack.name, () => history.packs.read(content, body));
-        this.addLive(content, path);
+    for await (const { path, changes } of history.packs.paths(pack, { throttle, onDamage: () => undefined })) {
+      for (const held of changes.flatMap(heldIn)) {
+        const { content, body } = held;
+        // A copy, or a rename by another program, shows only as a delta against another path.
+        if (isDelta(body)) this.live.noteMove(body.deltaBase, path);
+        else if (body !== "lost") this.add(content, pack.name, (from) => history.packs.read(content, body, from));
+        this.addLive(held);
       }
+      for (const change of changes) this.live.noteMove(changeIn(change).movedFrom, path);
+    }
   }
 
   private async searchKept(name: string, wanted: readonly RevisionContent[]): Promise<void> {
@@ -91,28 +120,31 @@ export class IntactCopies {
     const stats = await volume.stat(volume.control(name));
     for (const { content } of wanted)
       if (content.sizeBytes === stats?.sizeBytes)
-        this.add(content, name, () => readChunks(volume, volume.control(name)));
+        this.add(content, name, (from) => readChunks(volume, volume.control(name), from));
   }
 
-  private addLive(content: Content, path: FilePath): void {
+  private addLive({ path, revision, content }: RevisionContent): void {
+    const digest = asKey(content.sha256);
+    if (!this.locations.has(digest)) return;
+    const paths = this.paths.get(digest) ?? new Set();
+    if (paths.size >= LOCATIONS_MAX) return;
+    this.paths.set(digest, paths.add(path));
+    this.live.want(path, revision, content);
+  }
+
+  private async *readLive(path: FilePath, from: number, to: number): AsyncGenerator<Uint8Array> {
     const { volume } = this.scope;
-    this.add(content, `/${path}`, async function* () {
-      await using live = await volume.locate(path);
-      await using handle = await volume.openRead(live);
-      // Read only a prefix: a file that has only been appended to still begins with the older content.
-      yield* readHandle(handle, 0, content.sizeBytes);
-    });
+    await using live = await volume.locate(path);
+    await using handle = await volume.openRead(live);
+    yield* readHandle(handle, from, to);
   }
 
-  private add({ sha256 }: Content, name: string, bytes: () => AsyncIterable<Uint8Array> | Uint8Array[]): void {
+  private add(
+    { sha256 }: Content,
+    name: string,
+    bytes: (from: number) => AsyncIterable<Uint8Array> | Uint8Array[],
+  ): void {
     const locations = this.locations.get(asKey(sha256));
-    if (!locations || locations.size >= LOCATIONS_MAX) return;
-    locations.set(name, async function* () {
-      try {
-        yield* bytes();
-      } catch (error) {
-        ignoreUnusable(error);
-      }
-    });
+    if (locations && locations.size < LOCATIONS_MAX) locations.set(name, (from = 0) => usable(bytes(from)));
   }
 }

@@ -1,4 +1,5 @@
 import { BackupVersionError } from "../../errors/index.js";
+import type { CopyReader } from "../../history/deltas/appended-bytes.js";
 import { heldBy, type RevisionContent } from "../../history/packs/packed-change.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -11,7 +12,7 @@ import { renameOnce } from "../../volume/network/repeats.js";
 import { inHistory } from "../../volume/store/history-root.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { succeeded, unless } from "../../volume/volume.js";
-import { type CopyReader, IntactCopies } from "./copies.js";
+import { IntactCopies } from "./copies.js";
 import type { VerifyContext } from "./delta-check.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
@@ -30,7 +31,7 @@ export async function* checkJournal(scope: VerifyContext, incarnation: Incarnati
   const bad: BadObject[] = [];
   const holes = await scanAll(scope, incarnation, async (sequence, record) => {
     for (const held of record.changes.filter(scope.takes).flatMap(heldBy)) {
-      if ("own" in held.content.body) scope.deltas.defer(held.content.body.of);
+      if ("own" in held.content.body) scope.deltas.defer(held.content.body.of, held.content, held.content.body.delta);
       // Only object files are checked below. Content inside the record was verified by the record's checksum during the
       // scan.
       if (!("object" in held.content.body)) continue;

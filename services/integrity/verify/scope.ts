@@ -57,9 +57,9 @@ export const GONE_OR_STALE = ["ENOENT", "ENOTDIR", "ESTALE"];
 /** A reader of packs that has empty caches, and takes bad blocks for wrong bytes. */
 export const freshPacks = ({ zeroFilled, history }: VerifyScope): Packs => new Packs(zeroFilled, history.packs);
 
-export async function* readChunks(volume: Volume, name: Name): AsyncGenerator<Uint8Array> {
+export async function* readChunks(volume: Volume, name: Name, from = 0): AsyncGenerator<Uint8Array> {
   await using handle = await volume.openRead(name);
-  yield* readHandle(handle, 0, (await handle.stat()).sizeBytes);
+  yield* readHandle(handle, from, (await handle.stat()).sizeBytes);
 }
 
 /** Whether `bytes` are those of `content`. */
