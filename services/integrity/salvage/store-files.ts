@@ -5,10 +5,10 @@ import type { Name, Volume } from "../../volume/volume.js";
 
 /**
  * Users' files on their way into the tree or out of it, whose readers would not notice zeros; and files that hold
- * nothing of the history.
+ * nothing of the history. Only the name of a baton counts, and a copy could bring back one that was just renamed.
  */
 const LEFT_ALONE =
-  /^(staging|committed|imports|batons|births|reserve|server|rebuild|lost\+found|trees\/[^/]+\/(clear|put|gone|aside))(\/|$)|^uploads\/(?!.*\.state$)|^fenced\/(?!.*\.beat$)/;
+  /^(staging|committed|imports|batons|births|reserve|server|rebuild|lost\+found|trees\/[^/]+\/(clear|put|gone|aside))(\/|$)|^history\/baton\.|^uploads\/(?!.*\.state$)|^fenced\/(?!.*\.beat$)/;
 
 export const isQuarantined = (name: string): boolean => /^found(\/|$)/.test(withinRoot(name));
 

@@ -66,7 +66,9 @@ export class PostRepairCheck {
     const { site } = this.template;
     const report = await site.repair();
     assert.deepEqual(
-      unreadableIn(`${site.root}/.safefile`).filter((name) => !/^(found|reserve|batons)\//.test(name)),
+      unreadableIn(`${site.root}/.safefile`).filter(
+        (name) => !/^(found|reserve|batons)\/|^history\/baton\./.test(name),
+      ),
       [],
     );
     await using served = await site.serve();

@@ -107,6 +107,13 @@ test("I19: a file that fails for megabytes stays as it is", async (t) => {
   assert.deepEqual(all("found/*"), []);
 });
 
+test("the baton of the history is never replaced, because replicas commit by renaming it", async (t) => {
+  const { core, all, badDirectories } = await start(t);
+  await core.history.compact();
+  makeUnreadable(all("history/baton.*")[0]!, 0);
+  assert.deepEqual([await findingsOf(core), badDirectories()], [[], ["history"]]);
+});
+
 test("I9: a record that only the second pass over a journal finds is checked, too", async (t) => {
   const { core, all, segment } = await start(t);
   flip(all("objects/*/*")[0]!, 0);
