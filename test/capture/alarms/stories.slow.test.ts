@@ -6,16 +6,16 @@ import type { FilePath } from "../../../services/model/paths/path.js";
 import { restorerOf } from "../../restore/space/restorer.js";
 import { digestOf, FOLDER_FILES, filesIn } from "../../restore/space/story.js";
 import { all } from "../../support/all.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { alarmFixture } from "./fixture.js";
 import { MisleadingStory } from "./misleading-story.js";
 
-const FIRST = Number(process.env.SAFEFILE_TEST_SEED ?? process.env.SAFEFILE_TEST_SAMPLE ?? 1);
 const STORIES = Number(process.env.SAFEFILE_TEST_STORIES ?? 8);
 
 test("I4: stories that mislead the classifier", { timeout: 60_000 * STORIES }, async (t) => {
   const { root, core, capture, alarmsOf, contentIn } = await alarmFixture(t, FOLDER_FILES);
   const restore = restorerOf(core);
-  for (let seed = FIRST; seed < FIRST + STORIES; seed++)
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + STORIES; seed++)
     await t.test(`story ${seed}`, async () => {
       const tree = `share${seed}`;
       const story = new MisleadingStory(`${root}/${tree}`, seed);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import path from "node:path";
+import { RUN_SEED } from "../../support/seed.js";
 import { forgetBadSectors } from "../bad-sectors.js";
 import { ACCIDENTS, DAMAGES, filesOf, isDirectory, isKnown, KINDS } from "./damages.js";
 import { PostRepairCheck } from "./post-repair-check.js";
@@ -43,7 +44,12 @@ function* allCases(template: Template): Generator<Case> {
     };
   for (const [at, [name, apply]] of Object.entries(ACCIDENTS).entries())
     for (const hasRedis of [true, false])
-      yield { name, hasRedis, isInSample: hasRedis === (at % 2 === 0), damage: () => apply(root, template) };
+      yield {
+        name,
+        hasRedis,
+        isInSample: hasRedis === ((at + RUN_SEED) % 2 === 0),
+        damage: () => apply(root, template),
+      };
 }
 
 export const titleOf = ({ name, hasRedis }: Case): string => `${name}, ${hasRedis ? "with" : "without"} Redis`;
@@ -55,7 +61,7 @@ export function casesOf(template: Template, wanted: string | undefined): Case[] 
   const unknown = [...template.store.keys()].filter((name) => !isKnown(name));
   assert.deepEqual(unknown, [], "add these kinds of file to KINDS");
   return [...allCases(template)].filter((each, at) =>
-    wanted ? new RegExp(wanted).test(titleOf(each)) : (each.isInSample ?? at % SAMPLE_STEP === 0),
+    wanted ? new RegExp(wanted).test(titleOf(each)) : (each.isInSample ?? at % SAMPLE_STEP === RUN_SEED % SAMPLE_STEP),
   );
 }
 

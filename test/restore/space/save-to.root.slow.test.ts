@@ -17,6 +17,7 @@ import { MAIN, NODE } from "../../support/cli.js";
 import { giveToOrdinaryUser } from "../../support/ordinary-user.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { connect } from "../../support/world.js";
 import { digestOf, filesIn, Story } from "./story.js";
 
@@ -125,7 +126,6 @@ const DISTURBANCES: Record<string, (rescue: Rescue) => Promise<unknown>> = {
 const PAUSE = new URL("./pause-when-saved.js", import.meta.url).href;
 const FREE_MIB = 4;
 const KINDS = Object.entries(DISTURBANCES);
-const FIRST = Number(process.env.SAFEFILE_TEST_SEED ?? process.env.SAFEFILE_TEST_SAMPLE ?? 1);
 
 async function tell(site: Site, seed: number, disturb: (rescue: Rescue) => Promise<unknown>): Promise<void> {
   const tree = `share${seed}`;
@@ -237,7 +237,7 @@ test("I4: a rescue with --save-to", { skip: whyNoDisk("ext4"), timeout: 300_000 
       await assert.rejects(site.client.call(RecoveryService.method.startRestore, request), { message });
   });
 
-  for (let seed = FIRST; seed < FIRST + KINDS.length; seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + KINDS.length; seed++) {
     const [what, disturb] = KINDS[seed % KINDS.length]!;
     await t.test(`loses nothing in story ${seed}, where ${what}`, () => tell(site, seed, disturb));
   }

@@ -10,14 +10,14 @@ import { SmallDisk } from "../../faults/small-disk.js";
 import { all } from "../../support/all.js";
 import { Cleanup } from "../../support/cleanup.js";
 import type { Core } from "../../support/core.js";
+import { FIRST_SEED } from "../../support/seed.js";
 import { assertSoundStore, restorerOf } from "./restorer.js";
 import { digestOf, FOLDER_FILES, filesIn, Story } from "./story.js";
 
 const MIB = 1024 * 1024;
-const FIRST = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const STORIES = Number(process.env.SAFEFILE_TEST_STORIES ?? 4);
 
-for (let seed = FIRST; seed < FIRST + STORIES; seed++)
+for (let seed = FIRST_SEED; seed < FIRST_SEED + STORIES; seed++)
   test(`I4: story ${seed}`, { skip: whyNoDisk("ext4") }, (t) => run(t, seed));
 
 /** The live files and the stored revisions of the share. A live file has the revision 0. */
