@@ -355,17 +355,29 @@ export class JournalWriter {
     const name = this.volume.control(segmentName(this.incarnation, segment));
     const handle = await this.volume.create(name);
     const zeros = this.zeros.subarray(0, stepBytes);
+    const discard = async (): Promise<void> => {
+      await handle[Symbol.asyncDispose]();
+      await this.volume.unlink(name);
+    };
     let allocatedBytes = 0;
     try {
       for (; allocatedBytes < sizeBytes; allocatedBytes += zeros.length) await handle.write(zeros, allocatedBytes);
     } catch (error) {
-      await handle[Symbol.asyncDispose]();
-      await this.volume.unlink(name);
+      await discard();
       throw error;
     }
     try {
-      this.inode = (await handle.stat()).inode;
+      const { inode } = await handle.stat();
       await this.volume.syncDirectory(this.volume.control(journalDirectory(this.incarnation)));
+      this.inode = inode;
+    } catch (error) {
+      if (error instanceof DurabilityError) throw this.fail(error);
+      // No flush has failed: the directory could not be opened, for example. The old segment can take more records, but
+      // only if the new one is gone, because readers take a segment with a successor for complete.
+      await discard().catch((cause: unknown) => Promise.reject(this.fail(cause)));
+      throw error;
+    }
+    try {
       await this.handle?.[Symbol.asyncDispose]();
     } catch (error) {
       throw this.fail(error);

@@ -122,6 +122,21 @@ test("I10: records and aborts that wait during a failed flush are refused, too",
   assert.equal(((left[0] as Error).cause as NodeJS.ErrnoException).code, "EIO");
 });
 
+test("a lack of descriptors at the beginning of a segment fails one record, and the journal goes on", async (t) => {
+  let isFailing = false;
+  const { append, left, texts } = await open(t, {
+    syncDirectory: (real, name) => (isFailing ? Promise.reject(ioError("EMFILE")) : real.syncDirectory(name)),
+  });
+  const text = "x".repeat(30_000);
+  for (let n = 0; n < 2; n++) await append(text);
+  isFailing = true;
+  await assert.rejects(append(text), { code: "EMFILE" });
+  isFailing = false;
+  assert.deepEqual([(await append("short")).segment, (await append(text)).segment], [1, 2]);
+  assert.deepEqual(await texts(), [text, text, "short", text]);
+  assert.deepEqual(left, []);
+});
+
 test("I10: a segment whose name is not durable takes no record", async (t) => {
   let isFailing = false;
   const { append, left, texts } = await open(t, {
