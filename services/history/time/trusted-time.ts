@@ -1,11 +1,12 @@
 import { uptime } from "node:os";
 import { z } from "zod";
+import { VolumeUnavailableError } from "../../errors/index.js";
 import { Serial } from "../../model/async/serial.js";
 import type { IncarnationId } from "../../model/operation.js";
 import { beatMs, touchMember } from "../../storage/journal/members.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
-import { succeeded, type Volume } from "../../volume/volume.js";
+import { codeOf, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { lastSeenMs } from "../coordination/members.js";
 import { jumpsAfter, totalMsOf } from "./jumps.js";
 
@@ -101,7 +102,14 @@ export class TrustedTime {
   private async readNote(): Promise<void> {
     const { volume, incarnation, notes } = this.dependencies;
     if (!notes) return;
-    let note = parse(await notes.read(NOTE).catch(() => undefined));
+    const text = await unless(["ENOENT", "ENOTDIR"], notes.read(NOTE)).catch((error: unknown) => {
+      // A running replica knows the jumps itself. It can miss only a confirmation, which delays expiry.
+      if (this.last) return undefined;
+      const what = `.safefile/clock/${NOTE} cannot be read (${codeOf(error) ?? error}), and may record a jump of the clock.`;
+      const advice = "start again. If the file stays unreadable, check that the clock is right, and delete the file";
+      throw new VolumeUnavailableError(error, what, {}, advice);
+    });
+    let note = parse(text);
     // A replica unaware of the confirmation has overwritten the note, so write it again.
     if (this.last && (note?.agreements ?? 0) < this.last.agreements) this.notedMs = Number.NEGATIVE_INFINITY;
     if (this.last && (note?.agreements ?? 0) <= this.last.agreements) return;

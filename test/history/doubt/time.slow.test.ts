@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { jumpsAfter } from "../../../services/history/time/jumps.js";
 import { ownedId } from "../../../services/model/owned-id.js";
-import { type Core, type CoreOptions, World } from "../../support/core.js";
+import { type Core, type CoreOptions, ioError, World } from "../../support/core.js";
 import { keptOf, policy, textOf, upTo } from "../kept.js";
 
 const HOUR_MS = 3_600_000;
@@ -73,6 +73,18 @@ test("I19: without a note, the last heartbeat shows the jump", async (t) => {
   const { world, clock, open } = await start(t);
   await rm(join(world.root, ".safefile/clock"), { recursive: true });
   clock.aheadMs = MONTH_MS;
+  const next = await open();
+  assert.deepEqual([await removedBy(next), monthsHeld(next)], [0, 1]);
+});
+
+test("I19: a start that cannot read the note is refused, and the next one knows the jump", async (t) => {
+  const { clock, open, core } = await start(t);
+  clock.aheadMs = MONTH_MS;
+  await core.time.check();
+  const tamper: CoreOptions["tamper"] = {
+    openRead: (real, name) => (name.at.endsWith("/trusted") ? Promise.reject(ioError("EIO")) : real.openRead(name)),
+  };
+  await assert.rejects(open({ tamper }), /clock\/trusted cannot be read \(EIO\)/);
   const next = await open();
   assert.deepEqual([await removedBy(next), monthsHeld(next)], [0, 1]);
 });
