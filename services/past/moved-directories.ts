@@ -1,7 +1,7 @@
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../model/cache-limit.js";
 import { type FilePath, parentOf } from "../model/paths/path.js";
-import type { Stat, Volume } from "../volume/volume.js";
+import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";
 import { TICK_MS } from "./directory-then.js";
 import { DIRECTORIES_MAX } from "./found-directories.js";
 
@@ -33,8 +33,9 @@ export class MovedDirectories {
   }
 
   private statOf(path: string): Promise<Stat | undefined> {
-    // Ignore errors: the caller's stat of the entry itself reports any problem with its ancestors.
-    const stat = this.stats.get(path) ?? this.volume.peek((path || ".") as FilePath).catch(() => undefined);
+    const stat =
+      this.stats.get(path) ??
+      unless(["ENOENT", "ENOTDIR"], this.volume.peek((path || ".") as FilePath)).catch(ignoreNotPlain);
     this.stats.set(path, stat);
     return stat;
   }

@@ -12,6 +12,7 @@ import type { PastTree } from "../past/past-tree.js";
 import type { Files } from "../read/query/files.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
+import { codeOf } from "../volume/volume.js";
 import type { RestoreRequest } from "./request.js";
 
 interface Noted {
@@ -32,13 +33,33 @@ const hasEntries = (live: FileInfo | undefined): live is FileInfo => live?.type 
 const warningOf = (log: string): string =>
   `${log} stays as it is now, and a database would apply it to this file. Before you open the database, restore that file too, or move it away.`;
 
+const doubtOf = (log: string): string =>
+  `${log} could not be examined. If this file is a database and that log exists, restore the log too, or move it away.`;
+
+/** The errors which prove that no log is at a path. Where the service has no access, it restores no database either. */
+const NO_LOG = ["ENOENT", "ENOTDIR", "ENAMETOOLONG", "EACCES"];
+
+interface Log {
+  readonly path: string;
+  /** Undefined if the path could not be examined. */
+  readonly live?: FileInfo;
+  readonly warning: string;
+}
+
 /**
- * The non-empty files among `logs`. Stat errors are ignored: the same error also hits the database file next to the
- * log, and is reported there.
+ * The non-empty files among `logs`, and the paths that could not be examined. An error gives a warning and no failure,
+ * because a rollback asks after its commit.
  */
-async function found(files: Pick<Files, "peekAll">, logs: readonly FilePath[]): Promise<FileInfo[]> {
-  const oneByOne = async () => (await allOf(logs.map((log) => files.peekAll([log]).catch(() => [])))).flat();
-  return (await files.peekAll(logs).catch(oneByOne)).filter(hasEntries);
+async function found(files: Pick<Files, "peekAll">, logs: readonly FilePath[]): Promise<Log[]> {
+  const among = async (paths: readonly FilePath[]): Promise<Log[]> =>
+    (await files.peekAll(paths))
+      .filter(hasEntries)
+      .map((live) => ({ path: live.path, live, warning: warningOf(live.path) }));
+  const alone = (path: FilePath): Promise<Log[]> =>
+    among([path]).catch((error: unknown) =>
+      NO_LOG.includes(codeOf(error) ?? "") ? [] : [{ path, warning: doubtOf(path) }],
+    );
+  return await among(logs).catch(async () => (await allOf(logs.map(alone))).flat());
 }
 
 /** The warnings for a database that was restored without its WAL or journal. */
@@ -47,7 +68,7 @@ export async function logsBeside(
   path: FilePath,
   mayRead: (path: string) => boolean,
 ): Promise<string[]> {
-  return (await found(files, logsOf(path).filter(mayRead))).map((log) => warningOf(log.path));
+  return (await found(files, logsOf(path).filter(mayRead))).map(({ warning }) => warning);
 }
 
 /**
@@ -77,11 +98,12 @@ export class DatabaseLogs {
     for (const { target, source } of batch)
       for (const log of source?.type === "file" ? logsOf(target) : [])
         if (!(await this.selects(log)) && this.mayRead(log)) outside.push(log);
-    const lives = await found(this.files, outside);
-    const newer = new Set(await allOf(lives.map(async (live) => ((await this.isAsThen(live)) ? "" : live.path))));
+    const logs = await found(this.files, outside);
+    const areAsThen = await allOf(logs.map(({ live }) => live && this.isAsThen(live)));
+    const warnings = new Map(logs.filter((_, at) => !areAsThen[at]).map(({ path, warning }) => [path, warning]));
     return batch.map((each) => {
-      const log = newer.size > 0 && each.source && logsOf(each.target).find((path) => newer.has(path));
-      return log ? { ...each, note: `${each.note ? `${each.note} ` : ""}${warningOf(log)}` } : each;
+      const log = warnings.size > 0 && each.source && logsOf(each.target).find((path) => warnings.has(path));
+      return log ? { ...each, note: `${each.note ? `${each.note} ` : ""}${warnings.get(log)}` } : each;
     });
   }
 

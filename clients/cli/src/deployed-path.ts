@@ -3,7 +3,7 @@
  * to the current release. When a command is given such a path, this module asks the service to resolve the link. It
  * then prints the release's path, or warns that the command affects only the link and not the files.
  */
-import { FileOpsService, isReason, type PathResolution, SafefileError } from "@safefile/client";
+import { FileOpsService, isReason, type PathResolution } from "@safefile/client";
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
 import { pointMessage } from "@safefile/client/internal/point";
 import type { Command } from "commander";
@@ -12,6 +12,7 @@ import type { DeployedUse } from "#services/access/rpcs/row.js";
 import { baseName, type CommandContext, volumePath } from "./command-context.js";
 import { asOfFrom, type PointFlags } from "./commands/point.js";
 import { CliError, EXIT } from "./failure.js";
+import { isLastingRefusal } from "./lasting-refusal.js";
 
 /**
  * The RPC that a command sends its path to. The row of that RPC decides what is printed for a deployed path. A command
@@ -44,7 +45,7 @@ export const hasMetLink = (error: unknown): boolean =>
 
 /**
  * Resolves the symbolic link at or above `path`. Returns undefined if there is no link. Also returns undefined if the
- * service rejects the request, because the command's own call will then get the same error and report it.
+ * service refuses the request for a lasting reason, which the command's own call will then meet and report.
  */
 export async function resolutionOf(
   context: CommandContext,
@@ -59,8 +60,7 @@ export async function resolutionOf(
     .call(FileOpsService.method.statFile, request, { signal })
     .catch(async (error: unknown) => {
       if (hasMetLink(error)) return "below a link" as const;
-      if (error instanceof SafefileError && (error.reason !== undefined || error.status === "UNIMPLEMENTED"))
-        return undefined;
+      if (isLastingRefusal(error)) return undefined;
       throw error;
     });
   if (answer === "below a link") {

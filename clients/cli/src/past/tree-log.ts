@@ -1,6 +1,7 @@
 import { FileType, isReason, type LoggedOperation, RevisionKind, SafefileError } from "@safefile/client";
 import { type CommandContext, count, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
+import { isLastingRefusal } from "../lasting-refusal.js";
 import { type LogOptions, log } from "../log.js";
 import { shellWord } from "../names.js";
 import { authorText, nameOf, revisionDocument, timeText } from "../shown.js";
@@ -42,20 +43,23 @@ export async function logAny(
 
 /**
  * Returns the type of the path, or its last type if it is deleted, or "unknown" if it neither exists nor has a
- * revision. After most other errors it returns "file". The caller then runs `log`, which gets the same error and
- * reports it.
+ * revision. After another lasting refusal it returns "file". The caller then runs `log`, which gets the same refusal
+ * and reports it.
  */
 async function typeOf({ client, signal }: CommandContext, path: string): Promise<"file" | "directory" | "unknown"> {
   if (path === "") return "directory";
   try {
     return (await client.stat(path, { signal })).type === FileType.DIRECTORY ? "directory" : "file";
   } catch (error) {
-    if (error instanceof SafefileError && error.reason === undefined) throw error;
+    if (!isLastingRefusal(error)) throw error;
     if (!isReason(error, "PATH_NOT_FOUND")) return "file";
   }
   return await client.getRevision(path, 0, { signal }).then(
     ({ kind }) => (OF_DIRECTORIES.has(kind) ? "directory" : "file"),
-    (error: unknown) => (isReason(error, "BACKUP_VERSION") ? "unknown" : "file"),
+    (error: unknown) => {
+      if (!isLastingRefusal(error)) throw error;
+      return isReason(error, "BACKUP_VERSION") ? "unknown" : "file";
+    },
   );
 }
 
@@ -63,7 +67,10 @@ const hasRevisions = async ({ client, signal }: CommandContext, path: string): P
   path !== "" &&
   (await client.getRevision(path, 0, { signal }).then(
     () => true,
-    (error: unknown) => !isReason(error, "BACKUP_VERSION") && !isReason(error, "PATH_NOT_FOUND"),
+    (error: unknown) => {
+      if (!isLastingRefusal(error)) throw error;
+      return !isReason(error, "BACKUP_VERSION") && !isReason(error, "PATH_NOT_FOUND");
+    },
   ));
 
 /** Returns how many operations it has printed. */
