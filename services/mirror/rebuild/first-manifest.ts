@@ -3,6 +3,7 @@ import { treesFreed, withDue } from "../../history/manifest/due.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { BATON, HISTORY, Manifests, numberOf } from "../../history/manifest/manifests.js";
 import { type IncarnationId, operationId } from "../../model/operation.js";
+import { clockEpoch } from "../../storage/protocol/clock-epoch.js";
 import { closedName } from "../../storage/protocol/names.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
@@ -27,7 +28,8 @@ export function firstManifest(shipped: Manifest, newestFloor: number): Manifest 
   const first: Manifest = {
     ...kept,
     journals: Object.fromEntries(journals),
-    epochFloor: Math.max(newestFloor, shipped.epochFloor ?? 0) + FLOOR_MARGIN,
+    // A lock raises epochs to the clock, so the newest records may lie far above the mirror's floor.
+    epochFloor: Math.max(newestFloor, shipped.epochFloor ?? 0, clockEpoch()) + FLOOR_MARGIN,
     sharing: [],
     keptForRepair: [],
     holds: [],

@@ -10,6 +10,7 @@ import type { FilePath, PathHash } from "../../model/paths/path.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { type Baton, batonDirectory, isFinished, shardOf } from "./baton.js";
 import type { Batons, Hint } from "./batons.js";
+import { clockEpoch } from "./clock-epoch.js";
 import type { Resolution, Resolver } from "./resolver.js";
 import { isStaged } from "./staging.js";
 import type { Takeover } from "./takeover.js";
@@ -46,10 +47,11 @@ export class Fence {
 
   /**
    * Raises all paths to the same epoch. The new lock holder's token then exceeds every token that was issued earlier
-   * for any of these paths.
+   * for any of these paths. The batons ensure that whatever the clock says, and the clock does if the batons went back.
    */
   async raiseTogether(paths: readonly (FilePath | "")[]): Promise<Pick<Raised, "tokens">> {
-    const { tokens } = await this.raise(paths);
+    // The upgrade to format 3 estimates how far epochs grow while it runs, so they must not jump before it has ended.
+    const { tokens } = await this.raise(paths, this.batons.cold.isOn ? clockEpoch() : 0);
     const highest = Math.max(...tokens);
     const lower = paths.filter((_, at) => tokens[at] !== highest);
     if (lower.length > 0) await this.raise(lower, highest - 1);

@@ -10,7 +10,7 @@
           lock:
             {
               lockId: { $any: true },
-              targets: [{ target: { path: a, mode: LOCK_MODE_EXCLUSIVE }, fencingToken: { $between: [1, 1000000] } }],
+              targets: [{ target: { path: a, mode: LOCK_MODE_EXCLUSIVE }, fencingToken: { $between: [1, 9.0e+15] } }],
               owner: { $any: true },
               labels: { why: test },
             },
@@ -92,7 +92,7 @@
       }
     - { until: { on: AcquireLock, calls: 2 } }
     - { do: release, with: { lockId: $first.lock.lockId } }
-    - { join: second, expect: { lock: { targets: [{ fencingToken: { $between: [2, 1000000] } }] } } }
+    - { join: second, expect: { lock: { targets: [{ fencingToken: { $between: [2, 9.0e+15] } }] } } }
     - { do: release, client: other, with: { lockId: $second.lock.lockId }, expect: { released: true } }
   plants:
     # A library returns the lock as its first renewal describes it.
@@ -127,7 +127,7 @@
         do: hold,
         with: { targets: [{ path: a }], ttlMs: 2000, handle: h },
         as: got,
-        expect: { lockId: { $any: true }, fencingToken: { $between: [1, 1000000] } },
+        expect: { lockId: { $any: true }, fencingToken: { $between: [1, 9.0e+15] } },
       }
     # Six renewals, 2/3 s apart, are twice the time to live of 2 s.
     - { until: { on: RenewLock, calls: 7 } }

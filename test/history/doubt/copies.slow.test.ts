@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { schema } from "../../../services/config/config.js";
 import { Index } from "../../../services/index/redis/index.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { KeySpace } from "../../../services/replica/key-space.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import type { VolumeKind } from "../../../services/volume/kind.js";
@@ -137,4 +138,21 @@ test("I19: of two snapshots that start at once, one gives way", async (t) => {
   assert.match((await second.claim(other.index, other.incarnation.id)) ?? "", /another copy/);
   assert.notEqual((await open(root, same)).volumeId, first.volumeId);
   assert.equal((await open(world.root, same)).volumeId, first.volumeId);
+});
+
+test("a fencing token rises after the volume is put back from a copy, and after the clock is set back", async (t) => {
+  const { world, serve, copy } = await start(t);
+  const tokenOf = async ({ fence }: Core) => (await fence.raiseTogether(["leader" as FilePath])).tokens[0]!;
+  const { core } = await serve(world.root);
+  await tokenOf(core);
+  const backup = await copy();
+  await tokenOf(core);
+  const lost = await tokenOf(core);
+  const restored = (await serve(backup)).core;
+  const next = await tokenOf(restored);
+  assert(next > lost, `${next} follows ${lost}`);
+  const yesterdayMs = Date.now() - 24 * 3_600_000;
+  t.mock.method(Date, "now", () => yesterdayMs);
+  assert.equal(await tokenOf(restored), next + 1);
+  t.mock.restoreAll();
 });
