@@ -88,7 +88,7 @@ export class BackgroundWork {
       "cleaning of archives": () => imports.clean(restores),
       "cleaning of uploads": () => this.cleanUploads(),
       "cleaning of locks": () => this.cleanLocks(),
-      verification: (signal) => verifier.runIfDue(signal),
+      verification: (signal) => components.headRepairs.run(signal).finally(() => verifier.runIfDue(signal)),
       "packing for the history root": rootLag && ((signal) => this.packForRoot(rootLag, signal)),
       "the check of the history root": rootLag && (() => rootLag.check()),
       "the check of the mirror": mirror && (() => mirror.poll()),

@@ -198,7 +198,7 @@ export const PERIODIC = {
   },
   "cleaning of locks": { does: "removes the files of expired locks", every: ["lockCleanMs"], from: "serving" },
   verification: {
-    does: "checks the store once in `verifyMs`; stops for a caller's *verify*, and resumes later",
+    does: "checks the store once in `verifyMs`, and the paths at which a change has met damage; stops for a caller's *verify*, and resumes later",
     every: ["verifyMs", 60_000],
     from: "serving",
     isDuty: true,

@@ -18,6 +18,7 @@ import { type Head, ignoreDamage, outsideEtagOf } from "../storage/protocol/head
 import { type LiveProbe, VolumeFiller } from "../volume/fill/filler.js";
 import { readAnyway } from "../volume/scan/consistent-read.js";
 import { type Direction, type DryRunCache, type RestoredEntry, type Stat, unless } from "../volume/volume.js";
+import type { BackupCheck } from "../write/pipeline/backup-check.js";
 import type { TreeDependencies } from "./dependencies.js";
 
 /** The largest content that is read in one piece and kept in memory until it is written to a pack (a history file). */
@@ -96,6 +97,7 @@ export class Bases {
   /** The results of the last `prefetch`. */
   private readonly ahead = new Map<FilePath, Ahead>();
   private readonly verdicts: DryRunCache = new Map();
+  private readonly stored: BackupCheck;
 
   constructor(
     private readonly dependencies: TreeDependencies,
@@ -104,7 +106,9 @@ export class Bases {
      */
     private readonly isClaimed: boolean,
     private readonly signal: AbortSignal,
-  ) {}
+  ) {
+    this.stored = dependencies.backups.begin(signal);
+  }
 
   /**
    * Reads the heads of many paths, and probes their live entries in one batch where possible, for `of` and `dryRun`.
@@ -188,6 +192,13 @@ export class Bases {
       return undefined;
     });
     return { entry, head };
+  }
+
+  /** For a base whose live file is destroyed: marks its head as lost unless the stored copy reads back (I4). */
+  async checked(base: TreeBase): Promise<TreeBase> {
+    const { head } = base;
+    if (!head || isExternal(base) || (await this.stored.isSound(head))) return base;
+    return { ...base, head: { ...head, body: "lost" } };
   }
 
   /** The content of a base that is a file or link. Reads the live entry if the history lacks it. */

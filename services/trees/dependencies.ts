@@ -9,12 +9,14 @@ import type { Revisions } from "../read/query/revisions.js";
 import type { CommitPauses } from "../read/query/state/commit-pauses.js";
 import type { Clock } from "../storage/protocol/clock.js";
 import type { Fence } from "../storage/protocol/fence.js";
+import type { BackupChecks } from "../write/pipeline/backup-check.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import type { Observer, Pipeline } from "../write/pipeline/pipeline.js";
 
 /** What large transactions work with. */
 export interface TreeDependencies extends HistoryDependencies {
   readonly limits: HistoryDependencies["limits"] & { readonly uploadBytesMax: number; readonly baseSettleMs: number };
+  readonly backups: BackupChecks;
   readonly claims: Claims;
   readonly history: History;
   readonly index: Index;

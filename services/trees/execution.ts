@@ -120,8 +120,10 @@ export class Execution {
     const found: (Found | undefined)[] = batch.map(() => undefined);
     await survey.prefetch(batch, parallel);
     await eachOf(batch, parallel, async (intent, at) => {
-      const unit = await survey.unitOf(intent);
-      if (!unit) return;
+      const seen = await survey.unitOf(intent);
+      if (!seen) return;
+      // A file that only gets other attributes keeps its bytes, as the source of a move does.
+      const unit = seen.origin === seen.base ? seen : { ...seen, base: await bases.checked(seen.base) };
       staging.checkLinksBefore(unit);
       const { base, moved, origin } = unit;
       const external = intent.discards && !base.isHead ? undefined : await lacking(base);

@@ -29,7 +29,7 @@ interface Budget {
 const RESTED = ["rested", "rested-a", "rested-b"];
 const BUDGETS: Record<string, Budget> = {
   "a rested file": {
-    most: { changes: 11, chain: 6, across: 1, reads: 7, redis: 6, redisChain: 1 },
+    most: { changes: 11, chain: 6, across: 1, reads: 9, redis: 6, redisChain: 1 },
     change: (core, at) => core.write(at("rested"), "second"),
   },
   "a busy file": {
@@ -41,7 +41,7 @@ const BUDGETS: Record<string, Budget> = {
     change: (core, at) => core.write(at("new"), "first"),
   },
   "a transaction of two rested files": {
-    most: { changes: 24, chain: 7, across: 3, reads: 12, redis: 8, redisChain: 1 },
+    most: { changes: 24, chain: 7, across: 3, reads: 14, redis: 8, redisChain: 1 },
     change: (core, at) => core.changeAll([toWrite(at("rested-a"), "a"), toWrite(at("rested-b"), "b")]),
   },
   "a move": {

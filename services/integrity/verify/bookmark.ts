@@ -1,9 +1,11 @@
+import { decodeTime } from "ulid";
 import { z } from "zod";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import { openFormat } from "../../storage/protocol/format.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { readWhole } from "../../volume/network/stale-names.js";
 import { inHistory } from "../../volume/store/history-root.js";
-import { succeeded } from "../../volume/volume.js";
+import { succeeded, type Volume } from "../../volume/volume.js";
 import { Finding } from "./finding.js";
 import type { VerifyDependencies } from "./scope.js";
 
@@ -23,6 +25,8 @@ export type VerifyProgress = z.infer<typeof VerifyProgress>;
 const Bookmark = z.object({
   /** When the last verification of the whole store ended. */
   endedMs: z.number(),
+  /** `endedMs` if that verification left no damage, and otherwise 0. Replicas before 0.7.0 do not write it. */
+  soundMs: z.number().optional(),
   /** The replica that is elected to verify (scheduler/duty.ts). */
   holder: z.custom<IncarnationId>((id) => typeof id === "string" && isIncarnationId(id)).optional(),
   /** The last heartbeat of `holder`; 0 if no replica is verifying. Kept because replicas before 0.4.0 read it. */
@@ -31,7 +35,7 @@ const Bookmark = z.object({
 });
 export type Bookmark = z.infer<typeof Bookmark>;
 
-export async function readBookmark({ volume }: VerifyDependencies): Promise<Bookmark> {
+export async function readBookmark({ volume }: Pick<VerifyDependencies, "volume">): Promise<Bookmark> {
   try {
     return Bookmark.parse(JSON.parse(String(await readWhole(volume, volume.control(NAME)))));
   } catch {
@@ -40,6 +44,11 @@ export async function readBookmark({ volume }: VerifyDependencies): Promise<Book
     const made = await volume.stat(volume.control("format"));
     return { endedMs: Number((made?.mtimeNs ?? 0n) / 1_000_000n), beatMs: 0 };
   }
+}
+
+/** When the whole store was last known to be sound: at a verification, or else when the volume was created. */
+export async function lastSoundMs(volume: Volume): Promise<number> {
+  return (await readBookmark({ volume })).soundMs ?? decodeTime((await openFormat(volume)).volumeId);
 }
 
 export async function writeBookmark({ volume, incarnation }: VerifyDependencies, bookmark: Bookmark): Promise<void> {

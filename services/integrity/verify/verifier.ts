@@ -97,13 +97,13 @@ export class Verifier {
   }
 
   private async *run(request: VerifyRequest, stop: AbortController): AsyncGenerator<VerifyEvent> {
-    const { endedMs, unfinished } = await readBookmark(this.dependencies);
+    const { endedMs, soundMs, unfinished } = await readBookmark(this.dependencies);
     const isWhole = request.tree === "" && !request.dryRun;
     const from = isWhole && request.resume ? unfinished : undefined;
     const { verifyBytesPerSecond, recordBytesMax } = this.limits;
     const bytesPerSecond = request.bytesPerSecond || verifyBytesPerSecond;
     const run = new Verification(this.dependencies, { ...request, bytesPerSecond, recordBytesMax }, from);
-    let bookmark: Bookmark = { endedMs, beatMs: 0, unfinished: run.progress };
+    let bookmark: Bookmark = { endedMs, soundMs, beatMs: 0, unfinished: run.progress };
     let savedMs = Number.NEGATIVE_INFINITY;
     for (const finding of from?.findings ?? []) yield { finding };
     try {
@@ -115,7 +115,7 @@ export class Verifier {
         if (finding && !request.dryRun) this.record(finding);
         yield finding ? { finding } : { progress: { ...run.counts, bytesTotal: run.bytesTotal } };
       }
-      bookmark = { endedMs: Date.now(), beatMs: 0 };
+      bookmark = { endedMs: Date.now(), soundMs: run.counts.damaged === 0 ? Date.now() : 0, beatMs: 0 };
     } finally {
       if (isWhole) await this.save(bookmark);
     }

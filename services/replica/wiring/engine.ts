@@ -3,6 +3,7 @@ import type { Config } from "../../config/config.js";
 import { neededBytesOf, SEGMENTS_IN_STEP, segmentBytesOf } from "../../history/compaction/step-size.js";
 import type { HistoryDependencies } from "../../history/dependencies.js";
 import { History } from "../../history/history.js";
+import { StoredHeads } from "../../history/store/stored-heads.js";
 import { TrustedTime } from "../../history/time/trusted-time.js";
 import { Announcer } from "../../index/feed/announcer.js";
 import { IndexBudget } from "../../index/feed/budget.js";
@@ -10,6 +11,7 @@ import { IndexRebuild, type RebuiltIndex } from "../../index/feed/rebuild.js";
 import { Resender } from "../../index/feed/resender.js";
 import { Tails } from "../../index/feed/tails.js";
 import type { Index } from "../../index/redis/index.js";
+import { lastSoundMs } from "../../integrity/verify/bookmark.js";
 import { Breaking } from "../../locks/client-locks/breaking.js";
 import { ClientLocks } from "../../locks/client-locks/client-locks.js";
 import { LockRecords } from "../../locks/client-locks/records.js";
@@ -228,7 +230,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const prefills = new Prefills(volume, batons, heads, config.inlineBytesMax);
   const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config), outcomes);
   const prepare = new Prepare(prefills, clientLocks);
-  const backup = new Backup(volume, journals, heads, store, index.coverage, config);
+  const backups = new StoredHeads(archive, journals, store, () => lastSoundMs(volume));
+  const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config);
   const settling = new SingleFlight();
   const digests = new LogDigests(volume, store, archive, () => {
     // The periodic compaction reports a failure that lasts.
@@ -337,6 +340,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const large = new LargeTransactions({
     ...historyParts,
     ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline, pauses },
+    backups,
     managedIn: (tree) => managed.within(tree),
   });
   // Called when a delete finds the volume full, to free space by compaction. A volume without a manifest has storage
@@ -362,6 +366,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     breaking: new Breaking(leases, lockRecords, fence),
     incarnation,
     lostBatons,
+    backups,
     announcer,
     pipeline,
     pauses,

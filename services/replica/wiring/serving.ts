@@ -36,6 +36,7 @@ import { Imports } from "../../restore/tar/imports.js";
 import { defaultOwnershipOf } from "../../volume/default-ownership.js";
 import { storeMarkOf } from "../../volume/store/store-mark.js";
 import { carryingPolicies } from "../carrying-submit.js";
+import { HeadRepairs } from "../head-repairs.js";
 import type { Monitoring } from "../monitoring.js";
 import type { Notices } from "../notices.js";
 import type { ReplicaState } from "../state.js";
@@ -119,6 +120,11 @@ export function serve(
     verified: (counts) => log.info(counts, "the store was verified"),
     warn: (what, error) => log.warn({ error: String(error) }, what),
   });
+  const headRepairs = new HeadRepairs(verifier, engine.history);
+  engine.backups.damaged.subscribe((head) => {
+    notices.backupDamaged(head);
+    headRepairs.add(head.path);
+  });
   const on: ApiDependencies = {
     ...engine,
     volumeName,
@@ -188,5 +194,5 @@ export function serve(
     },
   );
   const server = new Server(calls, services, config, access.tls, (url) => log.info({ url }, "the console listens"));
-  return { audit, restores, capturing, treeJobs, imports, verifier, watches, server };
+  return { audit, restores, capturing, treeJobs, imports, verifier, headRepairs, watches, server };
 }

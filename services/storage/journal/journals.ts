@@ -61,6 +61,8 @@ export class Journals {
   private readonly scans: Scans;
   private readonly frames: FrameReads;
   private readonly reading = new Map<OperationId, Promise<OperationRecord>>();
+  /** When each cached record was read from its journal, by the monotonic clock. */
+  private readonly readMs = new WeakMap<OperationRecord, number>();
   /** The sequence of the record that `seal` wrote last. */
   private sealed = 0;
   private emptyings = 0;
@@ -296,7 +298,24 @@ export class Journals {
     if (record.operation !== operation)
       throw new JournalCorruptError(at, `${record.operation} instead of ${operation}`);
     if (emptyings === this.emptyings) this.cache.set(operation, record);
+    this.readMs.set(record, performance.now());
     return record;
+  }
+
+  /** Whether the record of `operation` lies in the segment that this replica is writing. */
+  isOpen(operation: OperationId): boolean {
+    const { incarnation, sequence } = partsOf(operation);
+    return incarnation === this.incarnation && this.own.get(sequence)?.segment === this.writer.end.segment;
+  }
+
+  /**
+   * Whether a journal on the volume has the record of `operation`. Reads it past the cache, unless it `isOpen` or was
+   * read after `sinceMs`. Throws JournalCorruptError, and ENOENT if its segment is gone.
+   */
+  async readsBack(operation: OperationId, sinceMs: number): Promise<boolean> {
+    const cached = this.cache.peek(operation);
+    const readMs = (cached && this.readMs.get(cached)) ?? Number.NEGATIVE_INFINITY;
+    return readMs >= sinceMs || this.isOpen(operation) || (await this.findInJournal(operation)) !== undefined;
   }
 
   /** Whether `incarnation` is this one, and its journal has no durable record after `sequence`. */

@@ -8,6 +8,7 @@ import { BackupVersionError } from "../../errors/index.js";
 import { type Content, type ObjectBody, sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
+import { spend } from "../../model/spent-buffers.js";
 import type { Capability } from "../../old-formats/capabilities.js";
 import { throwIfCancelled } from "../../volume/cancellation.js";
 import { linkOnce } from "../../volume/network/repeats.js";
@@ -103,6 +104,21 @@ export class Store {
     const stats = content.body.packed ? undefined : await this.volume.stat(this.objectName(content.body.object));
     if (!stats) return await this.packed.holds(content);
     return stats.type === "file" && stats.sizeBytes === content.sizeBytes;
+  }
+
+  /** Reads all of a content, by its block checksums if it has them, which is faster. Throws ContentCorruptError. */
+  async check(content: Content): Promise<void> {
+    const { body, sizeBytes } = content;
+    const chunks =
+      "object" in body && body.sums
+        ? checkedBlocks(
+            this.readUnchecked(content, 0, sizeBytes),
+            body.sums,
+            0,
+            () => new ContentCorruptError(`object ${body.object}`),
+          )
+        : this.read(content);
+    for await (const chunk of chunks) spend(chunk.length);
   }
 
   /** Copies the file `source` into the store, durably, and returns the new object's name. */

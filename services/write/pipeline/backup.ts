@@ -1,7 +1,7 @@
 /**
  * The stage `backup` of the write pipeline. The operation already holds the baton (ownership record) of each path. This
  * stage compares each live file with its head, the newest committed revision. If another program has changed the file
- * (an external change), its content is saved before it is replaced.
+ * (an external change), its content is saved before it is replaced. So is a file whose stored copy is damaged.
  *
  * The stage also detects retried requests. It looks for the request id in the Redis index, and in the recent records
  * that the index does not have yet.
@@ -34,6 +34,7 @@ import { cancellable } from "../../volume/cancellation.js";
 import type { Outside } from "../../volume/scan/consistent-read.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
+import type { BackupCheck, BackupChecks } from "./backup-check.js";
 import type { Base, PathBase } from "./base.js";
 import { capture } from "./capture.js";
 import type { GroupFollower } from "./group.js";
@@ -80,6 +81,15 @@ function alone({ record, change }: Head): Head {
   return { record: { ...record, changes: [copy] }, change: copy };
 }
 
+/**
+ * Whether the bytes at the intent's path leave the tree. After a move, an append or a change of attributes a live file
+ * still has them, and the change that destroys that file checks the whole chain of deltas.
+ */
+const destroys = ({ path, source }: Intent, all: readonly Intent[]): boolean =>
+  source
+    ? source.from !== "append" && source.from !== "base"
+    : !all.some((other) => other.source?.from === "path" && other.source.path === path);
+
 type Located = Awaited<ReturnType<Volume["find"]>>;
 
 /** What is at a path, and whether that is what the path's head left there. */
@@ -95,6 +105,7 @@ export class Backup {
     private readonly journals: Journals,
     private readonly heads: Heads,
     private readonly store: Store,
+    private readonly backups: BackupChecks,
     private readonly coverage: IndexCoverage,
     private readonly limits: BackupLimits,
   ) {}
@@ -118,8 +129,9 @@ export class Backup {
     });
     await eachOf(checks, PARALLEL, (check) => this.check(check, heads.get(check.path), locked));
     const paths: PathBase[] = [];
+    const stored = this.backups.begin(plan.operation.signal);
     await eachOf(intents, PARALLEL, async (intent, part) => {
-      paths[part] = await this.base(intent, part, heads.get(intent.path), locked, prepared);
+      paths[part] = await this.base(intent, part, heads.get(intent.path), locked, prepared, stored);
     });
     return { paths, notIndexed: [...notIndexed.values()].sort(byTime) };
   }
@@ -199,12 +211,13 @@ export class Backup {
     head: Head | undefined,
     locked: LockedOperation,
     prepared: Prepared,
+    stored: BackupCheck,
   ): Promise<PathBase> {
     const { path } = intent;
     const probe = prepared.paths[part]?.probe;
     const isOldName = await this.dropsOldName(intent, probe);
     const proven = probe && !isOldName && prepared.areProbesProven && this.provenBy(probe.stat, head);
-    if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked, prepared);
+    if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked, prepared, stored);
     const found = await this.find(
       path,
       head,
@@ -215,7 +228,7 @@ export class Backup {
     if (live && isOnly && live !== probe?.live) locked.held.use(live);
     try {
       const seen = await this.probeUntilStable(live, found?.stat, head, locked);
-      const base = await this.baseAt(intent, part, live, seen, head, locked, prepared);
+      const base = await this.baseAt(intent, part, live, seen, head, locked, prepared, stored);
       return isOnly ? base : { ...base, live: undefined };
     } finally {
       // With several paths, close each parent directory now, to avoid running out of file descriptors. The commit opens
@@ -270,6 +283,7 @@ export class Backup {
     head: Head | undefined,
     locked: LockedOperation,
     prepared: Prepared,
+    stored: BackupCheck,
   ): Promise<PathBase> {
     const { path } = intent;
     if (seen.stat?.type === "symlink" || seen.stat?.type === "other") checkType(intent, seen.stat);
@@ -286,11 +300,8 @@ export class Backup {
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
     // The live file needs no backup if it matches the head and the store still has the head's bytes. If the store has
-    // lost them, save the live file as if it were an external change (I18).
-    // For a log that grows in place, `LogDigests` asks the store, at a cost that does not grow with the log.
-    const isLog = intent.inPlace && head?.change.inPlace !== undefined;
-    const isStored =
-      seen.isHead && (!content || isLog || (await this.store.holds(content).catch(ignoreDamage)) === true);
+    // lost or damaged them, save the live file as if it were an external change (I18).
+    const isStored = seen.isHead && (await this.isStored(intent, head, locked, stored));
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
     if (!isStored) {
       // A group commit cannot save an external change, so dissolve the group, and let its members run alone. The backup
@@ -321,6 +332,20 @@ export class Backup {
     locked.assertHeld();
     const { mtimeNs = 0n, inode = 0n } = seen.stat ?? {};
     return { intent, live, head, external, content, revision, mtimeNs, inode };
+  }
+
+  private async isStored(
+    intent: Intent,
+    head: Head | undefined,
+    { plan }: LockedOperation,
+    stored: BackupCheck,
+  ): Promise<boolean> {
+    const content = head?.change.content;
+    // For a log that grows in place, `LogDigests` asks the store, at a cost that does not grow with the log.
+    if (!content || (intent.inPlace && head.change.inPlace !== undefined)) return true;
+    if (destroys(intent, plan.operation.intents) && !(await stored.isSound(head))) return false;
+    // Unlike the check above, this asks the newest manifest, and also covers a content that is too large to read.
+    return (await this.store.holds(content).catch(ignoreDamage)) === true;
   }
 
   private async keep(
