@@ -4,7 +4,8 @@ import path from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { ROOT, testFiles } from "../scripts/test/files.js";
-import { PARTS, partOf, tierOf } from "../scripts/test/tiers.js";
+import { ROTATION } from "../scripts/test/rotation.js";
+import { ALONE, PARTS, partOf, tierOf } from "../scripts/test/tiers.js";
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
 const sources = testFiles().map(({ source }) => source);
@@ -35,4 +36,9 @@ test("the nightly workflow runs each part of the release tier, and each part has
   assert.deepEqual(parse(read(".github/workflows/nightly.yml")).jobs.release.strategy.matrix.part, Object.keys(PARTS));
   const used = sources.filter((source) => tierOf(source) === "release").map(partOf);
   assert.deepEqual(new Set(used), new Set(Object.keys(PARTS)));
+});
+
+test("the files that CI rotates, and those that run alone, are release files", () => {
+  for (const source of [...ROTATION, ...ALONE])
+    assert(sources.includes(source) && tierOf(source) === "release", source);
 });

@@ -21,6 +21,7 @@ import { fillCompileCache, shareCompileCache } from "./compile-cache.js";
 import { type Counts, runFile } from "./file-run.js";
 import { ROOT, type TestFile, testFiles } from "./files.js";
 import { Progress } from "./progress.js";
+import { rotationAt } from "./rotation.js";
 import { rightsOf, scratchIn, scratchInMemory } from "./scratch.js";
 import { inSlots } from "./slots.js";
 import { keepsRoot, PARTS, partOf, runsAlone, TIERS, tierOf } from "./tiers.js";
@@ -54,10 +55,11 @@ interface Choice {
 function plan({ tier, part, without = [] }: Choice, words: readonly string[]): TestFile[] {
   const recorded = new Map(recordedTimes().map(({ file, seconds }) => [file, seconds]));
   const seconds = ({ source }: TestFile) => recorded.get(source) ?? NEW_FILE_SECONDS;
+  const rotated = tier === "slow" ? rotationAt(Number(process.env.SAFEFILE_TEST_SAMPLE)) : [];
   return testFiles()
     .filter(({ source }) => words.length === 0 || words.some((word) => source.includes(word)))
     .filter(({ source }) => !without.some((word) => source.includes(word)))
-    .filter(({ source }) => tier === undefined || tierOf(source) === tier)
+    .filter(({ source }) => tier === undefined || tierOf(source) === tier || rotated.includes(source))
     .filter(({ source }) => part === undefined || partOf(source) === part)
     .sort((left, right) => seconds(right) - seconds(left));
 }
@@ -173,12 +175,14 @@ async function main(): Promise<Counts> {
   if (tier !== undefined && !TIERS.some((each) => each === tier)) throw new Error(`There is no tier "${tier}".`);
   if (part !== undefined && !(part in PARTS))
     throw new Error(`There is no part "${part}". The parts are ${Object.keys(PARTS).join(", ")}.`);
+  process.env.SAFEFILE_TEST_SAMPLE ||= String(seedOf(ROOT));
+  if (!/^\d{1,10}$/.test(process.env.SAFEFILE_TEST_SAMPLE))
+    throw new Error("SAFEFILE_TEST_SAMPLE must be a decimal number of up to ten digits.");
   const files = plan(values, positionals);
   const missing = files.filter(({ compiled }) => !existsSync(path.join(ROOT, compiled)));
   if (files.length > 0 && missing.length === 0) {
     process.env.REDIS_SERVER_BIN = redisServer();
     if (IS_ROOT) openTheWay();
-    process.env.SAFEFILE_TEST_SAMPLE ||= String(seedOf(ROOT));
     console.log(`The seed of this run: SAFEFILE_TEST_SAMPLE=${process.env.SAFEFILE_TEST_SAMPLE}`);
     return await (values.resume ? resume(files) : runAll(files));
   }

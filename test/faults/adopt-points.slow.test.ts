@@ -5,7 +5,9 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type AdoptFileResponse, FileOpsService, isReason, type SafefileClient } from "@safefile/client";
 import { contentOf } from "../crash/content.js";
+import { olderVolume } from "../formats/older-volume.js";
 import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 import { Site, type Victim } from "./site.js";
 
 const OLD = "cafe\u0301";
@@ -44,7 +46,8 @@ test("I1/I2/I5: a replica killed at any step of AdoptFile leaves the whole file,
   timeout: 900_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const site = await Site.start(cleanup);
+  // With the feature exact-trees, an adoption is an ordinary move.
+  const site = await Site.start(cleanup, await olderVolume(await tempVolume(cleanup)));
   const start = async (): Promise<Victim> => {
     const victim = await site.victim();
     cleanup.defer(() => victim.end());

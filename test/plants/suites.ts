@@ -118,7 +118,7 @@ export const SUITES = {
     only: "changes under the lock|a request_id|takes the place",
   },
   survival: {
-    file: "test/system/locks-survive.slow.test.js",
+    file: "test/system/locks-survive.release.test.js",
     env: {},
     only: "I8: a lock survives that 1|file is gone|not brought back",
   },

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../support/replica.js";
 
 runReplicasAsRoot();
-await import("./runner.slow.test.js");
+await import("./runner.release.test.js");

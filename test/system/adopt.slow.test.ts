@@ -5,15 +5,18 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type AdoptFileRequestSchema, type AdoptFileResponse, FileOpsService, RevisionKind } from "@safefile/client";
+import { olderVolume } from "../formats/older-volume.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
 import { type Answer, ask } from "../support/raw.js";
+import { tempVolume } from "../support/volume.js";
 import { startWorld, stateOf, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;
 before(async () => {
-  world = await startWorld(cleanup);
+  // With the feature exact-trees, most adoptions are ordinary moves. names.slow.test.ts has such a one.
+  world = await startWorld(cleanup, {}, await olderVolume(await tempVolume(cleanup)));
 });
 after(() => cleanup.end());
 
