@@ -78,9 +78,9 @@ async function runAll(files: readonly TestFile[], progress?: Progress): Promise<
   const execArgv = files.length > 1 ? [...UNTRACKED_PROMISES, ...KNOWN_MODULES] : ["--enable-source-maps"];
   const ending = new AbortController();
   const { signal } = ending;
-  setTimeout(() => ending.abort("SAFEFILE_TEST_MINUTES"), RUN_MS_MAX).unref();
+  setTimeout(() => ending.abort(new Error("SAFEFILE_TEST_MINUTES")), RUN_MS_MAX).unref();
   // The runner stays until the running files have ended their servers and mounts.
-  for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => ending.abort(name));
+  for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => ending.abort(new Error(name)));
   // Each running file listens to these.
   setMaxListeners(0, signal, process);
 
@@ -131,7 +131,7 @@ async function runAll(files: readonly TestFile[], progress?: Progress): Promise<
     console.log(`To repeat it: ${variables.join(" ")} make test TESTS=${source}`);
   }
   if (signal.aborted) {
-    console.log(`${signal.reason} ended the run. ${files.length - times.length} files are left, and count as failed.`);
+    console.log(`${signal.reason.message} ended the run. ${files.length - times.length} files are left, and count as failed.`);
     totals.failed += files.length - times.length;
   }
   // A test that keeps root can lock all other users of the machine out of these directories.

@@ -2,7 +2,7 @@ import { sampleOf } from "../../test/support/seed.js";
 
 /**
  * Release files that belong in CI by their subject, and that together take ten minutes more than it has. Their order
- * gives each sample about the same time.
+ * keeps the longest ones in different samples.
  */
 export const ROTATION: readonly string[] = [
   "test/history/root/disks.root.release.test.ts",
@@ -23,8 +23,9 @@ export const ROTATION: readonly string[] = [
   "test/system/locks-survive.release.test.ts",
   "test/attributes/matrix.root.release.test.ts",
   "test/redis/refuses.release.test.ts",
+  "test/faults/large-restore.root.release.test.ts",
 ];
-const SAMPLE = 6;
+const SAMPLE = 7;
 
 /** Those that the slow tier runs with this seed. */
 export const rotationAt = (seed: number): string[] => sampleOf(ROTATION, SAMPLE, 0, seed);
