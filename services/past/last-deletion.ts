@@ -36,11 +36,13 @@ export function deletedBefore(
   captures: readonly Capture[],
 ): { files: number; pointsMs: number[] } {
   const captureAt = (ms: number) => captures.findLast(({ timeMs }) => timeMs <= ms);
+  // A restore to just before a deletion through the service uses no capture (`isAtOwnDeletion`).
+  const ownMs = deletions[0]?.isOutside === false ? deletions[0].firstMs - 1 : undefined;
   // Whether a restore to the time `ms` would lack the files of this deletion. A restore reflects other programs'
   // changes only as of the last capture before `ms`. So for a deletion by another program, compare with the time of
   // that capture.
   const isBefore = ({ lastMs, isOutside }: Deletion, ms: number) =>
-    lastMs <= (isOutside ? (captureAt(ms)?.timeMs ?? ms) : ms);
+    lastMs <= (isOutside && ms !== ownMs ? (captureAt(ms)?.timeMs ?? ms) : ms);
   const earlier = deletions.filter((each) => each.files > 0 && isBefore(each, pointMs));
   const pointsMs: number[] = [];
   for (const deletion of earlier) {

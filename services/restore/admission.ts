@@ -1,4 +1,5 @@
 /** Checks and lookups for a restore request, before it becomes a job. */
+
 import { ArgumentInvalidError, IndexUnavailableError, NoHistoryError } from "../errors/index.js";
 import { isOperationId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
@@ -7,6 +8,7 @@ import { withCaptures } from "../past/lacking.js";
 import { ignoreUnknown } from "../past/past-tree.js";
 import type { Point } from "../read/query/timeline.js";
 import type { RestoreDependencies } from "./dependencies.js";
+import { isAtOwnDeletion } from "./own-deletion.js";
 import type { RestoreRequest } from "./request.js";
 
 export async function findRecord(
@@ -23,6 +25,8 @@ export async function restorePointOf(
 ): Promise<Point> {
   const point = { timeMs: asOfMs, askedMs, snapshot, operation: await findRecord(dependencies, asOfOperation) };
   const isRebuild = !snapshot && !point.operation && asOfMs === (await dependencies.history.rebuiltMs());
+  const isTime = !point.snapshot && !point.operation && !isRebuild;
+  if (isTime && (await isAtOwnDeletion(dependencies.revisions, path, point.timeMs))) return point;
   return withCaptures({ ...point, isRebuild }, path, await dependencies.history.captures());
 }
 

@@ -152,6 +152,23 @@ test("restore brings back a deleted directory as it was last, whoever has delete
   }
 });
 
+test("restore brings back the files of a deleted directory that no capture has seen", async () => {
+  for (const [tree, line] of Object.entries({
+    extra: "restore extra --snapshot extra --delete-extra",
+    singly: "restore singly --snapshot singly --delete-extra --allow-writers",
+    whole: "rm -r whole/anna",
+    parts: "rm -r parts/anna --in-batches",
+  })) {
+    await write(`${tree}/a`);
+    await ends(0, `snapshot create ${tree} ${tree}`);
+    await mkdir(`${volume}/${tree}/anna/sub`, { recursive: true });
+    for (const name of ["1", "sub/2"]) await writeFile(`${volume}/${tree}/anna/${name}`, name);
+    await ends(0, line);
+    assert.doesNotMatch(await ends(0, `restore ${tree}/anna`), /deleted earlier|No capture/);
+    for (const name of ["1", "sub/2"]) assert.equal(await text(`${tree}/anna/${name}`), name);
+  }
+});
+
 test("restore of a deletion that several captures have found is partial, and names the commands for the rest", async () => {
   for (const [tree, isCaptured, options] of [
     ["spans", true, ""],

@@ -11,13 +11,13 @@ import { type Deletion, deletedBefore } from "../../past/last-deletion.js";
  */
 export async function summaryOf(
   path: string,
-  entries: AsyncIterable<{ readonly entry: DeletedEntry | undefined }>,
+  entries: AsyncIterable<{ readonly entry: DeletedEntry | undefined; readonly job: string | undefined }>,
   captured: readonly CapturedTree[],
 ) {
   const deletions = new Map<string, Deletion>();
   let file: DeletedEntry | undefined;
   let isUncaptured = false;
-  for await (const { entry } of entries) {
+  for await (const { entry, job } of entries) {
     if (!entry) continue;
     const { deletion, type } = entry;
     if (entry.path === path && type !== FileType.DIRECTORY) {
@@ -26,11 +26,11 @@ export async function summaryOf(
     }
     isUncaptured ||= !deletion && type !== FileType.DIRECTORY;
     if (!deletion?.createTime) continue;
-    const key = deletion.labels["tree-job"] ?? deletion.operationId;
+    const key = job ?? deletion.operationId;
     const ms = timestampMs(deletion.createTime);
     const { firstMs = ms, lastMs = ms, files = 0 } = deletions.get(key) ?? {};
     const counted = files + (type === FileType.DIRECTORY ? 0 : 1);
-    const isOutside = deletion.outside || deletion.kind === RevisionKind.EXTERNAL_DELETE;
+    const isOutside = !job && (deletion.outside || deletion.kind === RevisionKind.EXTERNAL_DELETE);
     deletions.set(key, { firstMs: Math.min(firstMs, ms), lastMs: Math.max(lastMs, ms), files: counted, isOutside });
   }
   const newestFirst = [...deletions.values()].sort((left, right) => right.lastMs - left.lastMs);

@@ -6,6 +6,7 @@ import type { RevisionInfo } from "../../model/file-info.js";
 import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { DeletedPaths } from "../../past/deleted.js";
 import { TreeWalk } from "../../past/tree-walk.js";
+import { jobOf } from "../../restore/own-deletion.js";
 import type { EntryType } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { AnswerBudget } from "../grpc/answer-size.js";
@@ -37,7 +38,7 @@ export const listDeleted =
         const type = gone && FileType[gone.type.toUpperCase() as Uppercase<EntryType>];
         const entry =
           gone && create(DeletedEntrySchema, { path, type, last: shown(gone.last), deletion: shown(gone.deletion) });
-        yield { path, entry };
+        yield { path, entry, job: gone?.deletion && jobOf(gone.deletion.record) };
       }
     }
     if (request.summarize) {
