@@ -23,6 +23,8 @@ export class LockTimeoutError extends LockError {
    */
   isHeldByCall = false;
 
+  readonly #details: Wait;
+
   constructor(details: Wait) {
     const { path, holder, lock, isJob, advice } = details;
     const waitedMs = Math.round(details.waitedMs);
@@ -36,6 +38,12 @@ export class LockTimeoutError extends LockError {
       `${path} was busy for ${waitedMs} ms${holder ? `: ${holder} has it` : ""}. Nothing was changed${first} try again${isJob ? "" : ", or allow a longer lock_wait"}.${advice ? ` ${advice}` : ""}`,
       { metadata: { path, waited_ms: waitedMs, ...(holder ? { holder } : {}), ...blocking }, retryAfterMs: 100 },
     );
+    this.#details = details;
+  }
+
+  /** The same error for a step of a job, which has waited for `waitedMs` in all its attempts. */
+  inJob(waitedMs: number): LockTimeoutError {
+    return new LockTimeoutError({ ...this.#details, waitedMs, isJob: true });
   }
 }
 

@@ -123,11 +123,13 @@ export interface JobKind<Request, Entry extends JobLogEntry> {
   readonly whereIds: string;
   /** Entry 0, which is not stored. */
   firstEntry(job: Job<Request>): Entry;
+  /** False if the job has done none of the work that `kept` speaks of. */
+  hasBegun?(view: JobView<Request, Entry>): boolean;
   /** What a job has left undone although it was neither cancelled nor stopped by a failure. */
   incomplete?(view: JobView<Request, Entry>): Incomplete | undefined;
 }
 
-export type JobWords = Omit<JobKind<never, JobLogEntry>, "firstEntry" | "incomplete">;
+export type JobWords = Omit<JobKind<never, JobLogEntry>, "firstEntry" | "hasBegun" | "incomplete">;
 
 export class JobError extends SafeOperationError {
   constructor(kind: JobWords, id: string, status: "NOT_FOUND" | "UNAVAILABLE" | "CANCELLED", sentence: string) {
@@ -151,6 +153,7 @@ export function incompleteOf<Request, Entry extends JobLogEntry>(
 ): Incomplete | undefined {
   const { state } = view.status.progress;
   if (state === "CANCELLED") return { cause: "cancelled", sentence: `The ${kind.noun} was cancelled. ${kind.kept}.` };
-  if (state === "FAILED") return { cause: "failed", sentence: `The ${kind.noun} could not go on. ${kind.kept}.` };
+  const kept = kind.hasBegun?.(view) === false ? "" : ` ${kind.kept}.`;
+  if (state === "FAILED") return { cause: "failed", sentence: `The ${kind.noun} could not go on.${kept}` };
   return state === "RUNNING" ? undefined : kind.incomplete?.(view);
 }

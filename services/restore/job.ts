@@ -101,6 +101,7 @@ export const RESTORES: jobs.JobKind<RestoreRequest, RestoreLogEntry> = {
   smaller: "restore smaller trees",
   whereIds: "use the id that StartRestore returned. Restores are kept for 30 days",
   firstEntry: (job) => ({ status: firstStatus(job), done: [], items: [] }),
+  hasBegun: ({ status }) => status.plan !== undefined,
   incomplete,
 };
 

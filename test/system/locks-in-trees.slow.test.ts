@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import type { SafefileClient } from "@safefile/client";
+import { runHere } from "../clients/in-process.js";
+import { tempDir } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { acquire, Cluster, exclusive, reasonOf, release, shared, tree, writeUnder } from "./locking.js";
 
@@ -96,6 +98,26 @@ for (const [name, { run, changes, leaves = [], isPatient }] of Object.entries(CH
     assert.deepEqual([await running, textOf(path)], ["OK", changes[1]]);
   });
 }
+
+// The timeout is below the minute for which a job repeats a step after a transient error.
+test("commands wait once for a lock, and advise only what they offer", { timeout: 55_000 }, async () => {
+  const { a, good } = await makeTree();
+  const { operationId } = await client.write(`${a}/d/file`, "worse");
+  const local = await tempDir(cluster.cleanup);
+  writeFileSync(`${local}/file`, "new");
+  await acquire(client, [exclusive(`${a}/d/file`)], LONG);
+  for (const [line, expected] of Object.entries({
+    [`undo ${a} --operation ${operationId}`]: 1,
+    [`restore ${a} --as-of-operation ${good} --allow-writers`]: 1,
+    [`restore ${a} --as-of-operation ${good}`]: 1,
+    [`sync ${local} ${a}/d`]: 4,
+  })) {
+    const { code, stdout, stderr } = await runHere(line.split(" "), { SAFEFILE_ADDRESS: cluster.replicas[1]!.address });
+    assert.equal(code, expected, line + stderr);
+    assert.match(stdout + stderr, /break-lock/);
+    assert.doesNotMatch(stdout + stderr, /lock_wait|stay restored/);
+  }
+});
 
 test("an undo removes a directory in which a leader has its name", async () => {
   const { operationId } = await client.makeDirectory("undone");

@@ -28,7 +28,7 @@ export const EXIT_CODES: readonly string[] = [
   "failed",
   "wrong usage, or a path or argument that the service refuses",
   "not found",
-  "conflict: a precondition did not hold, the path is taken or locked",
+  "conflict: a precondition did not hold, the path is taken or locked; a job, such as a restore or an undo, exits with 1 for a lock",
   "the service is unavailable; nothing was changed",
   "the outcome is unknown; repeat with the same --request-id",
   "done in part: entries were left out; each is named with the reason",

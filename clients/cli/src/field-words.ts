@@ -38,15 +38,22 @@ function wordFor(field: string, { options, registeredArguments }: Command): stri
   return found && (found.startsWith("--") ? found : `The ${found}`);
 }
 
+function longerWait(command: Command): string {
+  const flag = wordFor("lock_wait", command);
+  return flag ? `, or give a longer ${flag}` : "";
+}
+
+/** Names the command's option in the advice to wait longer, or removes that advice if there is no such option. */
+export const withWaitOption = (message: string, command: Command): string =>
+  message.replace(", or allow a longer lock_wait", longerWait(command));
+
 /** Rewrites the error's message to name an option or argument. Returns undefined if there is nothing to rewrite. */
 export function inCommandWords({ reason, metadata, message }: SafefileError, command: Command): string | undefined {
   if (reason === "LOCK_TIMEOUT" && metadata.waited_ms !== undefined) {
     const { path, waited_ms: waitedMs, holder } = metadata;
-    const flag = wordFor("lock_wait", command);
-    const longer = flag ? `, or give a longer ${flag}` : "";
-    if (metadata.blocking_lock_id) return message.replace(", or allow a longer lock_wait", longer);
+    if (metadata.blocking_lock_id) return withWaitOption(message, command);
     const cause = `${path || "."} was busy for ${waitedMs} ms${holder ? `: ${holder} has it` : ""}.`;
-    return `${cause} Nothing was changed; try again${longer}.`;
+    return `${cause} Nothing was changed; try again${longerWait(command)}.`;
   }
   const { field, problem, spelling } = metadata;
   if (!field || !problem) return undefined;

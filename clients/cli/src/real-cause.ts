@@ -9,7 +9,7 @@ import { type CommandContext, volumePath } from "./command-context.js";
 import { asOfFrom } from "./commands/point.js";
 import { hasMetLink, resolutionOf } from "./deployed-path.js";
 import { CliError, failureOf } from "./failure.js";
-import { inCommandWords } from "./field-words.js";
+import { inCommandWords, withWaitOption } from "./field-words.js";
 import { shownName } from "./names.js";
 import { withOtherSpelling } from "./other-spelling.js";
 import type { Output } from "./output.js";
@@ -57,6 +57,11 @@ interface Cause {
 export async function withRealCause(error: unknown, context: CommandContext, command: Command): Promise<unknown> {
   const other = await withOtherSpelling(error, context);
   if (other) return other;
+  // A command such as `sync` wraps the error of the service, to add its own advice.
+  if (error instanceof CliError && error.failure?.reason === "LOCK_TIMEOUT") {
+    const message = withWaitOption(error.failure.message, command);
+    return new CliError(message, error.exitCode, { cause: error.cause, failure: { ...error.failure, message } });
+  }
   // The rewritten messages say "Nothing was changed", so they must not be used if the change may have committed.
   if (!(error instanceof SafefileError) || error.outcome === "UNKNOWN" || error.outcome === "COMMITTED") return error;
   const probing = { ...context, signal: AbortSignal.any([context.signal, AbortSignal.timeout(PROBE_MS_MAX)]) };

@@ -77,7 +77,11 @@ function withoutHidden(error: SafeOperationError, rights: Rights): SafeOperation
   // could be on any of those paths, or above them. The error of a job has lost its class, so its reason counts.
   const isLockHidden = () => isHidden(path) || isHidden(locked === "/" ? "" : locked) || !rights.mayReadAllSent();
   if (error.reason === "LOCK_TIMEOUT" && holder !== undefined && isLockHidden())
-    return new LockTimeoutError({ path: named, waitedMs: Number(waitedMs) });
+    return new LockTimeoutError({
+      path: named,
+      waitedMs: Number(waitedMs),
+      isJob: !error.message.endsWith("lock_wait."),
+    });
   // The error names a directory entry that has no valid path, found during a move or delete of a tree. Hide the error
   // unless the caller may read such entries.
   if (error.metadata.name !== undefined && !rights.mayReadUnnamed(path)) return hidden(error);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { SafeOperationError } from "../../errors/index.js";
+import { LockTimeoutError, SafeOperationError } from "../../errors/index.js";
 import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";
 import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
@@ -66,13 +66,17 @@ export class Restoring {
     if (step.change) this.standing?.passed?.assertFree(step.path);
     const obstacle = await this.blocked.get(step.serves ?? step.path);
     if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
+    const startMs = performance.now();
     const result = await this.withRetries(() => this.attempt(step, position, signal), signal).catch(
       (error: unknown) => {
         if (this.isEndedBy(error, signal)) throw error;
         if (isConflict(error) && step.change?.stamp && error.metadata.path === step.change.from)
           return left(step, SOURCE_CHANGED);
         if (isConflict(error)) return this.afterConflict(step, position, signal);
-        const failure = failed(step, error);
+        const failure = failed(
+          step,
+          error instanceof LockTimeoutError ? error.inJob(performance.now() - startMs) : error,
+        );
         if (failure.error?.reason === "INTERNAL")
           this.dependencies.warn("a file of a restore failed", this.job.id, error);
         return failure;
@@ -183,6 +187,9 @@ export class Restoring {
       } catch (error) {
         if (isInDoubt(error)) doubt = error;
         if (!doubt && !isPatient) throw error;
+        // The attempt has waited for a client's lock as long as any call does, and that lock may last for hours.
+        if (!doubt && !this.standing && error instanceof LockTimeoutError && error.metadata.blocking_lock_id)
+          throw error;
         const afterMs = mayPassAfterMs(error);
         // The time limit applies to an unbroken series of transient errors. A permanent error is a definite answer, so
         // it ends the series, as a success does.
