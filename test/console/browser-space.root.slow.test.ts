@@ -31,11 +31,11 @@ test("a preview that does not fit leads to make-room, which asks first", {
   await tab.press("Make room…");
   await tab.sees("What would be dropped for good");
   await tab.sees("never stored");
-  await tab.sees(/apply-plan \w{26} --save-to DIRECTORY.* needs 28/);
+  await tab.sees(/apply-plan \w{26} --save-to DIRECTORY.* needs up to 28/);
   await tab.press("Apply 1 change");
   await tab.sees("No undo brings them back");
   assert.notEqual(readFileSync(file).length, 4);
   await tab.press("Drop and restore");
-  await tab.sees("What was dropped for good");
+  await tab.sees("What was dropped from the volume");
   assert.equal(readFileSync(file, "utf8"), "good");
 });

@@ -57,7 +57,7 @@ export function MakeRoom({ wanted }: { wanted: Parameters<typeof preview>[0] }) 
 }
 
 export const Dropped = ({ drops, isPreview }: { drops: Drops; isPreview: boolean }) => (
-  <Card title={isPreview ? "What would be dropped for good" : "What was dropped for good"}>
+  <Card title={isPreview ? "What would be dropped for good" : "What was dropped from the volume"}>
     <Filtered
       groups={[drops.unsure, drops.damaged]}
       columns={{
@@ -80,7 +80,7 @@ export const DropWarning = ({ planId, progress }: { planId: string; progress: Re
     <Notice tone="info">
       <p>
         To lose nothing, run <code>safefile apply-plan {planId} --save-to DIRECTORY</code>. It first copies all that
-        would be dropped, and needs {bytes(progress.bytesDropped)} on another disk.
+        would be dropped, and needs up to {bytes(progress.bytesDropped)} on another disk.
       </p>
     </Notice>
     <Notice tone="bad">

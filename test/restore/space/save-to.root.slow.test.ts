@@ -101,7 +101,7 @@ const DISTURBANCES: Record<string, (rescue: Rescue) => Promise<unknown>> = {
     const before = filesIn(top).map(digestOf);
     const { code, said } = await during(() => site.spare.fill("blocks"));
     assert.match(said, /ENOSPC.*Nothing was restored or dropped/);
-    assert.match(await site.run(words, 1), /needs .* which has .* free\n.*Nothing was restored or dropped/);
+    assert.match(await site.run(words, 1), /needs .* which has .* free.*Nothing was restored or dropped/s);
     assert.deepEqual([code, filesIn(top).map(digestOf)], [1, before]);
     site.spare.empty();
   },
@@ -216,7 +216,7 @@ test("I4: a rescue with --save-to", { skip: whyNoDisk("ext4"), timeout: 300_000 
       );
       const listed = await run(`${words} --make-room --dry-run`);
       assert.match(listed, /gone for good.*\nTheir order is a guess/);
-      const [, apply] = /(apply-plan \w+ --save-to) DIRECTORY` .* needs 5/.exec(listed) ?? assert.fail(listed);
+      const [, apply] = /(apply-plan \w+ --save-to) DIRECTORY` .* needs up to 5/.exec(listed) ?? assert.fail(listed);
       assert.match(await run(`${apply} ${volume}/rescue`, 2), /lies in the volume/);
       assert.match(await run(`${apply} ${saveTo}`), /1 content of other programs moved to/);
       assert.equal(fs.readFileSync(`${top}/${name}`, "utf8"), "good");
@@ -224,6 +224,25 @@ test("I4: a rescue with --save-to", { skip: whyNoDisk("ext4"), timeout: 300_000 
     assert.deepEqual(fs.readdirSync(saveTo).sort(), ["live", "live.2", "live.3"]);
     assert(first.equals(fs.readFileSync(`${saveTo}/live.2/odd/${name}`)));
     assert(second.equals(fs.readFileSync(`${saveTo}/live.3/odd/${name}`)));
+    fs.rmSync(saveTo, { recursive: true });
+  });
+
+  await t.test("saves a sparse file that is longer than the target, and tells where all contents are", async () => {
+    const [top, saveTo] = [`${volume}/holes`, `${site.spare.live}/holes`];
+    site.release();
+    fs.mkdirSync(top);
+    fs.writeFileSync(`${top}/image`, "good");
+    giveToOrdinaryUser(top);
+    await run("snapshot create holes holes");
+    const { bavail, bsize } = fs.statfsSync(site.spare.live);
+    fs.writeFileSync(`${top}/image`, randomBytes(5 * MIB));
+    fs.truncateSync(`${top}/image`, bavail * bsize + MIB);
+    const digest = digestOf(`${top}/image`);
+    site.leave(FREE_MIB);
+    const said = await run(`restore holes --snapshot holes --make-room --save-to ${saveTo}`);
+    assert.equal(digestOf(`${saveTo}/live/holes/image`), digest);
+    const [, job] = /undo PATH --restore (\w+)/.exec(said) ?? assert.fail(said);
+    assert.match(await run(`jobs watch ${job}`), /1 content of other programs dropped from the volume .*--save-to/);
     fs.rmSync(saveTo, { recursive: true });
   });
 

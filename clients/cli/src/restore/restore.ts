@@ -177,14 +177,21 @@ async function showStarted(
   await output.item({ event: "started", restoreId });
   output.note(`restore ${restoreId}${flags.dryRun ? " (dry run: nothing is changed)" : ""}`);
   const { dryRun = false, saveTo } = flags;
-  await watchRestore(context, restoreId, { dryRun, isPlan: dryRun, saveTo });
+  await watchRestore(context, restoreId, { dryRun, isPlan: dryRun, isOwn: true, saveTo });
 }
 
 /** `watch-restore RESTORE_ID`. `restore` does the same unless --no-watch is given. */
 export async function watchRestore(
   context: CommandContext,
   restoreId: string,
-  flags: { readonly dryRun?: boolean; readonly isPlan?: boolean; readonly cursor?: string; readonly saveTo?: string },
+  flags: {
+    readonly dryRun?: boolean;
+    readonly isPlan?: boolean;
+    /** Whether this command has started the job. */
+    readonly isOwn?: boolean;
+    readonly cursor?: string;
+    readonly saveTo?: string;
+  },
 ): Promise<void> {
   const { output } = context;
   const { dryRun = await isDryRun(context, restoreId), isPlan, cursor = "", saveTo } = flags;
@@ -211,12 +218,16 @@ export async function watchRestore(
   if (last.filesFailed + last.filesLeft > named && cursor === "") output.note(`safefile: ${HIDDEN}`);
   await output.item({ event: "end", restoreId, ...progressDocument(last) }, summary(last, dryRun));
   for (const line of remarksOn(last, dryRun)) output.note(`safefile: ${line}`);
-  for (const line of spaceLines(last, dryRun, saveTo)) output.note(line);
+  for (const line of spaceLines(last, dryRun, saveTo, !dryRun && !flags.isOwn)) output.note(line);
   const hasChanges = last.filesRestored + last.filesDeleted > 0n;
-  if (hasChanges && !dryRun && last.contentsDropped === 0n)
-    output.note(`${output.proposal`undo --restore ${restoreId}`} takes this back`);
-  await checkFinished(context, restoreId, last);
   const hasDrops = last.contentsDropped > 0n;
+  if (hasChanges && !dryRun)
+    output.note(
+      hasDrops
+        ? `${output.proposal`undo PATH --restore ${restoreId}`} brings back what the history has kept of the replaced and deleted files at PATH`
+        : `${output.proposal`undo --restore ${restoreId}`} takes this back`,
+    );
+  await checkFinished(context, restoreId, last);
   if (isPlan && hasDrops) output.note(savingLine(context, restoreId, last, saveTo));
   if (hasChanges && isPlan && last.room?.fits !== false && !(hasDrops && saveTo))
     output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);

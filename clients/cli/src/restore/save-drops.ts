@@ -52,9 +52,10 @@ export async function saveDrops(context: CommandContext, planId: string, saveTo:
     const directory = new SaveDirectory(path.resolve(saveTo), context.signal);
     const neededBytes = bytesOf(drops.filter((each) => directory.namesFor(each).alike.length === 0));
     const freeBytes = await directory.freeBytes();
+    // Sizes include holes, and the target may compress. So only the attempt shows whether the copies fit.
     if (neededBytes > freeBytes)
-      throw new CliError(
-        `Saving what does not fit needs ${sizeText(neededBytes)} in ${shownName(saveTo)}, which has ${sizeText(freeBytes)} free`,
+      context.output.note(
+        `safefile: Saving needs up to ${sizeText(neededBytes)} in ${shownName(saveTo)}, which has ${sizeText(freeBytes)} free. Sparse files need less, so the command tries it.`,
       );
     context.output.note(
       `saving ${count(drops.length, "content")} to ${shownName(saveTo)}; ${sizeText(bytesOf(drops))}`,

@@ -57,7 +57,8 @@ export class DropReport {
   }
 }
 
-export function spaceLines(progress: RestoreProgress, dryRun: boolean, saveTo?: string): string[] {
+/** `mayBeSaved` is for a job that another command has started. The service does not know what that command has saved. */
+export function spaceLines(progress: RestoreProgress, dryRun: boolean, saveTo?: string, mayBeSaved = false): string[] {
   const { room, contentsDropped, bytesDropped } = progress;
   const lines: string[] = [];
   if (dryRun && room?.fits && room.neededBytes > 0n)
@@ -65,7 +66,10 @@ export function spaceLines(progress: RestoreProgress, dryRun: boolean, saveTo?: 
       `needs ${sizeText(Number(room.neededBytes))} of free space, and finds ${sizeText(Number(room.freeBytes))}`,
     );
   const contents = `${count(Number(contentsDropped), "content")} of other programs`;
-  const fate = saveTo === undefined ? "dropped for good" : `moved to ${shownName(saveTo)}`;
+  const dropped = mayBeSaved
+    ? "dropped from the volume (if --save-to was given, its directory has the copies)"
+    : "dropped for good";
+  const fate = saveTo === undefined ? dropped : `moved to ${shownName(saveTo)}`;
   if (contentsDropped > 0n)
     lines.push(`${contents} ${dryRun ? "would be " : ""}${fate}; ${sizeText(Number(bytesDropped))}`);
   return lines;
@@ -78,7 +82,7 @@ export const savingLine = (
   { bytesDropped }: RestoreProgress,
   saveTo = "DIRECTORY",
 ): string =>
-  `${output.proposal`apply-plan ${planId} --save-to ${saveTo}`} saves them first, and needs ${sizeText(Number(bytesDropped))} on another disk`;
+  `${output.proposal`apply-plan ${planId} --save-to ${saveTo}`} saves them first, and needs up to ${sizeText(Number(bytesDropped))} on another disk`;
 
 /**
  * Asks the user to confirm if applying the dry run `planId` would permanently drop data. Throws if the user declines,
