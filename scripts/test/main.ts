@@ -9,7 +9,7 @@
  * Fails if a test fails, if no test ran, or if a test's source is not compiled. Otherwise a test could silently stop
  * running.
  */
-import { setMaxListeners } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -81,6 +81,8 @@ async function runAll(files: readonly TestFile[], progress?: Progress): Promise<
   setTimeout(() => ending.abort(new Error("SAFEFILE_TEST_MINUTES")), RUN_MS_MAX).unref();
   // The runner stays until the running files have ended their servers and mounts.
   for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => ending.abort(new Error(name)));
+  // After an abort, Node does not always end the report of a file.
+  const aborted = once(signal, "abort").then(() => undefined);
   // Each running file listens to these.
   setMaxListeners(0, signal, process);
 
@@ -103,8 +105,8 @@ async function runAll(files: readonly TestFile[], progress?: Progress): Promise<
       else report += text;
     };
     const options = dropsRoot ? [...DROP_ROOT, ...execArgv] : execArgv;
-    const run = await runFile(file.compiled, env, options, signal, write);
-    if (signal.aborted) return void console.log(`\n== ${file.source} did not end\n${report}`);
+    const run = await Promise.race([runFile(file.compiled, env, options, signal, write), aborted]);
+    if (!run) return void console.log(`\n== ${file.source} did not end\n${report}`);
     progress?.add(file.source, run);
     const { passed, failed, skipped, isWhole: _, ...time } = run;
     if (files.length > 1)
@@ -131,7 +133,10 @@ async function runAll(files: readonly TestFile[], progress?: Progress): Promise<
     console.log(`To repeat it: ${variables.join(" ")} make test TESTS=${source}`);
   }
   if (signal.aborted) {
-    console.log(`${signal.reason.message} ended the run. ${files.length - times.length} files are left, and count as failed.`);
+    console.log(
+      `${signal.reason.message} ended the run. Files that are left, and count as failed: ${files.length - times.length}.`,
+    );
+    if (progress) console.log("The same command goes on with them.");
     totals.failed += files.length - times.length;
   }
   // A test that keeps root can lock all other users of the machine out of these directories.
@@ -163,6 +168,11 @@ async function resume(files: readonly TestFile[]): Promise<Counts> {
   return totals;
 }
 
+function refuse(message: string): never {
+  console.error(message);
+  process.exit(2);
+}
+
 async function main(): Promise<Counts> {
   const options = {
     tier: { type: "string" },
@@ -172,13 +182,15 @@ async function main(): Promise<Counts> {
   } as const;
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
   const { tier, part } = values;
-  if (tier !== undefined && !TIERS.some((each) => each === tier)) throw new Error(`There is no tier "${tier}".`);
+  if (tier !== undefined && !TIERS.some((each) => each === tier)) refuse(`There is no tier "${tier}".`);
   if (part !== undefined && !(part in PARTS))
-    throw new Error(`There is no part "${part}". The parts are ${Object.keys(PARTS).join(", ")}.`);
+    refuse(`There is no part "${part}". The parts are ${Object.keys(PARTS).join(", ")}.`);
   process.env.SAFEFILE_TEST_SAMPLE ||= String(seedOf(ROOT));
   if (!/^\d{1,10}$/.test(process.env.SAFEFILE_TEST_SAMPLE))
-    throw new Error("SAFEFILE_TEST_SAMPLE must be a decimal number of up to ten digits.");
+    refuse("SAFEFILE_TEST_SAMPLE must be a decimal number of up to ten digits.");
   const files = plan(values, positionals);
+  const unmatched = positionals.filter((word) => !files.some(({ source }) => source.includes(word)));
+  for (const word of unmatched) console.error(`No file of this run has "${word}" in its path.`);
   const missing = files.filter(({ compiled }) => !existsSync(path.join(ROOT, compiled)));
   if (files.length > 0 && missing.length === 0) {
     process.env.REDIS_SERVER_BIN = redisServer();

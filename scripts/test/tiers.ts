@@ -33,7 +33,7 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   tours: ["test/tour/"],
   network: ["test/network/"],
   faults: ["test/faults/", "test/crash/"],
-  history: ["test/history/", "test/capture/engine/", "test/integrity/"],
+  history: ["test/history/", "test/integrity/"],
   // It judges how long renewals take, so no other file may run beside it.
   crowd: ["test/system/crowd"],
   system: ["test/system/"],

@@ -9,6 +9,7 @@ import type { Call, Fault } from "./fault.js";
 import { chosen } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
+import { RUN_SEED } from "../support/seed.js";
 
 const KNOWN = new Set(Object.keys(constants.errno));
 /** Every errno in the form in which Node reports it: by name, or by number where libuv has no name. */
@@ -103,7 +104,7 @@ test("I5/I6: any errno at any stage leaves a change completely made or not made,
   for (const [at, code] of CODES.filter((each) => !isFact(each)).entries()) {
     const operation = operations[at % operations.length] as (typeof operations)[number];
     const { length } = calls.get(operation.name) ?? [];
-    const result = await run(operation, failing(code, 1 + ((at * STEP) % length), false));
+    const result = await run(operation, failing(code, 1 + ((RUN_SEED + at * STEP) % length), false));
     if (result.hit) reported[result.told] += 1;
   }
   t.diagnostic(`callers were told ${JSON.stringify(reported)}`);

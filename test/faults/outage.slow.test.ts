@@ -6,6 +6,7 @@ import type { Call, Fault } from "./fault.js";
 import { chosen, type Operation } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
+import { RUN_SEED } from "../support/seed.js";
 
 /** What file calls answer while a file server is away, as Node says it: ESTALE, ESHUTDOWN and EHOSTDOWN by number. */
 const CODES = [
@@ -54,7 +55,7 @@ test("I5/I6: a change that meets an outage before it is journaled is not committ
     const { calls } = await run(operation, counted, []);
     const journaled = calls.findIndex(isRecord);
     assert(journaled > 0, `${operation.name} was not journaled`);
-    for (let at = 1; at <= journaled; at += STEP) {
+    for (let at = 1 + (RUN_SEED % STEP); at <= journaled; at += STEP) {
       const code = CODES[outages % CODES.length] as string;
       reasons.length = 0;
       const result = await run(operation, { do: "fail", at, code, carriedOut: false, lasting: true }, calls);

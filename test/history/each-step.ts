@@ -16,6 +16,7 @@ import { FakeVolume } from "../sim/fake-volume.js";
 import { type Interference, UNDISTURBED } from "../sim/interference.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { INLINE } from "./kept.js";
+import { RUN_SEED } from "../support/seed.js";
 
 /** With "all", reading calls are steps, too, and no step is left out. */
 const IS_FULL = process.env.SAFEFILE_TEST_HISTORY_STEPS === "all";
@@ -116,7 +117,7 @@ export function atEachStep(name: string, work: Work, stride: number, then: (stop
   test(name, { timeout: 1_800_000 }, async (t) => {
     // The timers of replicas do not keep a process alive.
     using _alive = setInterval(() => undefined, 1000);
-    for (let step = 1, tried = 0; ; step += IS_FULL ? 1 : stride, tried++) {
+    for (let step = IS_FULL ? 1 : 1 + (RUN_SEED % stride), tried = 0; ; step += IS_FULL ? 1 : stride, tried++) {
       using site = new Site(work.format, work.isJournaling);
       const answered = ["writing"];
       const reached = Promise.withResolvers<string>();

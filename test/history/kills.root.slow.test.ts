@@ -13,6 +13,7 @@ import { type CoreOptions, World } from "../support/core.js";
 import { tempVolume } from "../support/volume.js";
 import { INLINE } from "./kept.js";
 import { check, checkRequest } from "./scenario.js";
+import { RUN_SEED } from "../support/seed.js";
 
 const IS_FULL = process.env.SAFEFILE_TEST_HISTORY_STEPS === "all";
 const STRIDE = IS_FULL ? 1 : 19;
@@ -33,7 +34,7 @@ test("H1-H8: kill -9, and a power cut on ext4, at the steps of upgrade, compacti
   timeout: 3_600_000,
 }, async (t) => {
   const disk = Disk.make(Cleanup.of(t), "ext4");
-  for (let step = STRIDE; ; step += STRIDE) {
+  for (let step = STRIDE - (RUN_SEED % STRIDE); ; step += STRIDE) {
     const cleanup = new Cleanup();
     try {
       const world = (await World.within(cleanup)).on(path.join(disk.live, `${step}`));
@@ -43,7 +44,7 @@ test("H1-H8: kill -9, and a power cut on ext4, at the steps of upgrade, compacti
         encoding: "utf8",
         timeout: 120_000,
       });
-      if (status === 0 && step > 50) return t.diagnostic(`${step / STRIDE - 1} kills and as many cuts`);
+      if (status === 0 && step > 50) return t.diagnostic(`${Math.ceil(step / STRIDE) - 1} kills and as many cuts`);
       assert.equal(signal, "SIGKILL", stderr);
       const cut = path.join(disk.cut().mount(cleanup), `${step}`);
       const answered = stdout.split("\n");
