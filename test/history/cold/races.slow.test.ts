@@ -89,7 +89,8 @@ for (const [moment, call] of [
 
 test("I3: a writer that froze with an old head cannot take a later blank baton", async () => {
   const world = await newWorld();
-  const core = await world.core({ config });
+  // With lean-commits, a writer that declines leaves no blank behind.
+  const core = await world.core({ config, features: [] });
   const slow = await world.core();
   const stop = new Stop();
   stop.isArmed = true;

@@ -13,7 +13,7 @@ test("I3: a volume is spread once its format allows it, and replicas of both lay
   const tamper: Tamper = {};
   const flat = await world.core({ config, tamper });
   const format = `${world.root}/.safefile/format`;
-  await writeFile(format, (await readFile(format, "utf8")).replace("[]", '["spread-staging"]'));
+  await writeFile(format, (await readFile(format, "utf8")).replace("[", '["spread-staging",'));
   const spread = await world.core({ config, tamper });
   await flat.write("f", "first");
   for (const [owner, rival, place] of [

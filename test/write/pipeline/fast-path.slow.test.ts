@@ -41,7 +41,9 @@ test("overwrites, creates, appends, deletes and small transactions are finished 
     const found = readdirSync(tree).map((name) => [name, readFileSync(path.join(tree, name), "utf8")]);
     assert.deepEqual(Object.fromEntries(found), files);
   }
-  for (const name of ["births", "committed", "fenced"])
+  // The subdirectories of births/ stay.
+  const shards = readdirSync(path.join(world.root, ".safefile/births")).map((shard) => `births/${shard}`);
+  for (const name of [...shards, "committed", "fenced"])
     assert.deepEqual(readdirSync(path.join(world.root, ".safefile", name)), []);
   assert.deepEqual(openBelow(tree), []);
 });
