@@ -5,11 +5,11 @@ import { type SafefileClient, SafefileError } from "@safefile/client";
 import { errnoName, meaningOf } from "../../services/errors/index.js";
 import { contentOf } from "../crash/content.js";
 import { Cleanup } from "../support/cleanup.js";
+import { RUN_SEED } from "../support/seed.js";
 import type { Call, Fault } from "./fault.js";
 import { chosen } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
-import { RUN_SEED } from "../support/seed.js";
 
 const KNOWN = new Set(Object.keys(constants.errno));
 /** Every errno in the form in which Node reports it: by name, or by number where libuv has no name. */

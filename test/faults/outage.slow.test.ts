@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SafefileError } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
+import { RUN_SEED } from "../support/seed.js";
 import type { Call, Fault } from "./fault.js";
 import { chosen, type Operation } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
-import { RUN_SEED } from "../support/seed.js";
 
 /** What file calls answer while a file server is away, as Node says it: ESTALE, ESHUTDOWN and EHOSTDOWN by number. */
 const CODES = [

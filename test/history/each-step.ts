@@ -15,8 +15,8 @@ import { FakeRedis, FakeRedisClient } from "../sim/fake-redis.js";
 import { FakeVolume } from "../sim/fake-volume.js";
 import { type Interference, UNDISTURBED } from "../sim/interference.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
-import { INLINE } from "./kept.js";
 import { RUN_SEED } from "../support/seed.js";
+import { INLINE } from "./kept.js";
 
 /** With "all", reading calls are steps, too, and no step is left out. */
 const IS_FULL = process.env.SAFEFILE_TEST_HISTORY_STEPS === "all";

@@ -10,10 +10,10 @@ import { Disk, whyNoDisk } from "../faults/disk.js";
 import { compacted } from "../formats/compacted.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type CoreOptions, World } from "../support/core.js";
+import { RUN_SEED } from "../support/seed.js";
 import { tempVolume } from "../support/volume.js";
 import { INLINE } from "./kept.js";
 import { check, checkRequest } from "./scenario.js";
-import { RUN_SEED } from "../support/seed.js";
 
 const IS_FULL = process.env.SAFEFILE_TEST_HISTORY_STEPS === "all";
 const STRIDE = IS_FULL ? 1 : 19;
