@@ -1,7 +1,5 @@
-import { decodeTime } from "ulid";
 import { z } from "zod";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
-import { openFormat } from "../../storage/protocol/format.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { readWhole } from "../../volume/network/stale-names.js";
 import { inHistory } from "../../volume/store/history-root.js";
@@ -46,9 +44,9 @@ export async function readBookmark({ volume }: Pick<VerifyDependencies, "volume"
   }
 }
 
-/** When the whole store was last known to be sound: at a verification, or else when the volume was created. */
+/** When a verification last found the whole store sound. 0 if none has, or if that cannot be read. */
 export async function lastSoundMs(volume: Volume): Promise<number> {
-  return (await readBookmark({ volume })).soundMs ?? decodeTime((await openFormat(volume)).volumeId);
+  return (await readBookmark({ volume })).soundMs ?? 0;
 }
 
 export async function writeBookmark({ volume, incarnation }: VerifyDependencies, bookmark: Bookmark): Promise<void> {

@@ -138,7 +138,11 @@ test("I4: a copy that stays unreadable is stored again, one EIO costs nothing, a
 test("I4: beyond its share of reads, an operation trusts only a recent verification that left no damage", async (t) => {
   const { root, writer } = await fixture(t, OPTIONS);
   const { archive, journals, store, volume, revisions } = writer;
+  const verify = () =>
+    listOf(verifierOf(writer).verify({ tree: "", dryRun: false, resume: false, bytesPerSecond: 0, signal }));
   await written(writer, 5_000, "sound");
+  assert.equal(await lastSoundMs(volume), 0, "a young volume is not a verified one");
+  await verify();
   damage(root, "objects/*/*", await written(writer, 5_000));
   const [sound, damaged] = [(await revisions.head("sound" as FilePath))!, (await revisions.head(A))!];
   const checksOf = (ageDays: number) =>
@@ -153,8 +157,6 @@ test("I4: beyond its share of reads, an operation trusts only a recent verificat
   assert.equal(await checks.begin(signal).isSound(damaged), false, "within its share");
   assert.equal(await isTrusted(checks), false, "after damage was met");
 
-  const verify = () =>
-    listOf(verifierOf(writer).verify({ tree: "", dryRun: false, resume: false, bytesPerSecond: 0, signal }));
   flip(`${root}/a`, 0);
   await verify();
   assert.equal(await lastSoundMs(volume), 0);
