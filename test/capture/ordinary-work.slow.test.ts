@@ -15,7 +15,7 @@ import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
 
-const WORK_MS = 1_000 * Number(process.env.SAFEFILE_TEST_WORK_S ?? 30);
+const WORK_MS = 1_000 * Number(process.env.SAFEFILE_TEST_WORK_S ?? 15);
 const INTERVAL_MS = Math.max(1_000, WORK_MS / 120);
 const STEP_MS = INTERVAL_MS / 3;
 const KEEP = { last: 5, hourly: 3 };
@@ -49,12 +49,17 @@ test("ordinary work of other programs raises no alarm, and damage after it does"
   await shell(SETUP);
   const redis = await startRedis({ cleanup });
   const { client } = connect(cleanup, await startReplica({ cleanup, volume, redis: [redis.url] }));
-  const alarms = async () => (await collect(client.incidents())).filter(({ kind }) => kind === IncidentKind.ALARM);
+  const alarms = async (unresolvedOnly = false) =>
+    (await collect(client.incidents({ unresolvedOnly }))).filter(({ kind }) => kind === IncidentKind.ALARM);
+  await client.captures.run("");
   await client.captures.schedule("", INTERVAL_MS, { keep: KEEP });
   const captures = new Map<string, bigint>();
   let step = 0;
   let snapshotsMax = 0;
-  for (const untilMs = performance.now() + WORK_MS; performance.now() < untilMs; step++) {
+  const changed = () => [...captures.values()].reduce((sum, each) => sum + each, 0n);
+  // The work goes on until a capture has seen it.
+  for (const untilMs = performance.now() + WORK_MS; performance.now() < untilMs || changed() === 0n; step++) {
+    assert(performance.now() < untilMs + 120_000, "no capture has seen the work");
     await shell(`for l in {a..e}; do echo $STEP >> logs/$l; done; ${WORK[step % WORK.length]}`, step);
     await sleep(STEP_MS);
     assert.deepEqual(await alarms(), []);
@@ -63,14 +68,13 @@ test("ordinary work of other programs raises no alarm, and damage after it does"
     if (progress) captures.set(captureId, progress.entriesChanged + progress.entriesDeleted);
     snapshotsMax = Math.max(snapshotsMax, (await client.snapshots.list()).length);
   }
-  const changed = [...captures.values()].reduce((sum, each) => sum + each, 0n);
   t.diagnostic(
-    `${step} steps, ${captures.size} captures, ${changed} changed or deleted, up to ${snapshotsMax} snapshots`,
+    `${step} steps, ${captures.size} captures, ${changed()} changed or deleted, up to ${snapshotsMax} snapshots`,
   );
-  assert(changed > 0n, "the captures have seen the work");
   assert(snapshotsMax <= KEEP.last + KEEP.hourly + ROUNDS_MAX + 1);
 
   await shell("rm -r docs/{1..9}");
   await client.captures.run("");
-  await until(async () => (await alarms()).length === 1);
+  // A scheduled capture may see half of the deletion. A second alarm then replaces the first.
+  await until(async () => (await alarms(true)).length === 1);
 });

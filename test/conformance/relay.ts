@@ -9,9 +9,10 @@ export class Relay {
   readonly #server: Server;
   #port = 0;
   #isFrozen = false;
+  #hold: Promise<unknown> | undefined;
 
   constructor(private readonly target: () => number) {
-    this.#server = createServer((client) => {
+    this.#server = createServer(async (client) => {
       this.accepted += 1;
       const upstream = connect(this.target(), "127.0.0.1");
       for (const [socket, other] of [
@@ -26,9 +27,10 @@ export class Relay {
           other.destroy();
         });
       }
+      if (this.#hold) await this.#hold;
       if (this.#isFrozen) return;
-      client.pipe(upstream);
-      upstream.pipe(client);
+      client.unpipe().pipe(upstream);
+      upstream.unpipe().pipe(client);
     });
   }
 
@@ -55,6 +57,15 @@ export class Relay {
 
   get hasConnections(): boolean {
     return this.#sockets.size > 0;
+  }
+
+  get isPassing(): boolean {
+    return this.#server.listening && !this.#isFrozen;
+  }
+
+  /** New connections pass no bytes before `until` is fulfilled. */
+  hold(until: Promise<unknown>): void {
+    this.#hold = until;
   }
 
   /** Passes no more bytes, and closes nothing, until `thaw` or `breakAll`. */

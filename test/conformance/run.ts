@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { until } from "../support/eventually.js";
 import { asUser } from "../support/ordinary-user.js";
 import { type CallStep, type Case, GOLDEN, type Step } from "./case.js";
 import type { Answer, Driver } from "./driver.js";
@@ -173,12 +174,23 @@ class Run {
     const address = { a: this.#proxies.a.address, b: this.#proxies.b.address, nobody: NOBODY };
     // The client named "other" is connected to the second replica.
     const known = client === "other" ? (["b"] as const) : this.one.addresses;
+    if (known.join() === "a,b") this.#preferFirst();
     const args = { addresses: known.map((name) => address[name]), ...this.service.credentials, ...this.one.settings };
     const { error } = await this.#withinTime(
       this.driver.tell({ verb: "open", client: this.#named(client), args }),
       "open",
     );
     if (error !== undefined) throw new Failed(`open: ${JSON.stringify(error)}`);
+  }
+
+  /**
+   * gRPC also tries the second address when the first has not connected within 250 ms, as on a busy machine. Cases
+   * expect their client at `a`, so `b` completes no connection until a call has reached `a`.
+   */
+  #preferFirst(): void {
+    const { a, b } = this.#proxies;
+    const { length } = a.seen;
+    b.relay.hold(until(() => a.seen.length > length || !a.relay.isPassing));
   }
 
   /** The client's name in the driver, which runs several cases at once. */

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { isReason, type SafefileClient } from "@safefile/client";
 import { jsonLines, safefile, tempDir } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { Cluster, reasonOf } from "./locking.js";
 
 const cluster = new Cluster();
@@ -124,13 +125,10 @@ test("`lock --run` runs a command under the lock, passes it the lock id, and ret
 });
 
 test("`lock --run` ends its command when the lock is broken, and `break-lock` reports that", async () => {
-  const running = cli("lock", "b/a", "--ttl", "1", "--owner", "runner", "--run", "sleep 60");
-  let lockId = "";
-  for (let look = 0; lockId === ""; look++) {
-    assert.ok(look < 1_000);
-    await sleep(10);
-    for await (const { lock } of one.locks.list({ path: "b" })) lockId = lock?.lockId ?? "";
-  }
+  // A lock that is broken before its command has begun is acquired again.
+  const command = 'printf %s "$SAFEFILE_LOCK_ID" > id.new && mv id.new id && sleep 60';
+  const running = cli("lock", "b/a", "--ttl", "10", "--owner", "runner", "--run", command);
+  const lockId = await eventually(() => readFile(path.join(dir, "id"), "utf8"));
   const broken = await cli("--json", "break-lock", lockId, "--reason", "it hangs");
   assert.equal(broken.code, 0, broken.stderr);
   assert.equal(JSON.parse(broken.stdout).lock.owner, "runner");
