@@ -114,8 +114,9 @@ quick = $(addprefix test/,locks config errors index/feed storage/journal write/p
 test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and of the most used calls
 	@$(redis) && node scripts/test.mjs --tier fast $(quick)
 
+# WITHIN_SECONDS leaves out the files of test/rotation.txt that would end later.
 test-slow: build ## what CI runs beside `make test`: power cuts, network volumes, kills, all clients
-	@$(redis) && node scripts/test.mjs --tier slow
+	@$(redis) && node scripts/test.mjs --tier slow $(if $(WITHIN_SECONDS),--seconds $(WITHIN_SECONDS))
 
 # PART=plants runs one of the parts in scripts/test/tiers.ts. Each should end within 30 minutes.
 long = SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-360}

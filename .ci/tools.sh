@@ -5,7 +5,8 @@ declare -A package_of=([mkfs.xfs]=xfsprogs [mkfs.btrfs]=btrfs-progs [strace]=str
   [glusterd]=glusterfs-server [glusterfs]=glusterfs-client [gluster]=glusterfs-cli
   [ceph-mon]=ceph-mon [ceph-osd]=ceph-osd [ceph-mds]=ceph-mds [ceph-fuse]=ceph-fuse [ceph]=ceph-common
   [zsh]=zsh [fish]=fish [fusermount]=fuse3 [sqlite3]=sqlite3
-  [chromium]=chromium [promtool]=prometheus [nginx]=nginx [setfacl]=acl [setfattr]=attr [rsync]=rsync [nft]=nftables)
+  [chromium]=chromium [promtool]=prometheus [nginx]=nginx [setfacl]=acl [setfattr]=attr [rsync]=rsync [nft]=nftables
+  [logrotate]=logrotate)
 
 install_packages() {
   local tool missing=()
@@ -28,6 +29,11 @@ install_tools() {
   install_packages
   install_weed
 }
+
+# Like Go, Cargo (from 1.91 on) then keeps compiled dependencies between clones, which saves minutes. It judges our own
+# crates by the times of their files, so touch those: the cache may have the build of another clone.
+export CARGO_BUILD_BUILD_DIR=${XDG_CACHE_HOME:-$HOME/.cache}/safefile/cargo
+touch clients/rust/src/lib.rs
 
 # A person's machine may lack a tool or the toolchain of a client. Here that is a failure.
 export SAFEFILE_TEST_SKIPS=listed SAFEFILE_TEST_LANGUAGES_REQUIRED=1

@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { ROOT, testFiles } from "../scripts/test/files.js";
-import { ROTATION } from "../scripts/test/rotation.js";
+import { mayStart, ROTATION, rotationAt } from "../scripts/test/rotation.js";
 import { ALONE, PARTS, partOf, tierOf } from "../scripts/test/tiers.js";
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
@@ -41,4 +41,11 @@ test("the nightly workflow runs each part of the release tier, and each part has
 test("the files that CI rotates, and those that run alone, are release files", () => {
   for (const source of [...ROTATION, ...ALONE])
     assert(sources.includes(source) && tierOf(source) === "release", source);
+});
+
+test("lack of time leaves out only files of the rotation, and other seeds bring each of them early", () => {
+  assert.deepEqual(new Set(sources.filter((source) => !mayStart(source, 1, 0))), new Set(ROTATION));
+  assert(sources.every((source) => mayStart(source, 1, 60)));
+  const early = Array.from({ length: 100 }, (_, seed) => rotationAt(seed).slice(0, ROTATION.length / 4));
+  assert.deepEqual(new Set(early.flat()), new Set(ROTATION));
 });

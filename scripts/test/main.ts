@@ -1,10 +1,11 @@
 /**
  * Runs the compiled tests. The last line of the output is `N passed, N failed, N skipped`.
  *
- *   node scripts/test.mjs [--tier fast|slow|release] [--part NAME] [--resume] [--without WORD]... [WORD]...
+ *   node scripts/test.mjs [--tier fast|slow|release] [--part NAME] [--resume] [--seconds N] [--without WORD]... [WORD]...
  *
  * Words choose the files whose path contains one of them. `--resume` leaves out the files that have passed in an
- * earlier such run on the same sources.
+ * earlier such run on the same sources. `--seconds` leaves out the files of the rotation that would end later; each is
+ * named, and counts as skipped.
  *
  * Fails if a test fails, if no test ran, or if a test's source is not compiled. Otherwise a test could silently stop
  * running.
@@ -21,7 +22,7 @@ import { fillCompileCache, shareCompileCache } from "./compile-cache.js";
 import { type Counts, runFile } from "./file-run.js";
 import { ROOT, type TestFile, testFiles } from "./files.js";
 import { Progress } from "./progress.js";
-import { rotationAt } from "./rotation.js";
+import { mayStart, rotationAt } from "./rotation.js";
 import { rightsOf, scratchIn, scratchInMemory } from "./scratch.js";
 import { inSlots } from "./slots.js";
 import { keepsRoot, PARTS, partOf, runsAlone, TIERS, tierOf } from "./tiers.js";
@@ -51,20 +52,24 @@ interface Choice {
   readonly without?: readonly string[];
 }
 
-/** The files to run, the longest first, so that no long file runs alone in the end. */
+const recorded = new Map(recordedTimes().map(({ file, seconds }) => [file, seconds]));
+const secondsOf = ({ source }: TestFile): number => recorded.get(source) ?? NEW_FILE_SECONDS;
+
+/** The files to run: the longest first, so that no long file runs alone in the end, and then the rotation. */
 function plan({ tier, part, without = [] }: Choice, words: readonly string[]): TestFile[] {
-  const recorded = new Map(recordedTimes().map(({ file, seconds }) => [file, seconds]));
-  const seconds = ({ source }: TestFile) => recorded.get(source) ?? NEW_FILE_SECONDS;
   const rotated = tier === "slow" ? rotationAt(Number(process.env.SAFEFILE_TEST_SAMPLE)) : [];
   return testFiles()
     .filter(({ source }) => words.length === 0 || words.some((word) => source.includes(word)))
     .filter(({ source }) => !without.some((word) => source.includes(word)))
     .filter(({ source }) => tier === undefined || tierOf(source) === tier || rotated.includes(source))
     .filter(({ source }) => part === undefined || partOf(source) === part)
-    .sort((left, right) => seconds(right) - seconds(left));
+    .sort(
+      (left, right) =>
+        rotated.indexOf(left.source) - rotated.indexOf(right.source) || secondsOf(right) - secondsOf(left),
+    );
 }
 
-async function runAll(files: readonly TestFile[], progress?: Progress): Promise<Counts> {
+async function runAll(files: readonly TestFile[], secondsMax: number, progress?: Progress): Promise<Counts> {
   const ordinary = IS_ROOT ? ordinaryEnvironment() : undefined;
   shareCompileCache();
   if (files.length > FEW_FILES) await fillCompileCache();
@@ -88,9 +93,11 @@ async function runAll(files: readonly TestFile[], progress?: Progress): Promise<
 
   const totals: Counts = { passed: 0, failed: 0, skipped: 0 };
   const times: Time[] = [];
+  const leftOut: string[] = [];
   const failures = new Map<string, string>();
   const rights = new Map([tmpdir(), process.env.SAFEFILE_TEST_DIR || tmpdir()].map((each) => [each, rightsOf(each)]));
   const runOne = async (file: TestFile): Promise<void> => {
+    if (!mayStart(file.source, secondsOf(file), secondsMax - process.uptime())) return void leftOut.push(file.source);
     if (signal.aborted) return;
     const dropsRoot = IS_ROOT && !keepsRoot(file.source);
     const env = {
@@ -125,6 +132,11 @@ async function runAll(files: readonly TestFile[], progress?: Progress): Promise<
   );
   for (const file of files) if (runsAlone(file.source)) await runOne(file);
 
+  if (leftOut.length > 0)
+    console.log(
+      `\nNo time was left for these files of the rotation. Each counts as skipped:\n${leftOut.sort().join("\n")}`,
+    );
+  totals.skipped += leftOut.length;
   reportTimes(times);
   for (const [source, report] of failures) {
     console.log(`\n== ${source} failed\n${report.trim()}`);
@@ -133,11 +145,10 @@ async function runAll(files: readonly TestFile[], progress?: Progress): Promise<
     console.log(`To repeat it: ${variables.join(" ")} make test TESTS=${source}`);
   }
   if (signal.aborted) {
-    console.log(
-      `${signal.reason.message} ended the run. Files that are left, and count as failed: ${files.length - times.length}.`,
-    );
+    const unfinished = files.length - times.length - leftOut.length;
+    console.log(`${signal.reason.message} ended the run. Files that are left, and count as failed: ${unfinished}.`);
     if (progress) console.log("The same command goes on with them.");
-    totals.failed += files.length - times.length;
+    totals.failed += unfinished;
   }
   // A test that keeps root can lock all other users of the machine out of these directories.
   for (const [directory, before] of rights) {
@@ -153,14 +164,14 @@ async function resume(files: readonly TestFile[]): Promise<Counts> {
   const progress = Progress.of(ROOT, process.env);
   if (!progress) {
     console.log("This is no git clone, so the run cannot remember what has passed.");
-    return await runAll(files);
+    return await runAll(files, Infinity);
   }
   const earlier = progress.read();
   const left = files.filter(({ source }) => !earlier.has(source));
   console.log(
     `${files.length - left.length} of ${files.length} files have passed before, as ${progress.file} records.`,
   );
-  const totals = left.length > 0 ? await runAll(left, progress) : { passed: 0, failed: 0, skipped: 0 };
+  const totals = left.length > 0 ? await runAll(left, Infinity, progress) : { passed: 0, failed: 0, skipped: 0 };
   for (const { passed, skipped } of files.flatMap(({ source }) => earlier.get(source) ?? [])) {
     totals.passed += passed;
     totals.skipped += skipped;
@@ -178,6 +189,7 @@ async function main(): Promise<Counts> {
     tier: { type: "string" },
     part: { type: "string" },
     resume: { type: "boolean" },
+    seconds: { type: "string" },
     without: { type: "string", multiple: true },
   } as const;
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
@@ -185,6 +197,7 @@ async function main(): Promise<Counts> {
   if (tier !== undefined && !TIERS.some((each) => each === tier)) refuse(`There is no tier "${tier}".`);
   if (part !== undefined && !(part in PARTS))
     refuse(`There is no part "${part}". The parts are ${Object.keys(PARTS).join(", ")}.`);
+  if (!/^\d+$/.test(values.seconds ?? "0")) refuse("--seconds must be a whole number.");
   process.env.SAFEFILE_TEST_SAMPLE ||= String(seedOf(ROOT));
   if (!/^\d{1,10}$/.test(process.env.SAFEFILE_TEST_SAMPLE))
     refuse("SAFEFILE_TEST_SAMPLE must be a decimal number of up to ten digits.");
@@ -196,7 +209,7 @@ async function main(): Promise<Counts> {
     process.env.REDIS_SERVER_BIN = redisServer();
     if (IS_ROOT) openTheWay();
     console.log(`The seed of this run: SAFEFILE_TEST_SAMPLE=${process.env.SAFEFILE_TEST_SAMPLE}`);
-    return await (values.resume ? resume(files) : runAll(files));
+    return await (values.resume ? resume(files) : runAll(files, Number(values.seconds ?? Infinity)));
   }
   for (const { source } of missing) console.error(`Not compiled: ${source}. Run \`make build\`.`);
   if (files.length === 0) console.error("No test was found.");

@@ -1,31 +1,21 @@
-import { sampleOf } from "../../test/support/seed.js";
+import { hash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import path from "node:path";
+import { ROOT } from "./files.js";
 
-/**
- * Release files that belong in CI by their subject, and that together take ten minutes more than it has. Their order
- * keeps the longest ones in different samples.
- */
-export const ROTATION: readonly string[] = [
-  "test/history/root/disks.root.release.test.ts",
-  "test/capture/alarms/table.release.test.ts",
-  "test/mirror/rebuild/accidents.release.test.ts",
-  "test/restore/transactions.release.test.ts",
-  "test/restore/runner.release.test.ts",
-  "test/faults/capture.root.release.test.ts",
-  "test/system/incidents.root.release.test.ts",
-  "test/storage/recovery/starting.release.test.ts",
-  "test/monitoring/audit/crash.root.release.test.ts",
-  "test/faults/full-of-history.root.release.test.ts",
-  "test/system/watch.release.test.ts",
-  "test/history/steps.release.test.ts",
-  "test/faults/strace.root.release.test.ts",
-  "test/system/all-names.release.test.ts",
-  "test/history/deltas/stored-once.release.test.ts",
-  "test/system/locks-survive.release.test.ts",
-  "test/attributes/matrix.root.release.test.ts",
-  "test/redis/refuses.release.test.ts",
-  "test/faults/large-restore.root.release.test.ts",
-];
-const SAMPLE = 7;
+/** Release files that the slow tier runs after its own. On two slow cores, not all of them fit into CI's time. */
+export const ROTATION: readonly string[] =
+  readFileSync(path.join(ROOT, "test/rotation.txt"), "utf8").match(/^test\/.+$/gm) ?? [];
 
-/** Those that the slow tier runs with this seed. */
-export const rotationAt = (seed: number): string[] => sampleOf(ROTATION, SAMPLE, 0, seed);
+/** Their order for this seed. Each file is as likely as any other to come early. */
+export function rotationAt(seed: number): string[] {
+  const rankOf = (source: string): string => hash("sha256", `${seed} ${source}`);
+  return ROTATION.toSorted((left, right) => rankOf(left).localeCompare(rankOf(right)));
+}
+
+/** A busy machine takes up to so many times the recorded time. */
+const SLOWNESS = 2;
+
+/** Whether a file starts with so much time left. Only a file of the rotation is ever left out. */
+export const mayStart = (source: string, recordedSeconds: number, leftSeconds: number): boolean =>
+  !ROTATION.includes(source) || SLOWNESS * recordedSeconds <= leftSeconds;
