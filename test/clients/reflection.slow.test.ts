@@ -55,3 +55,10 @@ test("buf curl shows an error with its reason", async () => {
     return true;
   });
 });
+
+test("buf curl prints the details of a job's error", async () => {
+  const { operationId } = await world.client.write("notes/a", "x");
+  const options = { tree: true, include: ["*.misspelled"], asOf: { operation: operationId } };
+  await assert.rejects(world.client.runRestore("notes", options), { reason: "JOB_INCOMPLETE" });
+  assert.match(await curl("/safefile.v1.RecoveryService/ListRestores", "--data", "{}"), /"reason": "JOB_INCOMPLETE"/);
+});

@@ -2,6 +2,7 @@ import { type DescFile, toBinary } from "@bufbuild/protobuf";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import type * as grpc from "@grpc/grpc-js";
 import { ReflectionService } from "@grpc/reflection";
+import { ErrorInfoSchema } from "#rpc/error_details_pb.js";
 import { SERVICES } from "./services.js";
 
 const METHOD = "ServerReflectionInfo";
@@ -39,6 +40,8 @@ function build(): Map<string, Method> {
     for (const dependency of file.dependencies) add(dependency);
   };
   for (const service of SERVICES) add(service.file);
+  // The details of errors travel as `Any`, so no proto of the services imports their types.
+  add(ErrorInfoSchema.file);
 
   const methods = new Map<string, Method>();
   new ReflectionService({ safefile: { fileDescriptorProtos: [...files.values()] } as never }).addToServer({
