@@ -169,6 +169,8 @@ def test_options_are_honoured_or_refused(fs: Any, folder: str, tmp_path: Path) -
     assert fs.find(folder, withdirs=True, detail=True) == before
     fs.mkdir(new, mode=0o700)
     assert (fs.info(new)["mode"], fs.cat(a, block_size=1)) == (0o700, b"a")
+    with fs.open(a, default_cache="none", max_concurrency=2, blocksize=1) as file:
+        assert file.read() == b"a"
 
 
 def test_every_call_refuses_an_option_that_it_lacks(real: Client, replica: Replica, folder: str) -> None:

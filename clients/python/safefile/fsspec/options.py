@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from typing import Any
 
@@ -16,7 +17,8 @@ Options = dict[str, Any]
 _CACHE = ("use_listings_cache", "listings_expiry_time", "max_paths")
 # zarr gives these to every file system. It runs a blocking one in threads, and a write makes its directories anyway.
 _OF_FSSPEC = ("asynchronous", "loop", "auto_mkdir")
-_TUNING = ("block_size", "cache_type", "cache_options", "fill_cache", "refresh", "size", "batch_size")
+# Callers spell their hints in many ways, so a name counts by its subject. No option of the client has such a name.
+_TUNING = re.compile(r"cach(e|ing)|buffer|prefetch|read_?ahead|concurren|(block|batch|chunk)_?size|^(refresh|size)$")
 _OF_FILES = ("etag", "if_revision", "update_time")
 
 
@@ -31,7 +33,7 @@ def for_client(options: Options) -> Options:
 
 
 def without_tuning(options: Options) -> Options:
-    return {name: value for name, value in options.items() if name not in _TUNING}
+    return {name: value for name, value in options.items() if not _TUNING.search(name)}
 
 
 def for_listing(options: Options) -> Options:
