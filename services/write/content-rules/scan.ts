@@ -116,8 +116,18 @@ export class Scan {
   private checkType(type: string | undefined): void {
     for (const { name, mediaTypes } of this.rules) {
       if (!mediaTypes || mediaTypes.some((wanted) => isOfType(type ?? UNKNOWN_TYPE, wanted))) continue;
-      const problem = `its first bytes are those of ${type ?? "no known type"}, not of ${mediaTypes.join(" or ")}`;
+      const found = `its first bytes are those of ${type ?? "no known type"}, not of ${mediaTypes.join(" or ")}`;
+      const problem = found + adviceOn(type);
       throw new ContentRejectedError({ path: this.path, rule: name, check: "mediaTypes", problem });
     }
   }
+}
+
+/** People expect the type that a name suggests, but formats of text have no signature to tell them apart. */
+function adviceOn(type: string | undefined): string {
+  if (type !== undefined && type !== "application/xml") return "";
+  const why = type
+    ? `All XML with a declaration, also SVG, counts as ${type}`
+    : `Text without a signature, such as SVG or XML without a declaration, counts as ${UNKNOWN_TYPE}`;
+  return `. ${why}. To allow such files, add that type to the rule's mediaTypes, or list their paths under its except`;
 }

@@ -110,6 +110,8 @@ const CASES: readonly [path: string, content: string | Buffer, verdict: RegExp][
   ["blob", Buffer.from("\ufeffname,age\r\n", "utf16le"), PASSED],
   ["blob", '<?xml version="1.0"?><a/>', /application\/xml/],
   ["image", "BMW,Audi\n", /^mediaTypes - .*no known type/],
+  ["image", "<svg/>", /SVG.* counts as application\/octet-stream\. To allow/],
+  ["image", '<?xml version="1.0"?><svg/>', /SVG, counts as application\/xml\. To allow/],
   ["image", tiff, PASSED],
   ["blob", taggedFlac, /audio\/flac/],
   ["blob", PNG, /^mediaTypes - .*image\/png/],
