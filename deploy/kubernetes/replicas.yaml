@@ -4,6 +4,8 @@ metadata:
   name: safefile
 spec:
   replicas: 3
+  # CoreDNS and the JVM each cache the replicas' addresses for 30 s. One of those must still serve during a rollout.
+  minReadySeconds: 45
   strategy:
     rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   selector:

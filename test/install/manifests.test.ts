@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { test } from "node:test";
+import { parseAllDocuments } from "yaml";
+import { ROOT } from "../../scripts/test/files.js";
+
+const read = (file: string): string => readFileSync(`${ROOT}/${file}`, "utf8");
+const manifestsIn = (text: string) => parseAllDocuments(text).map((document) => document.toJS());
+
+test("each manifest of the manual selects the pods that we ship", () => {
+  const { labels } = manifestsIn(read("deploy/kubernetes/replicas.yaml"))[0].spec.template.metadata;
+  const manifests = globSync("docs/*.md", { cwd: ROOT })
+    .flatMap((page) => read(page).match(/(?<=```yaml\n)apiVersion:[^`]*/g) ?? [])
+    .flatMap(manifestsIn);
+  assert(manifests.length > 0);
+  for (const { kind, spec } of manifests) {
+    const selector = spec.selector ?? spec.workloadSelector ?? spec.podSelector;
+    assert.deepEqual(selector.matchLabels ?? selector.labels ?? selector, labels, kind);
+  }
+});
