@@ -2,6 +2,7 @@
  * Checks the paths of a large transaction before their files are written. An intent is the requested change of one
  * path, and its base is the path's current state. A directory's rights are its owner, ACLs and other attributes.
  */
+
 import {
   ChangedMeanwhileError,
   DirectoryNotEmptyError,
@@ -16,6 +17,8 @@ import { hasContent } from "../model/link.js";
 import type { Check, Intent } from "../model/operation-request.js";
 import { type FilePath, parentOf } from "../model/paths/path.js";
 import { peekAnew } from "../read/query/tree.js";
+import { isProven } from "../storage/journal/unchanged.js";
+import { etagOf } from "../storage/protocol/heads.js";
 import type { RestoredEntry, Stat, Volume } from "../volume/volume.js";
 import { checkCondition, checkPreconditions, foundOf } from "../write/pipeline/preconditions.js";
 import { checkType } from "../write/pipeline/validate.js";
@@ -97,7 +100,7 @@ export class TreeSurvey {
     const isMissing = (await this.targetDirs.of(parentOf(path))).staged !== undefined;
     const found = await this.bases.of(path, isMissing, intent.precondition.etag);
     const base = found.stat && (await this.targetDirs.oldNames.drop(path)) ? await this.bases.of(path, true) : found;
-    checkPreconditions(asIntent(intent), foundOf(base));
+    checkPreconditions(asIntent(intent), foundFor(base, intent));
     const leaving = movedFrom && this.intents.at(movedFrom.path);
     const moved = leaving?.isMovedAway ? await this.removal(leaving) : undefined;
     if (!source) return await this.directory(intent, base, moved);
@@ -152,7 +155,7 @@ export class TreeSurvey {
 
   private async held(source: Check): Promise<TreeBase> {
     const base = await this.bases.of(source.path, false, source.precondition.etag);
-    checkCondition(source, foundOf(base));
+    checkCondition(source, foundFor(base, source));
     if (!base.stat) throw new PathNotFoundError({ path: source.path });
     return base;
   }
@@ -160,7 +163,7 @@ export class TreeSurvey {
   private async removal(intent: TreeIntent): Promise<CheckedPath> {
     const { path } = intent;
     const base = await this.bases.of(path, false, intent.precondition.etag);
-    checkPreconditions(asIntent(intent), foundOf(base));
+    checkPreconditions(asIntent(intent), foundFor(base, intent));
     const type = base.stat?.type;
     // Detect a path that has changed between file and directory since it was listed.
     const isOther = type === "directory" ? intent.isListed === false : intent.isListed === true;
@@ -218,4 +221,15 @@ export class TreeSurvey {
     await this.volume.giveRights(path, before.mode, before.rights);
     return { ...unit, directoryBefore: before };
   }
+}
+
+/**
+ * What a precondition is compared with. If the head's record is lost, listings still take its etag from the head table,
+ * while other reads show a file from outside. Both etags hold for as long as the file is untouched.
+ */
+function foundFor(base: TreeBase, { precondition }: Pick<Check, "precondition">): ReturnType<typeof foundOf> {
+  const { entry, head, stat } = base;
+  if (head || !entry || !stat || precondition.etag !== etagOf(entry.operation) || !isProven(entry, stat))
+    return foundOf(base);
+  return { type: stat.type, etag: precondition.etag, revision: entry.revision };
 }

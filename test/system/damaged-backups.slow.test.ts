@@ -1,7 +1,7 @@
 /** Each call that destroys a file meets a flipped bit in that file's stored head, and must keep the old bytes (I4). */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { IncidentKind } from "@safefile/client";
 import { runHere } from "../clients/in-process.js";
@@ -78,4 +78,31 @@ test("I4: no change destroys the last sound copy of a file", async (t) => {
   );
   await command("verify");
   for (const { path, bytes } of cases) assert(bytes.equals((await client.readRevision(path, 2)).bytes), path);
+});
+
+test("I18: a pack that is lost under a running replica misleads no restore, and blocks no sync", async (t) => {
+  const { client, volume, replica, cleanup } = await startWorld(Cleanup.of(t));
+  const command = (...args: string[]) => runHere(args, { SAFEFILE_ADDRESS: replica.address });
+  const [local, bytes] = [await tempDir(cleanup), randomBytes(200_000)];
+  await client.write("d/restored", "early");
+  await client.snapshots.create("", "early");
+  for (const name of ["restored", "synced"]) writeFileSync(`${local}/${name}`, bytes);
+  await command("put", "-r", local, "d");
+  await client.snapshots.create("d", "late");
+  await client.readRevision("d/restored", 2);
+  truncateSync(stored(volume, "history/packs/*").find((each) => readFileSync(each).includes(bytes.subarray(0, 24)))!);
+
+  assert.equal((await command("verify")).code, 1);
+  const open = () => Array.fromAsync(client.incidents({ unresolvedOnly: true }));
+  await until(async () => (await open()).some(({ message }) => /lists all findings/.test(message)), 30_000);
+
+  // Caches may still know that the lost revision came after the snapshot.
+  const { code, stderr } = await command("restore", "d/restored", "--snapshot", "early");
+  if (code === 0) assert.equal(readFileSync(`${volume}/d/restored`).length, "early".length);
+  else assert.match(stderr, /Revision 2 of d\/restored is lost/);
+
+  writeFileSync(`${local}/synced`, "new");
+  const synced = await command("sync", local, "d");
+  assert.equal(synced.code, 0, synced.stderr);
+  assert(bytes.equals((await client.readRevision("d/synced", 2)).bytes));
 });

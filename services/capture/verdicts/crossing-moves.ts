@@ -149,7 +149,11 @@ export class CrossingMoves {
     const { snapshot } = this;
     // A first revision needs no margin, because it cannot hide a departure.
     const isOlder = timeMs < snapshot.timeMs - (revision > 1 ? SKEW_MS : 0);
-    return isOlder ? revision : await this.dependencies.revisions.numberIn(snapshot, path);
+    if (isOlder) return revision;
+    return await this.dependencies.revisions.numberIn(snapshot, path).catch((error: unknown) => {
+      if (error instanceof RevisionLostError) return Number(error.metadata.revision);
+      throw error;
+    });
   }
 
   /** The file or link of a revision. If the revision is damaged or removed, only the name can match. */

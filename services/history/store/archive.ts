@@ -145,16 +145,19 @@ export class Archive implements Packed, PackedContents {
     return this.withManifestRetry((manifest) => this.tables.find(manifest, path));
   }
 
-  async revisionAt(path: FilePath, generation: number): Promise<number> {
+  async revisionAt(path: FilePath, generation: number, onDoubt?: () => void): Promise<number> {
     if (this.generation < generation) await this.refresh();
     for (;;) {
-      const { manifest, revision, hasMetDamage } = await this.withManifestRetry(async (manifest) => {
+      const { manifest, revision, search } = await this.withManifestRetry(async (manifest) => {
         const head = await this.tables.find(manifest, path);
         if (!head || manifest.generation <= generation) return { manifest, revision: head?.revision ?? 0 };
         const search = new RevisionAt(this.packs, manifest, path, generation);
-        return { manifest, revision: await search.from(head), hasMetDamage: search.hasMetDamage };
+        return { manifest, revision: await search.from(head), search };
       });
-      if (!hasMetDamage || (await this.refresh()) === manifest.generation) return revision;
+      if (!search?.hasMetDamage) return revision;
+      if ((await this.refresh()) !== manifest.generation) continue;
+      if (revision > search.newestVisible) onDoubt?.();
+      return revision;
     }
   }
 

@@ -30,6 +30,8 @@ export class RevisionAt {
    * retry if the manifest has changed (H6).
    */
   hasMetDamage = false;
+  /** The newest revision whose own record has shown it to be visible. */
+  newestVisible = 0;
 
   constructor(
     private readonly packs: Packs,
@@ -58,7 +60,7 @@ export class RevisionAt {
   private async changeOf({ operation, revision }: PackedHead): Promise<PackedChange | undefined> {
     if (!isOperationId(operation)) return undefined;
     for (const pack of this.packs.hints.likeliest(this.manifest.packs, this.path, spanning(operation))) {
-      const found = await this.unlessDamaged(this.packs.find(pack, this.path, { revision }));
+      const found = await this.changeAt(pack, revision);
       if (found) return found;
     }
     return undefined;
@@ -124,8 +126,11 @@ export class RevisionAt {
     return low;
   }
 
-  private changeAt(pack: ListedPack, revision: number): Promise<PackedChange | undefined> {
-    return this.unlessDamaged(this.packs.find(pack, this.path, { revision }));
+  private async changeAt(pack: ListedPack, revision: number): Promise<PackedChange | undefined> {
+    const found = await this.unlessDamaged(this.packs.find(pack, this.path, { revision }));
+    if (found && this.counts(found.generation))
+      this.newestVisible = Math.max(this.newestVisible, changeIn(found).revision);
+    return found;
   }
 
   private async unlessDamaged<T>(read: Promise<T>): Promise<T | undefined> {

@@ -141,7 +141,11 @@ async function differenceOf(
     const code = codeOf(error) ?? "";
     if (error instanceof NotPlainError || GONE_OR_STALE.includes(code)) return removed;
     if (code === "EACCES") return content && differs("The service may not read the live file, so it was not compared.");
-    if (isUnreadable(error)) return { problem: "CORRUPT", message: `The volume answers ${code} for the live file.` };
+    if (isUnreadable(error))
+      return {
+        problem: "CORRUPT",
+        message: `The volume answers ${code} for the live file. Roll the file back to this revision, and check the disk.`,
+      };
     throw error;
   }
 }

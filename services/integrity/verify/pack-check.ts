@@ -85,8 +85,9 @@ export async function* checkPack(
     const message = what + (repaired ? " It was stored again from another copy." : advice);
     return { problem: "CORRUPT", path: held.path, revision: held.revision, storeName, repaired, message };
   };
-  for (const held of hit) yield findingOf(held, `The content lies in a damaged block of ${storeName}.`, "");
   const advice = " Write a copy of it to any path of the volume, and verify again.";
+  for (const held of hit)
+    yield findingOf(held, `The content lies in a damaged block of ${storeName}.`, scope.dryRun ? "" : advice);
   for (const held of lost) yield findingOf(held, "The content was lost to earlier damage.", advice);
   return undefined;
 }

@@ -129,15 +129,23 @@ export class Verifier {
 
   /**
    * Reports a finding as an incident. Repaired damage is reported too, because the disk that caused it may fail again.
+   * Damage that is left stays open.
    */
-  private record({ problem, path = "", revision = 0, storeName, message }: Finding): void {
+  private record({ problem, path = "", revision = 0, storeName, message, repaired }: Finding): void {
     const kind = problem === "LIVE_DIFFERS" ? "EXTERNAL_CHANGE" : "CORRUPTION";
     // Incidents with the same key are recorded once a minute. Each damaged file has its own key, while all changes by
     // other programs share one.
     const key = problem === "LIVE_DIFFERS" ? problem : (storeName ?? path);
+    const open = kind === "CORRUPTION" && !repaired && { resolveTimeMs: undefined };
     this.incidents.report(
-      { kind, path, revision, message: `${path && `${path}: `}${message} \`safefile verify\` lists all findings.` },
-      `verify ${key}`,
+      {
+        ...open,
+        kind,
+        path,
+        revision,
+        message: `${path && `${path}: `}${message} \`safefile verify\` lists all findings.`,
+      },
+      `verify ${open ? "left " : ""}${key}`,
     );
   }
 

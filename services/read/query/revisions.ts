@@ -1,4 +1,10 @@
-import { BackupVersionError, NoHistoryError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
+import {
+  BackupError,
+  BackupVersionError,
+  NoHistoryError,
+  PathNotFoundError,
+  PathNotPlainError,
+} from "../../errors/index.js";
 import { entriesOf, type RevisionEntry } from "../../index/redis/entries.js";
 import type { Index } from "../../index/redis/index.js";
 import { collected } from "../../model/async/batches.js";
@@ -111,8 +117,15 @@ export class Revisions {
   }
 
   /** The number of the revision that `path` has in a snapshot; 0 for none. */
-  numberIn({ generation }: Snapshot, path: FilePath): Promise<number> {
-    return this.heads.packed.revisionAt(path, generation);
+  async numberIn({ generation }: Snapshot, path: FilePath): Promise<number> {
+    let isInDoubt = false;
+    const revision = await this.heads.packed.revisionAt(path, generation, () => {
+      isInDoubt = true;
+    });
+    // A cache or a receipt may outlast the pack, but does not tell whether its revision came before the snapshot.
+    const ignoreLoss = (error: unknown) => (error instanceof BackupError ? undefined : ignoreDamage(error));
+    if (isInDoubt && (await this.find(path, revision).catch(ignoreLoss))) throw new RevisionLostError(path, revision);
+    return revision;
   }
 
   /** The change of `path` by `owner`; undefined when it has not committed, or does not change this path. */

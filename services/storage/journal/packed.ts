@@ -124,9 +124,10 @@ export interface Packed {
   headOf(path: FilePath): Promise<HeadEntry | undefined>;
   /**
    * The newest revision number that `path` had in manifest `generation`; 0 for none. That revision may since have been
-   * removed or lost. The cached manifest must be at least as new as `generation`.
+   * removed or lost. The cached manifest must be at least as new as `generation`. `onDoubt` is called if damage
+   * leaves the number only an upper bound.
    */
-  revisionAt(path: FilePath, generation: number): Promise<number>;
+  revisionAt(path: FilePath, generation: number, onDoubt?: () => void): Promise<number>;
   /**
    * The heads of `tree` ("" for all) and of the paths below it, in the byte order of UTF-8, starting after the path
    * `after`. Each is at least as new as the last refresh before the call. Deleted paths are among them.
