@@ -3,6 +3,7 @@ import { type FilePath, isBelow, problemOfPath } from "../model/paths/path.js";
 import { GITIGNORE, isPlainGlob, parseExclude } from "../model/patterns/exclude.js";
 import { behindTree, hostWarningOf, patternsIn, syntaxWarningOf } from "../model/patterns/foreign-excludes.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
+import { codeOf, NotPlainError } from "../volume/volume.js";
 import type { CaptureDependencies } from "./engine/dependencies.js";
 import { knownOf } from "./engine/pairing.js";
 
@@ -71,8 +72,8 @@ export class ExcludeCheck {
       });
     const all = globsOf(exclude);
     const untilMs = performance.now() + CHECK_MS_MAX;
-    const seen = { paths: 0, files: 0, selected: 0, isAll: true };
-    for await (const { path, isDirectory } of this.entriesOf(tree, all)) {
+    const seen = { paths: 0, files: 0, selected: 0, isAll: true, hasUnlisted: false };
+    for await (const { path, isDirectory } of this.entriesOf(tree, all, seen)) {
       signal.throwIfAborted();
       seen.isAll = seen.paths++ < PATHS_MAX && performance.now() < untilMs;
       if (!seen.isAll) break;
@@ -84,7 +85,8 @@ export class ExcludeCheck {
         if (isSelectedFile && !trial.missed && trial.inSync && !(await trial.inSync.selects(path))) trial.missed = path;
       }
     }
-    const where = seen.isAll ? "the tree" : `the ${seen.paths - 1} entries nearest the top`;
+    const whole = seen.hasUnlisted ? "the part of the tree that could be listed" : "the tree";
+    const where = seen.isAll ? whole : `the ${seen.paths - 1} entries nearest the top`;
     const hasPlain = trials.some(({ glob }) => !isNegated(glob));
     return [
       ...(await mapInSlices(patternsIn(exclude), (each) => syntaxWarningOf(each) ?? [])).flat().slice(0, WARNINGS_MAX),
@@ -94,17 +96,21 @@ export class ExcludeCheck {
   }
 
   /** Yields the live entries breadth first, then the paths that exist only in the history, which matter to restores. */
-  private async *entriesOf(tree: FilePath | "", all: TreeGlobs) {
+  private async *entriesOf(tree: FilePath | "", all: TreeGlobs, seen: { hasUnlisted: boolean }) {
     const { volume } = this.dependencies;
     const live = new Set<string>();
     const wanted = [tree];
     const excluded = [] as FilePath[];
+    // A failed listing must not stop the command that follows this check, which may be a rescue from a failing disk.
+    const unlisted = (error: unknown): [] => {
+      seen.hasUnlisted ||= !(error instanceof NotPlainError || ["ENOENT", "ENOTDIR"].includes(codeOf(error) ?? ""));
+      return [];
+    };
     // Visit excluded directories last, so that a huge one such as `node_modules` does not use up the limits. They are
-    // visited at all because another glob may match only inside them. Listing errors are ignored, because the command
-    // that follows this check reports them.
+    // visited at all because another glob may match only inside them.
     for (const directories of [wanted, excluded])
       for (const directory of directories)
-        for (const { name, type } of await volume.listLive(directory).catch(() => [])) {
+        for (const { name, type } of await volume.listLive(directory).catch(unlisted)) {
           await yieldIfDue();
           const path = (directory ? `${directory}/${name}` : name) as FilePath;
           if (problemOfPath(path) !== undefined) continue;

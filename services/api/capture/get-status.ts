@@ -2,6 +2,8 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { EntryState, type GetStatusResponseSchema } from "#gen/capture_service_pb.js";
 import { FileType } from "#gen/common_pb.js";
 import type { StatusCounts, StatusEvent } from "../../capture/status.js";
+import { meaningOf } from "../../errors/index.js";
+import { codeOf } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
@@ -12,6 +14,12 @@ import { SafetyVerdict } from "./verdict.js";
 
 const STATES = { new: EntryState.UNPROTECTED, changed: EntryState.CHANGED, deleted: EntryState.DELETED };
 const TYPES = { file: FileType.FILE, directory: FileType.DIRECTORY, symlink: FileType.SYMLINK };
+
+/** An error of the disk, its server or the host says nothing about the tree, so it must not become a verdict. */
+function unlessVolumeFails(error: unknown): undefined {
+  if (["damaged", "disconnected", "exhausted"].includes(meaningOf(codeOf(error) ?? "") ?? "")) throw error;
+  return undefined;
+}
 const ROOT_BEHIND = "the history root is behind, so the newest changes would be lost with the disk of the files";
 
 /**
@@ -30,7 +38,7 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
     // record is damaged, still compare the tree, but do not report it as safe.
     const coverage = await schedulesFor(on, rights)
       .then((schedules) => coverageAt(on, tree, schedules, rights))
-      .catch(() => undefined);
+      .catch(unlessVolumeFails);
     const verdict = new SafetyVerdict(tree, coverage);
     const onEntry = verdict.add.bind(verdict);
     for await (const event of on.status.of({ tree, exclude, fold: request.fold, entriesMax, signal, onEntry })) {
