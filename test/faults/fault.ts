@@ -1,5 +1,14 @@
 import { errnoName } from "../../services/errors/errno.js";
 
+/**
+ * Which calls of a replica count. `commits`: those of node:fs that the commit protocol uses. `all`: also its other calls
+ * by path, the native calls, and the commands to Redis.
+ */
+export type Reach = "commits" | "all";
+
+/** The name of every call to Redis. Its `at` is the command. Only a fault with this as its `only` fails such a call. */
+export const REDIS = "redis";
+
 /** What happens at the n-th file-system call of an operation. */
 export type Fault = { readonly at: number } & (
   | { readonly do: "count" }
@@ -18,6 +27,8 @@ export type Fault = { readonly at: number } & (
       readonly carriedOut: boolean;
       /** All later calls fail, too, if the error fits them. */
       readonly lasting: boolean;
+      /** No call fails whose failure may end the replica. */
+      readonly sparesReplica?: boolean;
     }
 );
 
@@ -50,7 +61,7 @@ export interface State {
 }
 
 const SPACE = ["open", "write", "writev", "mkdir", "link", "symlink", "rename", "copyFile"];
-const FLUSHES = ["fdatasync", "fsync", "close"];
+const FLUSHES = ["fdatasync", "fsync", "syncfs", "sync_file_range", "close"];
 const WRITES = ["write", "writev", "ftruncate", "copyFile"];
 /** The error of a repeated request after the first one was carried out and its reply was lost. */
 const REPEATED: Readonly<Record<string, Code>> = {
@@ -72,6 +83,8 @@ export function suits(fault: Fault, call: Call): boolean {
   }
   const { code, carriedOut, only } = fault;
   if (only && only !== call.name) return false;
+  if (call.name === REDIS) return only === REDIS;
+  if (fault.sparesReplica && mayEndReplica(call)) return false;
   if (carriedOut && !call.changes) return false;
   if (FLUSHES.includes(call.name)) return code === "EIO" && (call.name !== "close" || call.writable);
   switch (code) {
@@ -96,6 +109,9 @@ export function suits(fault: Fault, call: Call): boolean {
 /** Whether the replica must acknowledge nothing more after `fault` at `call`, which is one of `calls` (I10). */
 export const endsIncarnation = (fault: Fault, call: Call, calls: readonly Call[]): boolean =>
   fault.do === "fail" && suits(fault, call) && (mayLose(call, calls) || mayLeaveRecord(fault.code, call));
+
+/** Whether I10 allows the replica to exit after `call` has failed. */
+export const mayEndReplica = (call: Call): boolean => FLUSHES.includes(call.name) || isRecord(call);
 
 /** Whether `call` closes a file that background work had open before `calls` began, and may have flushed then. */
 export const closesUnseen = (call: Call, calls: readonly Call[]): boolean =>

@@ -2,20 +2,31 @@
  * Loaded into every thread of a replica before its own code (`node --import`). Counts the file-system calls on the
  * volume, and kills the process at the n-th one or lets the call fail. The test arms it through a socket outside of the
  * volume; the threads learn of the fault through shared memory.
+ *
+ * `Reach` in fault.ts says which calls count.
  */
 import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { isMainThread } from "node:worker_threads";
 import { fastPathCounts } from "../../services/storage/protocol/fast-path/counts.js";
-import { type Call, type Fault, type State, suits } from "./fault.js";
+import { type Call, type Fault, REDIS, type State, suits } from "./fault.js";
+import { interceptNativeCalls } from "./native-calls.js";
+import { interceptRedisCommands } from "./redis-commands.js";
 import { Shared } from "./shared.js";
 
 const NAMES = [
   ...["open", "close", "read", "write", "writev", "fdatasync", "fsync", "ftruncate", "fchmod", "fchown", "rename"],
   ...["link", "unlink", "mkdir", "rmdir", "readdir", "utimes", "copyFile", "lstat", "fstat"],
   ...["symlink", "readlink", "lchown"],
+] as const;
+/** With the reach `all`, these count too. */
+const FURTHER_NAMES = ["stat", "statfs", "chmod"] as const;
+const PROMISED_NAMES = [
+  ...["open", "stat", "lstat", "access", "realpath", "readdir", "opendir", "readFile", "writeFile"],
+  ...["mkdir", "rename", "unlink", "rm"],
 ] as const;
 
 /**
@@ -28,15 +39,16 @@ const CHANGING = new Set<string>([
 
 const root = process.env.SAFEFILE_VOLUME_ROOT ?? "";
 const socket = process.env.SAFEFILE_TEST_INJECTOR ?? "";
+const reachesAll = process.env.SAFEFILE_TEST_INJECTOR_REACH === "all";
 const shared = Shared.ofProcess();
-/** The real one, for the calls of this file. */
-const { readlinkSync } = fs;
+/** The real ones, for the calls of this file. */
+const { readlinkSync, statSync } = fs;
 
 type Done = (error: Error | null, value?: unknown) => void;
 type Answer = { readonly value: unknown } | { readonly error: unknown };
-type Around = { before(): void; after(answer: Answer): unknown };
+type Around = { readonly isDue: boolean; before(): void; after(answer: Answer): unknown };
 
-for (const name of NAMES) {
+for (const name of [...NAMES, ...(reachesAll ? FURTHER_NAMES : [])]) {
   const real = fs[name] as (...given: unknown[]) => void;
   const promised = promisify(real) as (...given: unknown[]) => Promise<unknown>;
   // Node promises an object of two values for read, write and writev. Only its own promisified function makes it.
@@ -71,6 +83,23 @@ for (const name of NAMES) {
   Object.assign(fs, { [name]: Object.assign(wrapped, { [promisify.custom]: asPromise }), [`${name}Sync`]: now });
 }
 
+if (reachesAll) {
+  for (const name of PROMISED_NAMES) {
+    const real = fs.promises[name] as (...given: unknown[]) => Promise<unknown>;
+    const wrapped = async (...given: unknown[]): Promise<unknown> => {
+      decide(name, given.slice(0, 1))?.before();
+      return await real(...given);
+    };
+    Object.assign(fs.promises, { [name]: wrapped });
+  }
+  syncBuiltinESMExports();
+  interceptNativeCalls((name, file) => decide(name, [file])?.before());
+  if (isMainThread)
+    await interceptRedisCommands((command) =>
+      shared.decide((fault) => (interfere(fault, REDIS, root + command, []).isDue ? fault : undefined)),
+    );
+}
+
 function answerOf(call: () => unknown): Answer {
   try {
     return { value: call() };
@@ -95,12 +124,13 @@ function interfere(fault: Fault, name: string, at: string, given: readonly unkno
     at: at.slice(root.length),
     changes: isChange(name, given),
     writable: isWritable(given),
-    inode: inodeOf(given),
+    inode: reachesAll ? "" : inodeOf(given),
   };
   const number = shared.count();
   const isDue = number >= fault.at && suits(fault, call) && shared.hit(fault.do === "fail" && fault.lasting);
   shared.record({ ...call, isHit: isDue });
   return {
+    isDue,
     before() {
       if (!isDue) return;
       if (fault.do === "kill" && fault.when === "before") die();
@@ -129,7 +159,8 @@ const failure = (code: string, name: string): Error =>
 function nameOf(given: readonly unknown[]): string {
   const [first, second] = given;
   if (typeof first === "number") return descriptorName(first);
-  const at = String(typeof second === "string" ? second : first);
+  const isEncoding = reachesAll && second === "buffer";
+  const at = String(typeof second === "string" && !isEncoding ? second : first);
   const held = /^\/proc\/self\/fd\/(\d+)(.*)$/.exec(at);
   return held ? descriptorName(Number(held[1])) + held[2] : at;
 }
@@ -146,7 +177,7 @@ function inodeOf([first, second]: readonly unknown[]): string {
   const at = typeof first === "number" ? `/proc/self/fd/${first}` : String(typeof second === "string" ? second : first);
   try {
     // A new file often gets the number of one that has just gone.
-    const { ino, birthtimeNs } = fs.statSync(at, { bigint: true });
+    const { ino, birthtimeNs } = statSync(at, { bigint: true });
     return `${ino}.${birthtimeNs}`;
   } catch {
     return "";
@@ -170,7 +201,8 @@ function isWritable([fd]: readonly unknown[]): boolean {
 
 const server = createServer((connection) => {
   createInterface({ input: connection }).on("line", (line) => {
-    const asked = JSON.parse(line) as { arm?: Fault; disarm?: true };
+    const asked = JSON.parse(line) as { arm?: Fault; disarm?: true; hits?: true };
+    if (asked.hits) return void connection.write(`${shared.hits}\n`);
     if (asked.disarm) shared.disarm();
     const state: State = { calls: shared.calls, hits: shared.hits, onFastPath: fastPathCounts.onThread };
     if (asked.arm) shared.arm(asked.arm);

@@ -14,7 +14,7 @@ import { ordinaryTemp } from "../support/ordinary-user.js";
 import { type Redis, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
-import type { Fault, State } from "./fault.js";
+import type { Fault, Reach, State } from "./fault.js";
 
 /**
  * With these settings no replica is declared dead for its silence, and no lease expires. So everything that ends was
@@ -47,7 +47,12 @@ export class Victim {
 
   private readonly gone: Promise<never>;
 
-  static async start(volume: string, redis: Redis, config: Readonly<Record<string, unknown>>): Promise<Victim> {
+  static async start(
+    volume: string,
+    redis: Redis,
+    config: Readonly<Record<string, unknown>>,
+    reach: Reach = "commits",
+  ): Promise<Victim> {
     const cleanup = new Cleanup();
     try {
       const directory = await temporary(cleanup, "victim");
@@ -60,6 +65,7 @@ export class Victim {
         env: {
           NODE_OPTIONS: `--import ${new URL("./injector.js", import.meta.url).href}`,
           SAFEFILE_TEST_INJECTOR: at,
+          SAFEFILE_TEST_INJECTOR_REACH: reach,
           SAFEFILE_LOG_LEVEL: "info",
         },
       });
@@ -85,12 +91,17 @@ export class Victim {
     return this.ask({ disarm: true });
   }
 
-  private async ask(request: unknown): Promise<State> {
+  /** How often the armed fault has happened so far. */
+  async hits(): Promise<number> {
+    return this.ask({ hits: true });
+  }
+
+  private async ask<T>(request: unknown): Promise<T> {
     const answer = once(this.lines, "line");
     answer.catch(() => undefined);
     this.socket.write(`${JSON.stringify(request)}\n`);
     const [line] = (await Promise.race([answer, this.gone])) as string[];
-    return JSON.parse(line as string) as State;
+    return JSON.parse(line as string) as T;
   }
 
   end(): Promise<void> {

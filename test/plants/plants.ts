@@ -11,6 +11,7 @@ import { SCHEDULER_PLANTS } from "./scheduler.js";
 import { SNAPSHOT_PLANTS } from "./snapshots.js";
 import { STALE_NAME_PLANTS } from "./stale-names.js";
 import type { SUITES, Suite } from "./suites.js";
+import { SWALLOWED_ERROR_PLANTS } from "./swallowed-errors.js";
 import { WAITING_PLANTS } from "./waiting.js";
 
 export interface Plant extends Edit {
@@ -67,6 +68,7 @@ export const PLANTS: readonly Plant[] = [
   ...COLD_PATH_PLANTS,
   ...SNAPSHOT_PLANTS,
   ...SCHEDULER_PLANTS,
+  ...SWALLOWED_ERROR_PLANTS,
   ...CAPTURE_PLANTS,
   ...MAKE_ROOM_PLANTS,
   ...MIRROR_PLANTS,

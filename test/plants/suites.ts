@@ -22,6 +22,10 @@ export const SUITES = {
     env: { SAFEFILE_TEST_CUTS_UNRECOVERED: "5", SAFEFILE_TEST_FILE_SYSTEMS: "xfs" },
     needsDisk: true,
   },
+  sweep: {
+    file: "test/faults/sweep/rpcs.release.test.js",
+    env: { SAFEFILE_TEST_RPCS: "CheckExcludes,GetStatus" },
+  },
   "kept batons": {
     file: "test/storage/protocol/kept-batons.slow.test.js",
     env: {},

@@ -43,6 +43,13 @@ export function ask<M extends DescMethod>(method: M, ...requests: MessageInitSha
 const DEADLINE_MS = 30_000;
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 
+interface SendOptions<T> {
+  readonly end?: boolean;
+  readonly deadlineMs?: number;
+  /** Ends a watch at the first message for which this holds. The answer is then OK. */
+  readonly isLast?: ((message: T) => boolean) | undefined;
+}
+
 /** Calls the service without any convenience: bytes in, status and details out. */
 export class RawClient {
   readonly #client: grpc.Client;
@@ -59,10 +66,10 @@ export class RawClient {
   }
 
   /** Without `end`, the stream stays open and the server waits for more messages. */
-  send({ method, frames }: Call, { end = true, deadlineMs = DEADLINE_MS } = {}): Promise<Answer> {
+  send({ method, frames }: Call, options: SendOptions<Message> = {}): Promise<Answer> {
     const name = `/${method.parent.typeName}/${method.name}`;
     const decode = (bytes: Buffer) => fromBinary(method.output, bytes);
-    return this.exchange(name, frames, decode, { end, deadlineMs });
+    return this.exchange(name, frames, decode, options);
   }
 
   /** Sends the messages and collects the answers. On the wire, all kinds of RPC look the same. */
@@ -70,14 +77,19 @@ export class RawClient {
     name: string,
     frames: readonly Uint8Array[],
     decode: (bytes: Buffer) => T,
-    { end = true, deadlineMs = DEADLINE_MS } = {},
+    { end = true, deadlineMs = DEADLINE_MS, isLast }: SendOptions<T> = {},
   ): Promise<Answer<T>> {
     return new Promise((resolve) => {
       const serialize = (bytes: Uint8Array) => Buffer.from(bytes);
       const options = { deadline: Date.now() + deadlineMs };
       const call = this.#client.makeBidiStreamRequest(name, serialize, decode, this.#metadata, options);
       const messages: T[] = [];
-      call.on("data", (message: T) => messages.push(message));
+      call.on("data", (message: T) => {
+        messages.push(message);
+        if (!isLast?.(message)) return;
+        resolve(answerOf({ code: grpc.status.OK, details: "", metadata: new grpc.Metadata() }, [...messages]));
+        call.cancel();
+      });
       call.on("error", () => undefined); // "status" reports errors too.
       call.on("status", (status: grpc.StatusObject) => resolve(answerOf(status, messages)));
       for (const frame of frames) call.write(frame);

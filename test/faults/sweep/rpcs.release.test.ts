@@ -1,0 +1,9 @@
+import assert from "node:assert/strict";
+import type { RpcName } from "../../../services/access/rpc-table.js";
+import { RPCS, testSweep } from "./sweep.js";
+
+/** Names of RPCs, separated by commas. */
+const wanted = (process.env.SAFEFILE_TEST_RPCS?.split(",") ?? RPCS) as RpcName[];
+for (const rpc of wanted) assert(RPCS.includes(rpc), `SAFEFILE_TEST_RPCS: ${rpc} is no RPC`);
+
+testSweep(wanted, (all) => all);
