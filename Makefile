@@ -88,8 +88,13 @@ check: check-lint check-layers check-types check-protos check-docs check-version
 check-lint: setup ## formatting and lint rules
 	@biome check --error-on-warnings
 
-check-layers: build ## imports follow scripts/layers/layers.ts and form no circle; no file is over 400 lines of code
+check-layers: build ## imports follow scripts/layers/layers.ts and form no circle; no file is over 400 lines of code; no new blind error handler
 	@node dist/scripts/layers/main.js
+	@node dist/scripts/handlers/main.js
+
+.PHONY: shrink-baseline
+shrink-baseline: build ## take the blind error handlers that are gone out of scripts/handlers/baseline.json
+	@node dist/scripts/handlers/main.js --shrink
 
 check-types: build ## the compiler's opinion of everything
 	@tsc -b console
