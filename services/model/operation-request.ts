@@ -151,6 +151,8 @@ export interface Intent {
   readonly replacesLink?: boolean;
   /** For an append that is the operation's only intent: writes into the live file instead of replacing it. */
   readonly inPlace?: true;
+  /** For an append in place that has to make a new file. Without `mode`, a missing file gets its last rights again. */
+  readonly isLog?: true;
   /** For an append that could not be made in place after this operation. After any other, it tries that again. */
   readonly replacesOnly?: OperationId | undefined;
   /** The path must hold nothing, as with `ifRevision` 0. */

@@ -50,10 +50,13 @@ export type Capability =
 /**
  * Capabilities that format 3 alone does not grant. Each is enabled separately when it is first needed (features.ts).
  */
-export type Feature = "exactTrees" | "pathOrder" | "leanCommits";
+export type Feature = "exactTrees" | "pathOrder" | "leanCommits" | "externalDeltas";
 
 const isFeature = (capability: Capability): capability is Feature =>
-  capability === "exactTrees" || capability === "pathOrder" || capability === "leanCommits";
+  capability === "exactTrees" ||
+  capability === "pathOrder" ||
+  capability === "leanCommits" ||
+  capability === "externalDeltas";
 
 export const formatAllows = ({ version }: { readonly version: number }, _: OfFormat): boolean => version >= 3;
 

@@ -3,7 +3,14 @@ import { OlderReplicaError } from "../errors/index.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { membersOf } from "../storage/journal/members.js";
-import { EXACT_TREES, LEAN_COMMITS, openFormat, PATH_ORDER, writeFormat } from "../storage/protocol/format.js";
+import {
+  EXACT_TREES,
+  EXTERNAL_DELTAS,
+  LEAN_COMMITS,
+  openFormat,
+  PATH_ORDER,
+  writeFormat,
+} from "../storage/protocol/format.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
 import { isFull, orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { Volume } from "../volume/volume.js";
@@ -11,7 +18,12 @@ import { allows, type Feature, hasColdPaths } from "./capabilities.js";
 
 type FeatureDependencies = Pick<HistoryDependencies, "volume" | "archive" | "featureBegun">;
 
-const NAMES: Record<Feature, string> = { exactTrees: EXACT_TREES, pathOrder: PATH_ORDER, leanCommits: LEAN_COMMITS };
+const NAMES: Record<Feature, string> = {
+  exactTrees: EXACT_TREES,
+  pathOrder: PATH_ORDER,
+  leanCommits: LEAN_COMMITS,
+  externalDeltas: EXTERNAL_DELTAS,
+};
 /**
  * The number of paths from which `path-order` (packs sorted by path) is enabled automatically. A smaller history fits
  * into the cache in any order, so it does without the feature, and version 0.4.0 can still open it.

@@ -11,7 +11,7 @@ import { allows } from "../../old-formats/capabilities.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
 import { isPackDamage } from "../packs/failures.js";
-import { externalOf } from "../packs/packed-change.js";
+import { heldBy } from "../packs/packed-change.js";
 import type { Throttle } from "../packs/throttle.js";
 import type { AddedBody } from "../packs/writer.js";
 import type { Layouts } from "../store/layouts.js";
@@ -59,8 +59,8 @@ export class NewDeltas {
     this.deltaBases = new PackedDeltaBases(dependencies.archive);
     const deltaBases = new Set<string>();
     for (const { changes } of records)
-      for (const { content } of changes) {
-        const delta = content && deltaOf(content);
+      for (const { content } of changes.flatMap(heldBy)) {
+        const delta = deltaOf(content);
         if (delta) deltaBases.add(nameOf(delta.deltaBase));
       }
     for (const { operation, changes } of deltaBases.size > 0 ? records : [])
@@ -163,12 +163,8 @@ export class NewDeltas {
 /** How many bytes of contents a record is expected to bring into its pack. */
 export function bytesToPack({ changes }: OperationRecord): number {
   let sizeBytes = 0;
-  for (const change of changes) {
-    const { content } = change;
-    const delta = content && deltaOf(content);
-    sizeBytes +=
-      (content?.sizeBytes ?? 0) - lengthOf(delta?.runs.filter(isFromBase) ?? []) + (externalOf(change)?.sizeBytes ?? 0);
-  }
+  for (const { content } of changes.flatMap(heldBy))
+    sizeBytes += content.sizeBytes - lengthOf(deltaOf(content)?.runs.filter(isFromBase) ?? []);
   return sizeBytes;
 }
 

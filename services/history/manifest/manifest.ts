@@ -166,6 +166,8 @@ const Manifest = z.strictObject({
   pathOrder: z.literal(true).optional(),
   /** Likewise for the feature `lean-commits`. */
   leanCommits: z.literal(true).optional(),
+  /** Likewise for the feature `external-deltas`. */
+  externalDeltas: z.literal(true).optional(),
   /**
    * Grows whenever packs, tables or marks change. A pack can be committed only on top of the generation with which its
    * name begins.

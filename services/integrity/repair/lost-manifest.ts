@@ -10,7 +10,7 @@ import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import { ownerOf } from "../../storage/objects/store.js";
-import { EXACT_TREES, type Format, LEAN_COMMITS, PATH_ORDER } from "../../storage/protocol/format.js";
+import { EXACT_TREES, EXTERNAL_DELTAS, type Format, LEAN_COMMITS, PATH_ORDER } from "../../storage/protocol/format.js";
 import { fetchedManifestName, keepFound } from "../../storage/protocol/found.js";
 import { formatKnownTo } from "../../storage/protocol/incarnation.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
@@ -209,6 +209,7 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     ...(isCold && format.features.includes(EXACT_TREES) && { exactTrees: true }),
     ...(isCold && format.features.includes(PATH_ORDER) && { pathOrder: true }),
     ...(isCold && format.features.includes(LEAN_COMMITS) && { leanCommits: true }),
+    ...(isCold && format.features.includes(EXTERNAL_DELTAS) && { externalDeltas: true }),
     generation: Math.max(manifests.generation, ...packs.survey.listed.map(({ name }) => numberOf(name))) + 1,
     packs: packs.survey.listed,
     // Keep the head tables (the index of each path's newest revision) only if they are complete. Otherwise a write

@@ -64,6 +64,7 @@ import { Execute } from "../../write/pipeline/execute.js";
 import { withReserve } from "../../write/pipeline/freeing.js";
 import { Grouping } from "../../write/pipeline/grouping.js";
 import { Appending } from "../../write/pipeline/in-place/appending.js";
+import { ExternalDeltas } from "../../write/pipeline/in-place/external-deltas.js";
 import { withFallback } from "../../write/pipeline/in-place/fallback.js";
 import { LogDigests } from "../../write/pipeline/in-place/log-digests.js";
 import { withLinks } from "../../write/pipeline/link-met.js";
@@ -231,12 +232,13 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config), outcomes);
   const prepare = new Prepare(prefills, clientLocks);
   const backups = new StoredHeads(archive, journals, store, () => lastSoundMs(volume));
-  const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config);
   const settling = new SingleFlight();
   const digests = new LogDigests(volume, store, archive, () => {
     // The periodic compaction reports a failure that lasts.
     settling.run(() => history.settle(undefined)).catch(() => undefined);
   });
+  const deltas = new ExternalDeltas(volume, store, digests, config, () => tryFeature(historyParts, "externalDeltas"));
+  const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config, deltas);
   const appending = new Appending(volume, store, heads, digests, config, contents);
   const execute = new Execute(volume, store, config, contents, appending);
   const verify = new Verify(volume, contents);

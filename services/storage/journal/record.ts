@@ -118,17 +118,16 @@ function decodeAcl(acl: Uint8Array): Uint8Array | undefined {
 
 /**
  * Decodes where a content's bytes are stored. `of` returns the id of the content's revision, which only a delta needs.
- * Callers omit `of` for contents that other programs wrote, since a record never holds those as deltas.
  */
-function decodeBody({ body, loan, blockBytes, blockCrc32c }: stored.Content, of?: () => RevisionId): Content["body"] {
+function decodeBody({ body, loan, blockBytes, blockCrc32c }: stored.Content, of: () => RevisionId): Content["body"] {
   if (body.case === "inline") return { inline: body.value };
-  if (body.case === "own" && loan && of) return { own: body.value, delta: decodeDelta(loan), of: of() };
+  if (body.case === "own" && loan) return { own: body.value, delta: decodeDelta(loan), of: of() };
   if (body.case !== "object") throw new RangeError("the record has a content without a body");
   const sums = blockBytes > 0 && { sums: { blockBytes, crcs: blockCrc32c } };
   return { object: body.value, ...sums, ...(loan && { delta: decodeDelta(loan) }) };
 }
 
-function decodeContent(content: stored.Content, of?: () => RevisionId): Content {
+function decodeContent(content: stored.Content, of: () => RevisionId): Content {
   return {
     sha256: content.sha256,
     sizeBytes: Number(content.sizeBytes),
@@ -162,12 +161,12 @@ const encodeExternal = (external: ExternalChange): stored.ExternalChange => ({
   mtimeEra: external.deleted ? 0n : eraOf(external.mtimeNs),
 });
 
-function decodeExternal(external: stored.ExternalChange): ExternalChange {
+function decodeExternal(external: stored.ExternalChange, of: RevisionId): ExternalChange {
   if (external.deleted) return { deleted: true };
   if (!external.content) throw new RangeError("the record has an external change without content");
   const { timeMs } = external;
   const mtimeNs = external.mtimeNs === undefined ? undefined : inEra(external.mtimeNs, external.mtimeEra);
-  return { deleted: false, content: decodeContent(external.content), timeMs: Number(timeMs), mtimeNs };
+  return { deleted: false, content: decodeContent(external.content, () => of), timeMs: Number(timeMs), mtimeNs };
 }
 
 const decodeChange = (change: stored.PathChange, operation: OperationId): PathChange => ({
@@ -176,7 +175,13 @@ const decodeChange = (change: stored.PathChange, operation: OperationId): PathCh
   epoch: Number(change.epoch),
   baseOperation: change.baseOperationId as OperationId,
   baseRevision: Number(change.baseRevision),
-  external: change.external && decodeExternal(change.external),
+  external:
+    change.external &&
+    decodeExternal(change.external, {
+      operation,
+      path: change.path as FilePath,
+      revision: Number(change.revision) - 1,
+    }),
   revision: Number(change.revision),
   content:
     change.content &&

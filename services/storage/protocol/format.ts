@@ -36,7 +36,17 @@ export const PATH_ORDER = "path-order";
 export const HISTORY_ROOT = "history-root";
 /** Feature flag: changes may use names and records that save requests. Version 0.5.0 would overlook or misread them. */
 export const LEAN_COMMITS = "lean-commits";
-export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, PATH_ORDER, HISTORY_ROOT, LEAN_COMMITS];
+/** Feature flag: a record may hold an external change as a delta. Version 0.6.0 cannot read such a record. */
+export const EXTERNAL_DELTAS = "external-deltas";
+export const FEATURES = [
+  SPREAD_STAGING,
+  UPGRADED,
+  EXACT_TREES,
+  PATH_ORDER,
+  HISTORY_ROOT,
+  LEAN_COMMITS,
+  EXTERNAL_DELTAS,
+];
 /** A new volume has these from its start. An older one gets each at its first use (old-formats/features.ts). */
 const FIRST_FEATURES = [EXACT_TREES, PATH_ORDER, LEAN_COMMITS];
 /** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */

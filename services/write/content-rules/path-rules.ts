@@ -5,6 +5,7 @@ import { ParserLimitError } from "./parser-process.js";
 import type { Asker, Parsers } from "./parsers.js";
 import { type Rule, syntaxOf } from "./rule.js";
 import { Scan } from "./scan.js";
+import { TextCheck } from "./text-check.js";
 
 /** A whole content that is to be checked. */
 export interface ContentToCheck {
@@ -58,6 +59,21 @@ export class PathRules {
   /** False if the rules need only the size of a content. */
   get needsBytes(): boolean {
     return this.rules.some(({ format, mediaTypes, sha256 }) => format || mediaTypes || sha256);
+  }
+
+  /** False if `checkAdded` can judge an append. */
+  get needsOldBytes(): boolean {
+    return this.rules.some((rule) => syntaxOf(rule) || rule.mediaTypes || rule.sha256);
+  }
+
+  /** Checks an append by its own bytes, and by the size of the file after it. */
+  checkAdded(bytes: Uint8Array, sizeBytes: number): void {
+    this.checkSize(sizeBytes);
+    const rule = this.rules.find(({ format }) => format);
+    if (!rule) return;
+    const text = new TextCheck();
+    const violation = text.write(bytes) ?? text.end();
+    if (violation) this.reject(rule, { ...violation, problem: `in the added bytes, ${violation.problem}` });
   }
 
   checkDigest(digest: Uint8Array): void {

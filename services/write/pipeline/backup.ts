@@ -38,6 +38,8 @@ import type { BackupCheck, BackupChecks } from "./backup-check.js";
 import type { Base, PathBase } from "./base.js";
 import { capture } from "./capture.js";
 import type { GroupFollower } from "./group.js";
+import type { ExternalDelta, ExternalDeltas } from "./in-place/external-deltas.js";
+import { lastRightsOf } from "./in-place/last-rights.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -108,6 +110,7 @@ export class Backup {
     private readonly backups: BackupChecks,
     private readonly coverage: IndexCoverage,
     private readonly limits: BackupLimits,
+    private readonly deltas: ExternalDeltas,
   ) {}
 
   async run(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base> {
@@ -298,6 +301,7 @@ export class Backup {
     if (commitsFirst && !intent.keepsDirectory && !prepared.paths[part]?.probe?.isChangeable)
       await this.volume.dryRun(path, directionOf(intent), dryRunOptionsOf(intent, locked.plan.operation));
     let external: ExternalChange | undefined;
+    let delta: ExternalDelta | undefined;
     let content: Content | undefined = head?.change.content;
     // The live file needs no backup if it matches the head and the store still has the head's bytes. If the store has
     // lost or damaged them, save the live file as if it were an external change (I18).
@@ -315,8 +319,10 @@ export class Backup {
         paths: intents.length,
         inlineBytesMax: inlineBytesOf(this.limits, intents.length),
       };
+      if (intent.inPlace && head && live && seen.stat && !seen.isHead)
+        delta = await this.deltas.of(locked.plan.operation, head, live, seen.stat);
       const kept = hasContent(seen.stat?.type)
-        ? await this.keep(locked.plan.operation.signal, path, live, options)
+        ? (delta?.found ?? (await this.keep(locked.plan.operation.signal, path, live, options)))
         : undefined;
       content = kept?.content;
       if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);
@@ -327,11 +333,15 @@ export class Backup {
         ? { deleted: false, ...kept, timeMs: seen.stat ? outsideSinceMs(seen.stat, head) : 0 }
         : { deleted: true };
     }
-    if (!isStored && content && !(await this.store.holds(content)))
+    if (!isStored && !delta && content && !(await this.store.holds(content)))
       throw new BackupStorageError({ path }, new Error("the base revision is not in the store"));
+    const isRotated = intent.isLog && intent.mode === undefined && head && !content;
+    const lastRights = isRotated ? await lastRightsOf(this.heads, head) : undefined;
     locked.assertHeld();
-    const { mtimeNs = 0n, inode = 0n } = seen.stat ?? {};
-    return { intent, live, head, external, content, revision, mtimeNs, inode };
+    const { mtimeNs = 0n, ctimeNs = 0n, inode = 0n } = seen.stat ?? {};
+    const hasWholeSeconds = ctimeNs % 1_000_000_000n === 0n;
+    const hash = delta?.hash;
+    return { intent, live, head, external, content, revision, mtimeNs, inode, hasWholeSeconds, hash, lastRights };
   }
 
   private async isStored(

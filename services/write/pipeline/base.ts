@@ -1,3 +1,5 @@
+import type { Hash } from "node:crypto";
+import type { FileMetadata } from "../../model/attributes/file-metadata.js";
 import type { Content } from "../../model/content.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { ExternalChange, OperationRecord } from "../../model/record.js";
@@ -29,6 +31,12 @@ export interface PathBase {
   readonly mtimeNs: bigint;
   /** Its inode; 0 when there is none. */
   readonly inode: bigint;
+  /** Whether its ctime, which no program can choose, shows that the volume keeps times in whole seconds. */
+  readonly hasWholeSeconds?: boolean;
+  /** Set if `external` is a delta, which the store cannot read yet: the state of SHA-256 at the end of `content`. */
+  readonly hash?: Hash | undefined;
+  /** The rights for a log that is created again. */
+  readonly lastRights?: FileMetadata | undefined;
 }
 
 /** Result of `backup`: what is about to be replaced can be restored bit for bit (I4). */

@@ -89,6 +89,10 @@ export class Contents {
   ): Promise<void> {
     const { path, source } = intent;
     if (!source || source.from === "bytes" || source.from === "upload") return;
+    if (intent.inPlace && source.from === "append" && this.rulesOf(intent)?.needsOldBytes === false) {
+      const oldBytes = (await unless(["ENOENT"], this.volume.peek(path)))?.sizeBytes ?? 0;
+      return this.admitted(intent)?.checkAdded(source.bytes, oldBytes + source.bytes.length);
+    }
     const link = isNew(intent) && this.rules.namesIn(path).length > 0 && (await expectedLink(this.volume, intent));
     if (link) return await this.checkLink(intent, link, asker);
     try {

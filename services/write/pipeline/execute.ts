@@ -198,7 +198,7 @@ export class Execute {
     const { sha256, sizeBytes, attributes, held, prefixes } = written;
     // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
     const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
-    const rights = await this.rights.ofFile(intent, attributes, modeWanted, probe?.inheritsNothing);
+    const rights = await this.rights.ofFile(intent, attributes ?? base.lastRights, modeWanted, probe?.inheritsNothing);
     const { mode } = rights;
     const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined };
     const filled = held && (await prefill.fill(held, wanted));

@@ -37,6 +37,7 @@ export const INTENT_FIELDS = {
   isLink: { group: "unset", digest: "derived" },
   hardLink: { group: "unset", digest: "derived" },
   replacesLink: { group: "equal", digest: "derived" },
+  isLog: { group: "equal", digest: "derived" },
   inPlace: { group: "equal", digest: "neutral" },
   replacesOnly: { group: "unset", digest: "derived" },
   createOnly: { group: "unset", digest: "hashed" },

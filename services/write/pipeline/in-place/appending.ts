@@ -46,7 +46,7 @@ export class Appending {
     if (!before || !live) throw refusal("it was created or removed at that moment");
     const reason = await this.obstacleOf(locked, base, live, before);
     if (reason) throw refusal(reason);
-    const hash = await this.digests.of({ live, content: before, revision }, operation.signal);
+    const hash = base.hash?.copy() ?? (await this.digests.of({ live, content: before, revision }, operation.signal));
     if (!hash) throw refusal("the history has to store it anew");
 
     const members = [...(locked.group?.followers.map((follower) => follower.operation) ?? []), operation];
@@ -56,8 +56,8 @@ export class Appending {
       throw new LimitExceededError({ field: "data", limit: `${limits.uploadBytesMax} bytes in one file` });
     // A rule that refuses one member dissolves the group, and each member then gets its own answer.
     const rules = this.contents?.rulesOf(intent);
-    if (rules?.needsBytes) throw refusal(RULE_READS);
-    rules?.checkSize(sizeBytes);
+    if (rules?.needsOldBytes) throw refusal(RULE_READS);
+    for (const member of members) rules?.checkAdded(payloadOf(member), sizeBytes);
     if (members.some((member) => !intentOf(member).hasDigest)) rules?.checkWithoutDigest();
     await this.checkSpace(before.sizeBytes, sizeBytes);
 
@@ -74,7 +74,8 @@ export class Appending {
       content: { ...attributes, sha256, sizeBytes, body: await this.bodyOf(locked, base, before, bytes) },
       prefixes,
       inode,
-      mtimeNs: BigInt(timeMs) * 1_000_000n,
+      // The record must have the time that the volume will store, or the log would look changed.
+      mtimeNs: BigInt(base.hasWholeSeconds ? timeMs - (timeMs % 1000) : timeMs) * 1_000_000n,
       inPlace: { offset: before.sizeBytes, mtimeNs: BigInt.asIntN(64, base.mtimeNs) },
       statLive: () => volume.stat(live).catch(() => undefined),
     };

@@ -24,7 +24,7 @@ export function withFallback(submit: Submit, feature: Feature, contents: Content
   let refusedMs = Number.NEGATIVE_INFINITY;
 
   async function obstacleOf(intent: Intent): Promise<Obstacle | undefined> {
-    if (contents?.rulesOf(intent)?.needsBytes) return { reason: RULE_READS };
+    if (contents?.rulesOf(intent)?.needsOldBytes) return { reason: RULE_READS };
     if (feature.isOn()) return undefined;
     if (performance.now() >= refusedMs + REFUSED_MS) {
       if (await enabling.run(feature.enable)) return undefined;
@@ -35,7 +35,7 @@ export function withFallback(submit: Submit, feature: Feature, contents: Content
 
   const append: Submit = async (wanted, onBegin) => {
     const asked = wanted.intents[0] as Intent;
-    const { inPlace: _, ...plain } = asked;
+    const { inPlace: _, ...plain } = { ...asked, isLog: true as const };
     let obstacle = await obstacleOf(asked).catch((error: unknown) => Promise.reject(toClientError(error)));
     for (let attempt = 1; ; attempt++)
       try {

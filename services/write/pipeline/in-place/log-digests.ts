@@ -67,6 +67,12 @@ export class LogDigests {
     return hash.copy();
   }
 
+  /** Notes the state at the end of a revision that is about to follow the one that `of` was last asked for. */
+  advance(path: FilePath, hash: Hash, sizeBytes: number): void {
+    const known = this.known.get(path);
+    if (known) this.known.set(path, { ...known, hash: hash.copy(), sizeBytes });
+  }
+
   private async resume({ hash, sizeBytes }: Known, { live, content }: Log, signal: AbortSignal) {
     const { body } = content;
     const missingBytes = content.sizeBytes - sizeBytes;

@@ -1,0 +1,18 @@
+import type { FileMetadata } from "../../../model/attributes/file-metadata.js";
+import { NO_XATTRS } from "../../../model/attributes/xattrs.js";
+import { contentAt } from "../../../model/record.js";
+import type { Head, Heads } from "../../../storage/protocol/heads.js";
+
+const OWNER_WRITES = 0o200;
+
+/**
+ * The mode, owner, ACL and label of the file that was last at a path, for the log that follows it. `head` is the change
+ * that took the file away, or its last change if another program did that.
+ */
+export async function lastRightsOf(heads: Heads, { change }: Head): Promise<FileMetadata | undefined> {
+  const last = change.content ?? contentAt(change, change.revision - 1) ?? (await heads.before(change))?.change.content;
+  if (!last || last.link) return undefined;
+  const { mode, owner, acl, systemXattrs } = last;
+  // A log that was made read-only for its rotation must not block the next line.
+  return { mode: mode | OWNER_WRITES, specialBits: 0, owner, acl, systemXattrs, xattrs: NO_XATTRS };
+}
