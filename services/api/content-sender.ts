@@ -1,4 +1,3 @@
-import assert from "node:assert/strict";
 import { createHash, type Hash, hash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
@@ -11,19 +10,19 @@ import {
 } from "#gen/common_pb.js";
 import { awaitMemory } from "../access/call-memory.js";
 import { OWN_WORK } from "../access/shares.js";
-import { LinkRevisionError, meaningOf, RevisionCorruptError } from "../errors/index.js";
+import { LinkRevisionError, RevisionCorruptError } from "../errors/index.js";
 import { SELINUX, selinuxTypeOf } from "../model/attributes/xattrs.js";
 import { sameBytes } from "../model/content.js";
-import type { FileInfo, RevisionInfo } from "../model/file-info.js";
+import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/paths/path.js";
 import { spelled } from "../model/paths/spelling.js";
 import { spend } from "../model/spent-buffers.js";
 import type { Files } from "../read/query/files.js";
+import { ChangedDuringReadError, LiveBytes } from "../read/query/live-bytes.js";
 import type { Revisions } from "../read/query/revisions.js";
 import type { Export } from "../restore/tar/exports.js";
-import { ContentCorruptError, readHandle, type Store } from "../storage/objects/store.js";
+import { ContentCorruptError, type Store } from "../storage/objects/store.js";
 import type { Ownership } from "../volume/default-ownership.js";
-import { codeOf, type Handle } from "../volume/volume.js";
 import type { Several } from "./grpc/answer-stream.js";
 import { canonicalPath, checkPosition, refuse } from "./grpc/fields.js";
 import { toFileInfo, toRevision } from "./grpc/messages.js";
@@ -102,48 +101,23 @@ export class ContentSender {
   }
 
   private async *opened(range: Range): AsyncGenerator<DownloadMessage> {
-    const { handle, info } = await this.files.open(range.path);
-    await using open = handle;
+    const { files, revisions, store } = this;
+    const file = await files.open(range.path);
+    await using _open = file.handle;
+    const { info } = file;
     const [from, to] = within(range, info.sizeBytes);
     yield this.headerOf({
       file: toFileInfo(this.volumeName, info),
       offset: BigInt(from),
       sizeBytes: BigInt(to - from),
     });
-    const digest = from === 0 && to === info.sizeBytes ? createHash("sha256") : undefined;
-    const sentBytes = yield* chunksOf(this.bytesOf(open, info, from, to), [from, to], range.call, digest);
-    const sha256 = digest?.digest();
-    // The file's metadata matches its newest revision but its bytes do not: it is corrupt on disk.
-    if (sha256 && info.sha256 && !sameBytes(sha256, info.sha256))
-      throw new RevisionCorruptError({ path: range.path, revision: info.revision, where: "live file" });
-    yield trailerOf(sentBytes, sha256);
-  }
-
-  /**
-   * Reads an open live file. On a network file system, the handle may go stale if the file is replaced during the read.
-   * The file may also end early: another program truncates it, or this host has cached its size from before an append.
-   * The remaining bytes are then read from the same revision in the store.
-   */
-  private async *bytesOf(open: Handle, info: FileInfo, from: number, to: number): AsyncGenerator<Uint8Array> {
-    let at = from;
-    try {
-      for await (const data of readHandle(open, from, to)) {
-        yield data;
-        at += data.length;
-      }
-    } catch (error) {
-      if (info.revision === 0 || meaningOf(codeOf(error) ?? "") !== "disconnected") throw error;
-    }
-    if (at === to || info.revision === 0) return;
-    const { path, revision } = info;
-    const { content } = await this.revisions.find(path as FilePath, revision);
-    assert(content, "a file that is a revision has a content");
-    try {
-      yield* this.store.read(content, at, to - at);
-    } catch (error) {
-      if (!(error instanceof ContentCorruptError)) throw error;
-      throw new RevisionCorruptError({ path, revision, where: error.where }, error);
-    }
+    const isWhole = to - from === info.sizeBytes;
+    const digest = isWhole && !info.sha256 ? createHash("sha256") : undefined;
+    const bytes = new LiveBytes({ files, revisions, store }, file, from, to);
+    const sentBytes = yield* chunksOf(bytes, [from, to], range.call, digest);
+    // Another program has truncated a file that is no revision. Clients would take a short download for damage.
+    if (sentBytes < to - from) throw new ChangedDuringReadError(range.path);
+    yield trailerOf(sentBytes, isWhole ? (info.sha256 ?? digest?.digest()) : undefined);
   }
 
   async *revision(range: Range, revision: number | RevisionInfo): AsyncGenerator<DownloadMessage> {

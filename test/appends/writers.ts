@@ -30,7 +30,11 @@ export class Writers {
   private isStopping = false;
   private readonly done: Promise<unknown>;
 
-  constructor(private readonly cluster: Cluster) {
+  /** One append in `plainEvery` replaces the file. */
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly plainEvery = Number.POSITIVE_INFINITY,
+  ) {
     this.done = Promise.all(this.counts.map((_, writer) => this.write(writer)));
     this.done.catch(() => undefined);
   }
@@ -53,14 +57,15 @@ export class Writers {
     for (let failures = 0; !this.isStopping || failures > 0; ) {
       const { clients } = this.cluster;
       const number = this.counts[writer]!;
-      const options = { inPlace: true, deadlineMs: DEADLINE_MS, requestId: `${writer}-${number}` };
+      const inPlace = (1 + number + 5 * writer) % this.plainEvery !== 0;
+      const options = { inPlace, deadlineMs: DEADLINE_MS, requestId: `${writer}-${number}` };
       try {
         const { result } = await clients[(writer + failures) % clients.length]!.append(
           LOG,
           lineOf(writer, number),
           options,
         );
-        assert.ok(result.inPlace, `the log was replaced: ${result.warnings}`);
+        assert.ok(result.inPlace || !inPlace, `the log was replaced: ${result.warnings}`);
         this.counts[writer] = number + 1;
         failures = 0;
       } catch (error) {

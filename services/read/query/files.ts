@@ -8,12 +8,14 @@ import {
   shownAttributesOf,
   shownRightsOf,
 } from "../../model/attributes/file-metadata.js";
+import { sameBytes } from "../../model/content.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { liveHardLinkId } from "../../model/hard-link.js";
 import { hasContent } from "../../model/link.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { isProven } from "../../storage/journal/unchanged.js";
+import { digestOf } from "../../storage/objects/store.js";
 import { type Baton, type BatonLocation, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
@@ -48,6 +50,17 @@ const SURVEY_PATHS = 125;
 const SURVEY_PARALLEL = 2;
 /** Enough concurrent stats to keep the volume's thread and the event loop busy at the same time. */
 export const PEEK_PARALLEL = 32;
+
+export interface OpenFile {
+  readonly handle: Handle;
+  readonly info: FileInfo;
+  /** The file grows in place on a network volume. */
+  readonly isSharedLog: boolean;
+}
+
+/** Ignores the ctime, which also changes when the open file is renamed or replaced. */
+export const isAsDescribed = (stat: Stat | undefined, info: FileInfo): boolean =>
+  stat?.sizeBytes === info.sizeBytes && stat.mtimeNs === info.mtimeNs;
 
 type OnNewest = (info: FileInfo, stat: Stat) => void;
 
@@ -178,7 +191,7 @@ export class Files {
   }
 
   /** Opens the live file and finds out which revision it is. The caller has to close the handle. */
-  async open(path: FilePath): Promise<{ handle: Handle; info: FileInfo }> {
+  async open(path: FilePath): Promise<OpenFile> {
     let handle: Handle | undefined;
     let isFollowed = false;
     // This host's page cache may not notice what another host appends to a file.
@@ -195,12 +208,29 @@ export class Files {
     };
     try {
       const info = await this.describe(path, open, true, { probesAgain });
-      if (handle && info) return { handle, info };
+      if (handle && info) return { handle, info, isSharedLog: isFollowed };
     } catch (error) {
       await handle?.[Symbol.asyncDispose]();
       asInvalid(path)(error);
     }
     throw new PathNotFoundError({ path });
+  }
+
+  /** Whether the live file, read past the caches, has the size and time of the revision `info`, and other bytes. */
+  async isDamaged(info: FileInfo): Promise<boolean> {
+    const { volume } = this;
+    const path = info.path as FilePath;
+    const compare = async (sha256: Uint8Array): Promise<boolean> => {
+      await volume.refresh(path);
+      await using live = await volume.locate(path);
+      await using file = await volume.openFollowed(live);
+      if (!isAsDescribed(await file.stat(), info) || sameBytes(await digestOf(file, info.sizeBytes), sha256))
+        return false;
+      await volume.refresh(path);
+      return isAsDescribed(await volume.stat(live), info);
+    };
+    if (!info.sha256) return false;
+    return (await unless(["ENOENT", "ENOTDIR", "ESTALE"], compare(info.sha256)).catch(ignoreNotPlain)) ?? false;
   }
 
   /**

@@ -14,13 +14,14 @@ import { typeOfContent } from "../../../model/link.js";
 import { ancestorsOf, type FilePath } from "../../../model/paths/path.js";
 import { leavesNothing } from "../../../model/record.js";
 import type { PackedHead } from "../../../storage/journal/packed.js";
-import { ContentCorruptError, readHandle } from "../../../storage/objects/store.js";
+import { ContentCorruptError } from "../../../storage/objects/store.js";
 import { etagOf, type Head, isDamage, outsideEtagOf } from "../../../storage/protocol/heads.js";
 import { isDenied } from "../../../volume/denied.js";
 import { isStale } from "../../../volume/network/stale-names.js";
 import { ignoreNotPlain, NotPlainError, unless } from "../../../volume/volume.js";
 import { DIRECTORY_INFO, WHOLE_BYTES_MAX } from "../files.js";
 import { isLeftOut } from "../listing.js";
+import { ChangedDuringReadError, LiveBytes } from "../live-bytes.js";
 import type { StateDependencies } from "./dependencies.js";
 import type { StateScope } from "./scope.js";
 
@@ -187,18 +188,18 @@ export class Entries {
     } catch (error) {
       if (!isDamage(error) && !(error instanceof RevisionCorruptError)) throw error;
     }
-    const opened = await retry({ attemptsMax: OPENS_MAX }, isStale, () => this.opened(path, info)).catch(ignoreGone);
+    const changed = (error: unknown) => isStale(error) || error instanceof ChangedDuringReadError;
+    const opened = await retry({ attemptsMax: OPENS_MAX }, changed, () => this.opened(path, info)).catch(ignoreGone);
     return opened ?? { info: undefined };
   }
 
   private async opened(path: FilePath, expected: FileInfo): Promise<Entry> {
-    const { handle, info } = await this.on.files.open(path);
-    await using open = handle;
+    const file = await this.on.files.open(path);
+    await using _open = file.handle;
+    const { info } = file;
     this.found.set(path, { info });
     if (info.sizeBytes > expected.sizeBytes) await this.reserve();
-    const bytes = await joined(readHandle(open, 0, info.sizeBytes), info.sizeBytes);
-    if (info.sha256 && !hasDigest(bytes, info.sha256))
-      throw new RevisionCorruptError({ path, revision: info.revision, where: "live file" });
+    const bytes = await joined(new LiveBytes(this.on, file, 0, info.sizeBytes), info.sizeBytes);
     // Another program may have truncated the file meanwhile.
     return { info: { ...info, sizeBytes: bytes.length }, bytes };
   }
