@@ -153,6 +153,17 @@ func TestTooLargeIsRefusedHere(t *testing.T) {
 	}
 }
 
+func TestStepRefusesInPlace(t *testing.T) {
+	if _, compiles := any(InPlace()).(ChangeOption); compiles {
+		t.Error("Transaction.Append takes InPlace")
+	}
+	_, err := (&script{}).client(t).Transaction(t.Context(), new(Transaction).Write("a", nil, InPlace()))
+	var found *Error
+	if !errors.As(err, &found) || !bytes.Contains([]byte(found.Message), []byte("InPlace in the step of a")) {
+		t.Errorf("found %v", err)
+	}
+}
+
 func TestStepRefusesOptionsOfTheWhole(t *testing.T) {
 	var tx Transaction
 	tx.Write("a", nil, IfRevision(1)).Remove("b", RequestID("mine"))

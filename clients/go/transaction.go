@@ -161,6 +161,9 @@ func stepSettings[O interface{ apply(*settings) }](t *stepFaults, path string, o
 	if s.volume != "" {
 		s.wholeOnly = append(s.wholeOnly, "InVolume")
 	}
+	if s.inPlace && t.refused == "" {
+		t.refused = fmt.Sprintf("must not have InPlace in the step of %s: a transaction replaces its files", path)
+	}
 	if len(s.wholeOnly) > 0 && t.refused == "" {
 		t.refused = fmt.Sprintf("must not have %s in the step of %s: give it to the transaction",
 			strings.Join(s.wholeOnly, ", "), path)

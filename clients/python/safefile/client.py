@@ -227,7 +227,13 @@ class Client(Elections):
         false if the file had to be replaced all the same.
         """
         request = requests.append(self._volume(options), path, data_of(data), mode, options, in_place=in_place)
-        return self._connection.change(self._files.AppendFile, request, options)
+        answer = self._connection.change(self._files.AppendFile, request, options)
+        result = answer.result
+        # A replica that knows the option says why it has replaced the file.
+        if in_place and not (result.in_place or result.validated_only or result.replayed or result.warnings):
+            reason = "an append in place needs a replica of 0.6.0 or later"
+            result.warnings.append(f"{request.path} was written as a new file: {reason}")
+        return answer
 
     def patch(
         self, path: StrPath, edits: Iterable[FileEdit], *, sha256: bytes = b"", **options: Unpack[ChangeOptions]

@@ -18,7 +18,8 @@ export interface AppendOptions extends ChangeOptions {
   readonly mode?: number;
   /**
    * Writes only the new bytes, into the existing file, as a log needs. A program that reads the volume directly may see
-   * their beginning before their end. `result.inPlace` is false if the file had to be replaced all the same.
+   * their beginning before their end. `result.inPlace` is false if the file had to be replaced all the same, and
+   * `result.warnings` says why. A log that is created again gets its last rights, unless `mode` is set.
    */
   readonly inPlace?: boolean;
 }
@@ -72,6 +73,10 @@ export async function append(
     const sha256 = createHash("sha256").update(data).digest();
     return { ...carried, path, data, sha256, inPlace: options.inPlace ?? false, ...mode };
   });
+  const { inPlace, validatedOnly, replayed, warnings } = present(result);
+  // A replica that knows the option says why it has replaced the file.
+  if (options.inPlace && !(inPlace || validatedOnly || replayed) && warnings.length === 0)
+    warnings.push(`${path} was written as a new file: an append in place needs a replica of 0.6.0 or later`);
   return { result: present(result), offset: Number(offset) };
 }
 

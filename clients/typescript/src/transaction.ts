@@ -13,6 +13,7 @@ import {
 } from "./gen/safefile/v1/file_ops_service_pb.js";
 import { type ModifiedTime, updateTimeOf } from "./modified-time.js";
 import { copyOf, moveOf, type TargetOptions } from "./moves.js";
+import { refusal } from "./refusal.js";
 
 /** Options of the whole transaction. Conditions belong to its steps. */
 export type TransactionOptions = Omit<ChangeOptions, keyof Condition>;
@@ -135,6 +136,11 @@ export async function transaction(
 ): Promise<Transacted> {
   const steps = stepsOf(source);
   const { result, items } = await change(FileOpsService.method.executeTransaction, options, (carried) => {
+    // The types lack the option, but they do not stop JavaScript, or options that are shared with `client.append`.
+    if ([options, ...steps].some((each) => "inPlace" in each && each.inPlace)) {
+      const problem = "must not have inPlace: a transaction replaces its files, so append to a log by a separate call";
+      throw refusal("operations", problem, carried.options.requestId);
+    }
     checkSize(stepsBytes(steps), "operations", carried.options);
     return { ...carried, operations: steps.map(operationOf) };
   });
