@@ -1,4 +1,5 @@
 import type { Edit } from "@safefile/client";
+import { type AppendedLines, appendLines } from "./append-lines.js";
 import { changedLine, changeOptions } from "./change.js";
 import type { ChangeFlags } from "./change-flags.js";
 import { type CommandContext, filePath } from "./command-context.js";
@@ -10,26 +11,31 @@ import { readEdits } from "./steps.js";
 
 /** `append PATH [LOCAL]` */
 export async function append(
-  { client, output, signal }: CommandContext,
+  context: CommandContext,
   typed: string,
   local: string,
   options: ChangeFlags & { readonly mode?: number; readonly inPlace?: boolean },
 ): Promise<void> {
-  const { inPlace = false } = options;
+  const { client, output, signal } = context;
+  const { inPlace = false, mode, requestId, ifRevision, etag } = options;
   const path = filePath(typed);
-  const data = await readContent(local, signal);
-  const mode = options.mode === undefined ? {} : { mode: options.mode };
-  const { result, offset } = await client.append(path, data, { ...changeOptions(options), ...mode, inPlace, signal });
-  const line = `${changedLine(path, result)}; ${data.length} bytes were added at ${offset}`;
-  // A replica that knows the option says why it has replaced the file.
-  const isIgnored =
-    inPlace && !(result.inPlace || result.validatedOnly || result.replayed) && result.warnings.length === 0;
-  const warnings = isIgnored
-    ? [`${path} was written as a new file: an append in place needs a replica of 0.6.0 or later`]
-    : result.warnings;
-  const how = inPlace && { inPlace: result.inPlace, warnings };
+  const asked = { ...changeOptions(options), ...(mode !== undefined && { mode }), inPlace };
+  const appendOnce = async (): Promise<AppendedLines> => {
+    const data = await readContent(local, signal);
+    return { ...(await client.append(path, data, { ...asked, signal })), sizeBytes: data.length, appends: 1 };
+  };
+  // A precondition and a request id are about one change.
+  const isOnce = !inPlace || (requestId ?? ifRevision ?? etag) !== undefined;
+  const done = await (isOnce ? appendOnce() : appendLines(context, path, local, asked));
+  if (!done) return await output.result({ path, appends: 0 }, `${path} is unchanged: the input was empty`);
+  const { result, offset, sizeBytes, appends } = done;
+  const line =
+    appends === 1
+      ? `${changedLine(path, result)}; ${sizeBytes} bytes were added at ${offset}`
+      : `${path} is revision ${result.revision?.revision}; ${sizeBytes} bytes were added in ${appends} appends`;
+  const how = inPlace && { inPlace: result.inPlace, warnings: result.warnings, appends };
   await output.result({ ...resultDocument(result), offset, ...how }, line);
-  output.warn(warnings);
+  if (isOnce) output.warn(result.warnings);
 }
 
 /** `patch PATH [EDITS]` */

@@ -4,7 +4,7 @@ import { sourceName, withSource } from "./local-source.js";
 import { textOf } from "./text.js";
 
 /** The service's limit on the content of one append, patch or transaction. */
-const CONTENT_BYTES_MAX = 1024 * 1024;
+export const CONTENT_BYTES_MAX = 1024 * 1024;
 /** The size limit of a JSON input document: enough for CONTENT_BYTES_MAX in base64, plus the paths. */
 const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 

@@ -114,9 +114,9 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .description("make an earlier revision the live file again, as `restore --revision` does")
     .action(connected(change.rollback));
   changing(program.command("append <path> [local]"))
-    .description("add a local file or stdin (-, the default) at the end; at most 1 MiB")
+    .description("add a local file or stdin (-, the default) at the end; at most 1 MiB, except with --in-place")
     .option("--mode <octal>", "permission bits of a new file", octal)
-    .option("--in-place", "write only the new bytes, into the existing file, as a log needs")
+    .option("--in-place", "write only the new bytes, into the existing file, as a log needs; sends lines as they come")
     .action(
       connected((context, path: string, local: string | undefined, options) =>
         edit.append(context, path, local ?? "-", options),

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { linkSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { after, before, test } from "node:test";
+import { until } from "../../services/model/async/waiting.js";
+import { runHere } from "../clients/in-process.js";
+import { Cleanup, endWithParent } from "../support/cleanup.js";
+import { MAIN, NODE, tempDir } from "../support/cli.js";
+import { startWorld, type World } from "../support/world.js";
+import { writeRules } from "../write/content-rules/ruled.js";
+
+const cleanup = new Cleanup();
+let world: World;
+let directory: string;
+before(async () => {
+  directory = await tempDir(cleanup);
+  const rules = [{ name: "text", paths: ["logs"], format: "utf-8" }];
+  const file = await writeRules(directory, { "rules.yaml": { rules } });
+  world = await startWorld(cleanup, { SAFEFILE_CONTENT_RULES_FILE: file });
+});
+after(() => cleanup.end());
+
+const inPlace = { inPlace: true };
+const LINES = Array.from({ length: 150_000 }, (_, at) => `€ ${at}\n`).join("");
+const at = (path: string) => `${world.volume}/${path}`;
+const textOf = (path: string) => readFileSync(at(path), "utf8");
+
+function append(path: string, input: string, ...flags: string[]) {
+  writeFileSync(`${directory}/input`, input);
+  const env = { SAFEFILE_ADDRESS: world.replica.address };
+  return runHere(["append", "--in-place", path, `${directory}/input`, ...flags], env);
+}
+
+test("a rule for UTF-8 judges the added bytes, and the log keeps its inode", async () => {
+  const { client } = world;
+  await client.write("logs/ruled", "");
+  writeFileSync(at("logs/ruled"), "\0\n");
+  const { ino } = statSync(at("logs/ruled"));
+  for (const validateOnly of [true, false]) {
+    await client.append("logs/ruled", "é\n", { ...inPlace, validateOnly });
+    const refused = client.append("logs/ruled", Buffer.of(0x61, 0xc3), { ...inPlace, validateOnly });
+    await assert.rejects(refused, { reason: "CONTENT_REJECTED", message: /added bytes, byte 0xC3 at offset 1/ });
+  }
+  assert.deepEqual([textOf("logs/ruled"), statSync(at("logs/ruled")).ino], ["\0\né\n", ino]);
+});
+
+test("a transaction refuses inPlace", async () => {
+  const step = { action: "append", path: "logs/none", data: "a\n" } as const;
+  const refusal = { reason: "ARGUMENT_INVALID", outcome: "NOT_COMMITTED", message: /inPlace/ };
+  await assert.rejects(world.client.transaction([{ ...step, ...inPlace }]), refusal);
+  await assert.rejects(world.client.transaction([step], inPlace as object), refusal);
+});
+
+test("the command appends input of any length, and prints a warning once", async () => {
+  await world.client.write("logs/long", "");
+  linkSync(at("logs/long"), at("logs/second-name"));
+  const { code, stderr } = await append("logs/long", LINES);
+  assert.deepEqual([code, stderr.match(/second hard link/g)?.length], [0, 1], stderr);
+  assert.equal((await append("logs/long", "")).code, 0);
+  assert.ok(textOf("logs/long") === LINES);
+});
+
+test("a small input is one revision, and a call with a condition or request id is never split", async () => {
+  for (const flag of ["--request-id=a", "--if-revision=0", "--etag=a"])
+    assert.match((await append("logs/one", LINES, flag)).stderr, /more than 1048576 bytes/);
+  assert.match((await append("logs/one", "a\nb\nc")).stdout, /revision 1; 5 bytes were added at 0/);
+});
+
+test("a failure says how much of the input is in the log", async () => {
+  const { code, stderr } = await append("logs/part", `${LINES}\0\n`);
+  assert.equal(code, 1);
+  assert.match(stderr, new RegExp(`first ${statSync(at("logs/part")).size} bytes .*CONTENT_REJECTED`));
+});
+
+test("whole lines of a running program reach the log", async (t) => {
+  await world.client.write("logs/piped", "");
+  const args = [MAIN, "append", "--in-place", "logs/piped", "--address", world.replica.address];
+  const command = spawn(NODE, args, { stdio: ["pipe", "ignore", "inherit"] });
+  endWithParent(command);
+  t.after(() => command.kill("SIGKILL"));
+  const closed = once(command, "close");
+  command.stdin.write("one\ntw");
+  assert.ok(await until({ msMax: 60_000, pauseMs: 50 }, () => textOf("logs/piped") === "one\n"));
+  await world.client.append("logs/piped", "other\n", inPlace);
+  command.stdin.end("o\nend");
+  assert.deepEqual([await closed, textOf("logs/piped")], [[0, null], "one\nother\ntwo\nend"]);
+});
