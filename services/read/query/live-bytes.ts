@@ -24,7 +24,7 @@ export class ChangedDuringReadError extends ValidationError {
 /**
  * One read of an open live file. An open file is no snapshot: other programs truncate and write it, and a network
  * client caches its size and pages. So the file supplies its revision only while it has that revision's size and time,
- * and the store supplies the rest. Wrong bytes count as damage only if a second read of the unchanged file confirms them.
+ * and the store supplies the rest. Wrong bytes are damage only if a second read of the unchanged file confirms them.
  */
 export class LiveBytes {
   private readonly path: FilePath;
@@ -88,7 +88,7 @@ export class LiveBytes {
     try {
       const { content, record } = await revisions.find(this.path, revision);
       if (!content || record.operation !== operation) return;
-      // The store checks a whole object, and one without block checksums, only after it has yielded the bytes. Taking one
+      // The store checks a whole object, and one without block checksums, only after it has yielded it. Taking one
       // byte first makes the rest a range, and finds damage in the latter kind in time.
       yield await buffer(store.read(content, this.position, 1));
       if (this.position < this.to) yield* store.read(content, this.position, this.to - this.position);

@@ -20,7 +20,7 @@ export interface ExternalDelta {
 }
 
 /**
- * Backs up a log to which another program has added lines, as a delta against the head. It reads the whole file, because
+ * Backs up a log to which another program has added lines, as a delta against the head. It reads all of it, because
  * only the digest proves that the older lines are unchanged.
  */
 export class ExternalDeltas {
