@@ -153,8 +153,8 @@ export interface Intent {
   readonly inPlace?: true;
   /** For an append in place that has to make a new file. Without `mode`, a missing file gets its last rights again. */
   readonly isLog?: true;
-  /** For an append that could not be made in place after this operation. After any other, it tries that again. */
-  readonly replacesOnly?: OperationId | undefined;
+  /** For an append that could not be made in place in this inode, or found no file (0). Any other file it tries anew. */
+  readonly replacesOnly?: bigint | undefined;
   /** The path must hold nothing, as with `ifRevision` 0. */
   readonly createOnly?: boolean;
   readonly precondition: Precondition;

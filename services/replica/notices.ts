@@ -11,7 +11,7 @@ import { andMore } from "../monitoring/incidents/incident.js";
 import { type IncidentLimits, Incidents } from "../monitoring/incidents/incidents.js";
 import type { Ledger } from "../monitoring/incidents/ledger.js";
 import { volumeError } from "../storage/protocol/client-error.js";
-import { DoubtError, SetAsideError } from "../storage/protocol/found.js";
+import { DoubtError, OutsideChangeError } from "../storage/protocol/found.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import type { Replayed } from "../storage/recovery/replay.js";
 import { isFreeing } from "../write/pipeline/freeing.js";
@@ -75,7 +75,7 @@ export class Notices {
   /** Records the failure of a call, or of work in the background. */
   failed(error: unknown, traceId = "", subject = ""): void {
     if (error instanceof DoubtError) {
-      const kind = error instanceof SetAsideError ? "EXTERNAL_CHANGE" : "CORRUPTION";
+      const kind = error instanceof OutsideChangeError ? "EXTERNAL_CHANGE" : "CORRUPTION";
       this.incidents.report({ kind, message: error.message });
     }
     if (error instanceof ManifestLostError) {

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { constants } from "node:fs";
 import { allOf } from "../model/async/each.js";
 import { allowedForOwner, hasExtendedAttributes } from "../model/attributes/file-metadata.js";
@@ -6,7 +7,18 @@ import type { FileCalls } from "./calls.js";
 import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
 import { copyFile, fdatasync, ftruncate, setModeAndOwner, setOwner, some, writev } from "./pool.js";
-import { type Attributes, DurabilityError, type Handle, type Inspected, type Name, type Stat } from "./volume.js";
+import { awaitWrites } from "./scan/untouched.js";
+import { mappedWrite } from "./thread/thread.js";
+import {
+  type Attributes,
+  DurabilityError,
+  type FencedWrite,
+  type Handle,
+  type Inspected,
+  type Name,
+  type Stat,
+  type WriteOutcome,
+} from "./volume.js";
 import { earlyWritesOf, lateWritesOf, modeAfter, writeXattrs } from "./xattr-writes.js";
 
 const CLOSED = -1;
@@ -72,6 +84,29 @@ export class PosixHandle implements Handle {
     if (bytesWritten === sizeBytes) return;
     // After a short write, join the buffers and write the remaining bytes.
     await this.write(Buffer.concat(buffers).subarray(bytesWritten), position + bytesWritten);
+  }
+
+  async append(bytes: Uint8Array): Promise<number> {
+    // A file server learns of O_APPEND only from an open.
+    const flags = constants.O_WRONLY | constants.O_APPEND | constants.O_DSYNC;
+    const fd = await this.calls.open(`/proc/self/fd/${this.fd}`, flags);
+    try {
+      return some(await this.calls.write(fd, bytes, 0));
+    } finally {
+      await release(this.calls, fd);
+    }
+  }
+
+  async writeFrom({ source, live, ...range }: FencedWrite): Promise<WriteOutcome> {
+    assert(source instanceof PosixHandle);
+    const outcome = await this.writing(mappedWrite({ ...range, target: this.fd, source: source.fd, at: live.at }));
+    return typeof outcome === "number" ? some(outcome) : outcome;
+  }
+
+  async awaitWrites(): Promise<void> {
+    await awaitWrites(this.fd);
+    // On XFS it is a read that waits.
+    await this.read(Buffer.alloc(1), 0);
   }
 
   async read(into: Uint8Array, position: number): Promise<number> {

@@ -134,11 +134,35 @@ export interface Examined {
   readonly sha256: Uint8Array | undefined;
 }
 
+/** A write into a live file of a local volume, which any process can stop by truncating `source`. */
+export interface FencedWrite {
+  readonly source: Handle;
+  /** The range of `source` to write. */
+  readonly from: number;
+  readonly to: number;
+  /** Undefined writes at the end of the file, with O_APPEND. */
+  readonly position: number | undefined;
+  /** The name that the file must still have. */
+  readonly live: Name;
+}
+
+/**
+ * The number of bytes written, or why none were. It is "changed" if the file has lost its name, ends before `position`,
+ * or has bytes there that are neither those of the source nor zeros.
+ */
+export type WriteOutcome = number | "fenced" | "changed";
+
 export interface Handle extends AsyncDisposable {
   /** Writes all of `bytes` at `position`. */
   write(bytes: Uint8Array, position: number): Promise<void>;
   /** Writes all of the buffers, one after the other, from `position` on. */
   writeAll(buffers: Uint8Array[], position: number): Promise<void>;
+  /** Makes one write with O_APPEND and O_DSYNC, and returns the number of bytes written. */
+  append(bytes: Uint8Array): Promise<number>;
+  /** Makes one write. */
+  writeFrom(write: FencedWrite): Promise<WriteOutcome>;
+  /** Waits for the writes to this file that are in progress on this host. */
+  awaitWrites(): Promise<void>;
   /** Reads until `into` is full or the file ends; returns the number of bytes read. */
   read(into: Uint8Array, position: number): Promise<number>;
   /** Sets permission bits, modification time, owner and extended attributes. */

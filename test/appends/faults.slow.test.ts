@@ -1,15 +1,5 @@
 import assert from "node:assert/strict";
-import {
-  appendFileSync,
-  existsSync,
-  globSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  truncateSync,
-  utimesSync,
-  writeFileSync,
-} from "node:fs";
+import { globSync, readFileSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { snap, textIn } from "../history/snapshots/fixture.js";
 import { findingsOf } from "../integrity/verify/store.js";
@@ -25,11 +15,11 @@ for (const truncates of [false, true])
   test(`I3: a publisher that wakes late changes nothing${truncates ? ", also after a truncation" : ""}`, async (t) => {
     const { world, core, hook, file, text } = await withLog(t);
     const other = await world.core();
-    hook.write = async (handle, bytes, position) => {
+    hook.write = async (write) => {
       await appendUnleased(other, "second\n");
       if (truncates) truncateSync(file, START.length);
       await appendUnleased(other, "third\n");
-      await handle.write(bytes, position);
+      return await write();
     };
     assert.equal((await append(core, "first\n")).unpublished, undefined);
     const expected = `${START}${truncates ? "" : "first\nsecond\n"}third\n`;
@@ -40,8 +30,7 @@ for (const truncates of [false, true])
 test("I5, I11: a group that meets a full volume waits, is whole in a snapshot, and is finished from the packs", async (t) => {
   const { world, core, hook, text, inode } = await withLog(t);
   const before = inode();
-  hook.write = (file, bytes, position) =>
-    file.write(bytes.subarray(0, 1), position).then(() => Promise.reject(ioError("ENOSPC")));
+  hook.write = (write) => write(1).then(() => Promise.reject(ioError("ENOSPC")));
   const specs = ["ab", "cd"].map((line) => ({ intents: [inPlace(line)], requestId: line }));
   for (const receipt of await Promise.all(await queued(core, specs))) assert.ok(receipt.unpublished);
   assert.ok((await append(core, "ab", "ab")).unpublished);
@@ -55,28 +44,6 @@ test("I5, I11: a group that meets a full volume waits, is whole in a snapshot, a
   assert.deepEqual([text(), inode()], [`${START}abcde`, before]);
   assert.equal((await historyOf(other)).length, 4);
   assert.deepEqual(await findingsOf(other), []);
-});
-
-test("I4: what another program writes after the commit point is kept, and the append is published whole", async (t) => {
-  const { world, core, hook, file, text } = await withLog(t);
-  const programs = [
-    () => appendFileSync(file, "of another program\n"),
-    () => truncateSync(file, 5),
-    () => writeFileSync(file, "X", { flag: "r+" }),
-    () => rmSync(file),
-  ];
-  for (const program of programs) {
-    const expected = `${text()}line\n`;
-    hook.write = () => Promise.reject(ioError("ENOSPC"));
-    const { operation } = await append(core, "line\n");
-    program();
-    const theirs = existsSync(file) && text();
-    hook.write = undefined;
-    assert.equal(await core.resolver.publishAll(operation, true), undefined);
-    assert.equal(text(), expected);
-    const found = globSync(`${world.root}/.safefile/found/*`).map((name) => readFileSync(name, "utf8"));
-    assert.ok(!theirs || found.includes(theirs));
-  }
 });
 
 test("I3: the time that a late publisher sets during a comparison is no change from outside", async (t) => {
@@ -102,23 +69,6 @@ test("I3: a capture that has read a log before an append was published does not 
   assert.equal(await textIn(core, await snap(core, "s"), LOG), `${START}one\ntwo\n`);
   assert.equal((await historyOf(core)).length, 3);
 });
-
-for (const creates of [false, true])
-  test(`a log that another program rotates during an append repeats no line; create: ${creates}`, async (t) => {
-    const { core, file, text } = await withLog(t);
-    const publishAll = core.resolver.publishAll.bind(core.resolver);
-    const rotating: typeof publishAll = (...values) => {
-      renameSync(file, `${file}.1`);
-      if (creates) writeFileSync(file, "");
-      return publishAll(...values);
-    };
-    await append(core, "one\n");
-    t.mock.method(core.resolver, "publishAll", rotating, { times: 1 });
-    await append(core, "two\n");
-    await append(core, "three\n");
-    assert.deepEqual([readFileSync(`${file}.1`, "utf8"), text()], [`${START}one\ntwo\n`, "three\n"]);
-    assert.deepEqual(await findingsOf(core), []);
-  });
 
 test("beside an older replica, an append replaces the file", async (t) => {
   const { world, core } = await withLog(t, { features: [] });

@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import type { TestContext } from "node:test";
 import type { Intent } from "../../services/model/operation-request.js";
-import type { Handle } from "../../services/volume/volume.js";
+import type { Handle, WriteOutcome } from "../../services/volume/volume.js";
 import { type Core, type CoreOptions, type Tamper, World } from "../support/core.js";
 import { LOG, toAppend } from "../write/pipeline/queued.js";
 
@@ -31,14 +31,20 @@ export function appendUnleased(core: Core, line: string) {
   });
 }
 
+/** Makes the write, or only that of its first `sizeBytes`. */
+type Write = (sizeBytes?: number) => Promise<WriteOutcome>;
+
 /** Lets a test act in the place of each write into a live file. */
 export function hookedWrites() {
-  const hook: { write?: ((file: Handle, bytes: Uint8Array, position: number) => Promise<void>) | undefined } = {};
+  const hook: { write?: ((write: Write) => Promise<WriteOutcome>) | undefined } = {};
   const tamper: Tamper = {
     openWrite: async (real, name) => {
       const file = await real.openWrite(name);
-      const write: Handle["write"] = (...values) => hook.write?.(file, ...values) ?? file.write(...values);
-      return "path" in name ? Object.assign(Object.create(file), { write }) : file;
+      const writeFrom: Handle["writeFrom"] = (what) => {
+        const write: Write = (sizeBytes) => file.writeFrom(sizeBytes ? { ...what, to: what.from + sizeBytes } : what);
+        return hook.write?.(write) ?? write();
+      };
+      return "path" in name ? Object.assign(Object.create(file), { writeFrom }) : file;
     },
   };
   return { hook, tamper };

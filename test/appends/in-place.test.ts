@@ -40,7 +40,7 @@ test("an append replaces the file only where in place is not safe, and says why"
   await check();
   truncateSync(file);
   await core.captures.capture({ tree: "" });
-  await check(/truncated/);
+  await check();
   chmodSync(file, 0o4755);
   await check(/special mode bit/);
   rmSync(file);
@@ -59,14 +59,13 @@ test("of many appends that find no file, one creates it and the others keep it",
 test("I2: a reader of the service gets a whole revision while an append is being written", async (t) => {
   const { core, hook } = await withLog(t);
   const seen: number[][] = [];
-  hook.write = async (file, bytes, position) => {
-    for (const end of [1, 3, 4]) {
-      await file.write(bytes.subarray(0, end), position);
-      const { handle, info } = await core.files.open(LOG);
-      await handle[Symbol.asyncDispose]();
-      seen.push([info.revision, info.sizeBytes - START.length]);
-    }
+  hook.write = async (write) => {
+    const written = await write(1);
+    const { handle, info } = await core.files.open(LOG);
+    await handle[Symbol.asyncDispose]();
+    seen.push([info.revision, info.sizeBytes - START.length]);
+    return written;
   };
   await Promise.all(await queued(core, ["ab", "cd"].map(inPlace)));
-  assert.deepEqual(seen.map(String), ["1,0", "1,0", "3,4"]);
+  assert.deepEqual(seen.map(String), ["1,0", "1,0", "1,0", "3,4"]);
 });

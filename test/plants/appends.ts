@@ -12,10 +12,10 @@ export const APPEND_PLANTS: readonly Plant[] = [
   },
   {
     suite: "late publishers",
-    name: "an append in place goes into a truncated file",
-    file: "services/write/pipeline/in-place/appending.js",
-    text: "this.hasKeptAppends(base, before, file, plan.operation.signal)",
-    planted: "true",
+    name: "a publisher removes the payload of another without a truncation",
+    file: "services/storage/protocol/payloads.js",
+    text: "await file?.truncate(0);",
+    planted: "",
     says: /I3: a late publisher/,
   },
 ];

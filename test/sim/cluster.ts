@@ -308,8 +308,13 @@ export class Simulation {
     this.disk.onLiveWrite = checking((write) => {
       this.count("written in place");
       // A replay publishes without a name in committed/.
-      this.liveWrites.see(write, this.boots > 1 || this.disk.walk(this.disk.control, ["committed"]).entries.size > 0);
+      const mayBeCommitted = this.boots > 1 || this.disk.walk(this.disk.control, ["committed"]).entries.size > 0;
+      this.liveWrites.see(write, mayBeCommitted, this.ledger.touched.has(write.path));
     });
+    // An append to a file that another program has just put there is no revision, but a change from outside.
+    this.disk.onLiveWritten = ({ path, content }) => {
+      if (this.ledger.touched.has(path)) this.ledger.fromOutside(path, content);
+    };
     this.disk.onControlChange = checking((place) => this.batons.see(place));
   }
 
@@ -323,15 +328,16 @@ export class Simulation {
     const content = textOf(after);
     assert(content !== undefined, `I2: ${path} became a directory`);
     this.note(`live ${path} is ${content.slice(0, 20)} from ${source}`);
+    if (/\/c[^/]+$/.test(source ?? "")) {
+      this.count("removed log created again");
+      assert(!before && content === "" && this.ledger.wasOutside(path), `I3: an append in place has replaced ${path}`);
+      this.ledger.fromOutside(path, content);
+      return;
+    }
     assert(this.ledger.isWhole(path, content), `I2: ${path} holds what nobody asked for: ${content.slice(0, 60)}`);
     const operation = (source ?? "").split("/").find(isOperationId);
-    if (operation && !before && this.kind === "network" && source?.includes("/staging/"))
+    if (operation && !before && (this.kind === "network" || this.logs) && source?.includes("/staging/"))
       this.ledger.linked.add(operation);
-    // Each publisher of an append in place may bring its own copy.
-    if (operation && /\/c[^/]+$/.test(source ?? "")) {
-      this.count("append in place published by a copy");
-      if (this.ledger.isLastPublished(path, operation)) return;
-    }
     // The file of a move takes the place of its copy, unless a later change has come between.
     if (operation && source?.endsWith("/x")) {
       this.count("moved file followed its copy");

@@ -43,6 +43,7 @@ export class FakeDisk {
   isFull = false;
   onLiveChange: (change: LiveChange) => void = () => undefined;
   onLiveWrite: (write: LiveWrite) => void = () => undefined;
+  onLiveWritten: (file: { path: string; content: string }) => void = () => undefined;
   /** The owner of new files. */
   uid = ROOT_RIGHTS.uid;
   /** Called for each name below `.safefile/` that a call has made or removed. */

@@ -1,5 +1,13 @@
 import { createHash } from "node:crypto";
-import type { Attributes, Handle, Inspected, Name, Stat } from "../../services/volume/volume.js";
+import type {
+  Attributes,
+  FencedWrite,
+  Handle,
+  Inspected,
+  Name,
+  Stat,
+  WriteOutcome,
+} from "../../services/volume/volume.js";
 import { type FakeDisk, failure } from "./fake-disk.js";
 import type { FakeVolume } from "./fake-volume.js";
 import { FileInode, type Inode, LinkInode } from "./inode.js";
@@ -39,6 +47,7 @@ export class FakeHandle implements Handle {
     return this.volume.step("write", this.name, () => {
       if (!this.isWritable) throw failure("EBADF", "write");
       change();
+      if (this.appends) this.disk.onLiveWritten({ path: this.name, content: this.inode.content.toString() });
       this.inode.mtimeNs = this.disk.nowNs();
       this.inode.ctimeNs = this.inode.mtimeNs;
     });
@@ -59,12 +68,42 @@ export class FakeHandle implements Handle {
   private async writeInHalves(bytes: Uint8Array, position: number): Promise<void> {
     const half = bytes.length >> 1;
     await this.writing(() => {
-      const text = Buffer.from(bytes).toString();
-      if (this.inode.links > 0)
-        this.disk.onLiveWrite({ path: this.name, before: this.inode.content.toString(), position, text });
+      this.announce(bytes, position);
       this.put(bytes.subarray(0, half), position);
     });
     await this.writing(() => this.put(bytes.subarray(half), position + half));
+  }
+
+  async append(bytes: Uint8Array): Promise<number> {
+    await this.writing(() => {
+      this.announce(bytes, this.inode.content.length);
+      this.put(bytes, this.inode.content.length);
+    });
+    return bytes.length;
+  }
+
+  /** A fence can come between the pages of one write, too. */
+  async writeFrom({ source, from, to, position, live }: FencedWrite): Promise<WriteOutcome> {
+    if ((await this.volume.stat(live))?.inode !== this.inode.number) return "changed";
+    const payload = (source as FakeHandle).inode;
+    let done = 0;
+    for (const end of [(from + to + 1) >> 1, to])
+      await this.writing(() => {
+        if (payload.content.length < to) return;
+        const at = position === undefined ? this.inode.content.length : position + done;
+        if (done === 0) this.announce(payload.content.subarray(from, to), at);
+        this.put(payload.content.subarray(from + done, end), at);
+        done = end - from;
+      });
+    return done || "fenced";
+  }
+
+  async awaitWrites(): Promise<void> {}
+
+  private announce(bytes: Uint8Array, position: number): void {
+    const text = Buffer.from(bytes).toString();
+    if (this.inode.links > 0)
+      this.disk.onLiveWrite({ path: this.name, before: this.inode.content.toString(), position, text });
   }
 
   writeAll(buffers: Uint8Array[], position: number): Promise<void> {

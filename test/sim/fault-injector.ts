@@ -205,7 +205,7 @@ export class FaultInjector {
       const isLink = (this.world.format === 3 || this.world.compacts) && this.world.chance(0.2);
       const content = `${isLink ? LINK : ""}outside ${this.world.scheduler.steps} ${"o".repeat(Math.floor(this.world.random() * 600))}`;
       this.world.ledger.fromOutside(path, content);
-      // Nothing is promised of a file that another program rewrites during the write of an append in place.
+      // The fake disk has no lock that keeps this write out of the middle of an append in place.
       if (!isLink && found instanceof FileInode && found.appenders === 0 && this.world.chance(0.3)) {
         if (this.world.moves) this.world.ledger.inPlace.add(content);
         found.resize(0);

@@ -42,7 +42,7 @@ import { Attempt } from "../../storage/protocol/attempt.js";
 import { Clock, type ClockReport } from "../../storage/protocol/clock.js";
 import { Fence } from "../../storage/protocol/fence.js";
 import { layoutOf } from "../../storage/protocol/format.js";
-import { DoubtError, SetAsideError } from "../../storage/protocol/found.js";
+import { DoubtError, OutsideChangeError, SetAsideError } from "../../storage/protocol/found.js";
 import { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Part } from "../../storage/protocol/part.js";
 import { stagedNameIn } from "../../storage/protocol/staging.js";
@@ -157,7 +157,9 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       listener.warn(
         error instanceof SetAsideError
           ? "files were moved to found/"
-          : "a part of the history is damaged; the rest stays in use",
+          : error instanceof OutsideChangeError
+            ? "another program has changed a log during an append"
+            : "a part of the history is damaged; the rest stays in use",
         error,
       ),
     onRescue: (name) => {
@@ -239,7 +241,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   });
   const deltas = new ExternalDeltas(volume, store, digests, config, () => tryFeature(historyParts, "externalDeltas"));
   const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config, deltas);
-  const appending = new Appending(volume, store, heads, digests, config, contents);
+  const appending = new Appending(volume, store, digests, config, contents);
   const execute = new Execute(volume, store, config, contents, appending);
   const verify = new Verify(volume, contents);
   const clock = new Clock(

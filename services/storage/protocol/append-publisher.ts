@@ -1,27 +1,20 @@
+import { randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
-import { ulid } from "ulid";
 import { RevisionCorruptError } from "../../errors/index.js";
 import { until } from "../../model/async/waiting.js";
-import { sameBytes } from "../../model/content.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
-import { appendWithHoles } from "../../volume/holes.js";
-import {
-  codeOf,
-  type Handle,
-  ignoreNotPlain,
-  NotPlainError,
-  succeeded,
-  unless,
-  type Volume,
-} from "../../volume/volume.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
+import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
+import { membersOf } from "../journal/members.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
-import { extendFile, extendRenamed, type InPlaceChange, isInPlace } from "./extend-file.js";
+import { type Extension, extendFile, type InPlaceChange, isInPlace } from "./extend-file.js";
 import { ignoreDamage } from "./heads.js";
-import { committedName, removeTree } from "./names.js";
-import { OutsideFiles } from "./outside-files.js";
-import { remedyOf } from "./remedy.js";
+import { identityOf } from "./incarnation.js";
+import { committedName } from "./names.js";
+import { addPayload, fencePayloads, type Payload, stagePayload } from "./payloads.js";
+import { logRemedyOf } from "./remedy.js";
 import { UnpublishedError } from "./unpublished.js";
 
 /**
@@ -29,38 +22,37 @@ import { UnpublishedError } from "./unpublished.js";
  */
 const OWNER_MS = 1_000;
 const REMOVALS_MAX = 16;
+/** How often a publisher begins again that others have fenced. It waits longer each time. */
+const ATTEMPTS_MAX = 8;
 const COMPARED_MAX = 1_000;
 
 /**
- * Publishes appends in place (docs/internals/appends.md). Such an append commits by renaming an empty directory to
+ * Publishes appends in place (docs/internals/appends.md). Such an append commits by renaming its staged directory to
  * `committed/<op>`, its marker. While the marker exists, the live file may lack the new bytes, and no later change of
  * the path begins. Any replica may publish at any time, and repeat that.
  */
 export class AppendPublisher {
-  private readonly outside: OutsideFiles;
   /** Appends whose files were compared. One that waits for space is retried at each heartbeat. */
   private readonly compared = new LRUCache<OperationId, true>({ max: COMPARED_MAX });
-  /** The files that this replica's running appends have found at their paths. */
-  private readonly opened = new Map<OperationId, Handle>();
+  /** This replica's running appends that it has not tried to publish yet. On a network volume they have no payload. */
+  private readonly staged = new Map<OperationId, Payload | undefined>();
+  private members = { canFence: false, untilMs: Number.NEGATIVE_INFINITY };
 
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
     private readonly store: Store,
-  ) {
-    this.outside = new OutsideFiles(volume, journals);
-  }
+  ) {}
 
-  /** Keeps the file that an append has found open until disposal, in case another program renames it. */
-  keepOpen(operation: OperationId, file: Handle): AsyncDisposable {
-    this.opened.set(operation, file);
-    return { [Symbol.asyncDispose]: async () => await this.takeOpened(operation)?.[Symbol.asyncDispose]() };
-  }
-
-  private takeOpened(operation: OperationId): Handle | undefined {
-    const file = this.opened.get(operation);
-    this.opened.delete(operation);
-    return file;
+  /** Prepares the first attempt to publish `operation`, in its staged directory. */
+  async stage(operation: OperationId, directory: string, bytes: Uint8Array): Promise<AsyncDisposable> {
+    const payload = this.volume.kind === "local" ? await stagePayload(this.volume, directory, bytes) : undefined;
+    this.staged.set(operation, payload);
+    return {
+      [Symbol.asyncDispose]: async () => {
+        if (this.staged.delete(operation)) await payload?.[Symbol.asyncDispose]();
+      },
+    };
   }
 
   /** Returns the error if the live file still lacks the bytes. `isOwn` is set for the operation's own call. */
@@ -73,7 +65,7 @@ export class AppendPublisher {
     const group = await this.groupOf(record);
     try {
       if (!isOwn) await this.volume.refresh(path);
-      await this.write(operation, group).catch((error: unknown) => {
+      await this.write(operation, group, isOwn).catch((error: unknown) => {
         if (!(error instanceof ContentCorruptError)) throw error;
         // Waiting would block the path for ever. The file stays, and counts as another program's (I18).
         this.journals.onDamage(new RevisionCorruptError({ path, revision, where: error.where }, error));
@@ -82,13 +74,9 @@ export class AppendPublisher {
       return undefined;
     } catch (error) {
       if (await isGone().catch(() => false)) return undefined;
-      const cause = codeOf(error) === "EISDIR" ? new NotPlainError(path, "directory") : error;
-      return new UnpublishedError(record, [path], cause, await remedyOf(this.volume, path, cause), group.slice(0, -1));
+      const remedy = await logRemedyOf(this.volume, path, error);
+      return new UnpublishedError(record, [path], error, remedy, group.slice(0, -1));
     }
-  }
-
-  private async isAtPath({ path, inode }: PathChange): Promise<boolean> {
-    return (await unless(["ENOENT"], this.volume.peek(path)).catch(ignoreNotPlain))?.inode === inode;
   }
 
   private isMarked(operation: OperationId): Promise<boolean> {
@@ -109,7 +97,7 @@ export class AppendPublisher {
     return group;
   }
 
-  private async write(operation: OperationId, group: readonly OperationRecord[]): Promise<void> {
+  private async write(operation: OperationId, group: readonly OperationRecord[], isOwn: boolean): Promise<void> {
     const changes = group.flatMap((record) => record.changes);
     const change = changes.at(-1);
     if (!isInPlace(change)) throw new ContentCorruptError(`the record of ${operation}`);
@@ -118,61 +106,70 @@ export class AppendPublisher {
     );
     const isWhole = change.inPlace.offset + inRecords.length === change.content.sizeBytes;
     const bytes = isWhole ? inRecords : await addedBytes(this.store, change);
-    const extension = {
-      change,
-      bytes,
-      isDue: () => this.isMarked(operation),
+    const isGone = async () => !(await this.isMarked(operation));
+    for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
+      if (await this.attempt(operation, change, bytes, isOwn)) return;
+      // The wait is random, so that two publishers do not keep fencing each other.
+      const msMax = attempt * OWNER_MS * (0.5 + randomBytes(1).readUInt8() / 256);
+      if (await until({ msMax, pauseMs: (poll) => 10 * poll }, isGone)) return;
+    }
+    throw Object.assign(new Error("other replicas or programs keep interrupting the append"), { code: "EAGAIN" });
+  }
+
+  /** False if another publisher has fenced this attempt. */
+  private async attempt(operation: OperationId, change: InPlaceChange, bytes: Uint8Array, isOwn: boolean) {
+    const { volume } = this;
+    const directory = committedName(operation);
+    const isExclusive = await this.canFence();
+    const staged = isOwn ? this.staged.get(operation) : undefined;
+    const isFirst = isOwn && this.staged.delete(operation);
+    const takesOver = !isFirst && volume.kind === "local";
+    const add = () => unless(["ENOENT"], addPayload(volume, directory, bytes));
+    await using payload = takesOver ? await orFromReserve(add) : staged;
+    if (takesOver && !payload) return false;
+    const extension: Extension = {
+      ...{ change, bytes, directory, payload, isExclusive, isFirst },
       isCompared: this.compared.has(operation),
+      report: (error) => this.journals.onDamage(error),
     };
     try {
-      await using found = this.takeOpened(operation);
-      if (await extendFile(this.volume, extension)) return;
-      if (found && !(await this.isAtPath(change)) && (await extendRenamed(found, extension))) return;
+      if (takesOver) await fencePayloads(volume, directory, payload);
+      return await extendFile(volume, extension);
     } finally {
       if (extension.isCompared) this.compared.set(operation, true);
-    }
-    if (await this.isMarked(operation)) await this.replace(operation, change, changes[0] as PathChange);
-  }
-
-  /**
-   * Publishes the whole revision by a rename, because another program has changed the file since the append found it.
-   * The copy is made inside the marker, so it is fenced when the marker goes (I3). `first` began the group.
-   */
-  private async replace(operation: OperationId, change: InPlaceChange, first: PathChange): Promise<void> {
-    const { volume } = this;
-    const { path, content, mtimeNs } = change;
-    const found = await unless(["ENOENT", "EACCES"], volume.examine(path, content.sizeBytes)).catch(ignoreNotPlain);
-    if (found?.sha256 && found.stat.inode !== change.inode && sameBytes(found.sha256, content.sha256)) return;
-    const copy = volume.control(`${committedName(operation)}/c${ulid()}`);
-    try {
-      {
-        await using file = await volume.create(copy);
-        let position = 0;
-        for await (const chunk of this.store.read(content)) {
-          await appendWithHoles(file, chunk, position);
-          position += chunk.length;
-        }
-        await file.setAttributes({ ...content, mtimeNs });
-        await file.sync();
-      }
-      await using live = (await volume.locateWithParents(path)).live;
-      await this.outside.replace(operation, first, copy, live);
-    } catch (error) {
-      await volume.unlink(copy).catch(() => undefined);
-      throw error;
+      else this.compared.delete(operation);
+      if (payload) await succeeded(volume.unlink(volume.control(`${directory}/${payload.leaf}`)), ["ENOENT"]);
     }
   }
 
-  /** Removes the marker, with the copies that other publishers have begun in it. */
+  /** The answer is kept for as long as a replica that has just started would leave an append to its owner. */
+  private async canFence(): Promise<boolean> {
+    const nowMs = performance.now();
+    if (nowMs >= this.members.untilMs)
+      this.members = { canFence: await canFenceAppends(this.volume), untilMs: nowMs + OWNER_MS };
+    return this.members.canFence;
+  }
+
+  /** Removes the marker, and fences the publishers that are still at work. */
   private async unmark(operation: OperationId): Promise<void> {
     const { volume } = this;
     const marker = committedName(operation);
     for (let attempt = 1; ; attempt++) {
       const removing = unless(["ENOENT"], volume.removeDirectory(volume.control(marker)));
       if (await succeeded(removing, attempt < REMOVALS_MAX ? ["ENOTEMPTY", "EEXIST"] : [])) return;
-      await removeTree(volume, marker);
+      await fencePayloads(volume, marker);
     }
   }
+}
+
+/** Whether all publishers share this kernel, and write from payloads. Version 0.6.0 does not. */
+export async function canFenceAppends(volume: Volume): Promise<boolean> {
+  if (volume.kind !== "local") return false;
+  for (const member of await membersOf(volume)) {
+    const identity = await identityOf(volume, member);
+    if (identity?.bootId === volume.bootId && !identity.fencesAppends) return false;
+  }
+  return true;
 }
 
 /** What an append, with the followers of its group, adds to the file. Throws ContentCorruptError. */

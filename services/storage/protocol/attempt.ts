@@ -418,9 +418,9 @@ export class Attempt implements AsyncDisposable {
     if (this.log) await this.log[Symbol.asyncDispose]();
   }
 
-  /** Takes over the open live file of an append in place. */
-  keepLog(file: Handle): void {
-    this.log = this.shared.resolver.appends?.keepOpen(this.operation, file) ?? file;
+  /** Stages the bytes of an append in place. */
+  async stageAppend(bytes: Uint8Array): Promise<void> {
+    this.log = await this.shared.resolver.appends?.stage(this.operation, this.stagedAt, bytes);
   }
 
   private async closeFiles(): Promise<void> {

@@ -1,89 +1,182 @@
-import { createHash } from "node:crypto";
-import { type Content, sameBytes } from "../../model/content.js";
+import type { Content } from "../../model/content.js";
+import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import type { InPlace, PathChange } from "../../model/record.js";
-import { type Handle, ignoreNotPlain, type LiveName, succeeded, unless, type Volume } from "../../volume/volume.js";
-import { readHandle } from "../objects/store.js";
+import {
+  type Handle,
+  ignoreNotPlain,
+  type LiveName,
+  NotPlainError,
+  type Stat,
+  succeeded,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
+import { OutsideChangeError } from "./found.js";
+import { draftIn, type Payload } from "./payloads.js";
+import { hasBase, type WrittenPart, writtenPartOf } from "./written-part.js";
+
+/** How often another program may take the file away between two calls before the attempt ends. */
+const OPENS_MAX = 16;
+const GONE = ["ENOENT", "ESTALE"];
 
 export type InPlaceChange = PathChange & { readonly inPlace: InPlace; readonly content: Content };
 
 export const isInPlace = (change: PathChange | undefined): change is InPlaceChange =>
   change?.inPlace !== undefined && change.content !== undefined;
 
-/** Opens a live file for writing. Undefined if it is gone, is no plain file, or may not be written. */
-export const openToExtend = (volume: Volume, live: LiveName): Promise<Handle | undefined> =>
-  unless(["ENOENT", "EACCES", "EPERM", "ETXTBSY"], volume.openWrite(live)).catch(ignoreNotPlain);
+/** Whether the file is still as the append has found it. */
+export const isUntouched = ({ inode, inPlace }: InPlaceChange, stat: Stat): boolean =>
+  stat.inode === inode && stat.sizeBytes === inPlace.offset && BigInt.asIntN(64, stat.mtimeNs) === inPlace.mtimeNs;
 
+/** One attempt to publish an append in place. */
 export interface Extension {
   readonly change: InPlaceChange;
   /** The content from `change.inPlace.offset` on. */
   readonly bytes: Uint8Array;
-  /** Must be false once a later change of the path may have begun. */
-  isDue(): Promise<boolean>;
-  /** Set once the bytes before the offset were compared, so that a retry does not read them again. */
+  /** A directory below `.safefile/` that loses its name before a later change of the path begins. */
+  readonly directory: string;
+  /** Undefined on a network volume. */
+  readonly payload: Payload | undefined;
+  /** Whether all other publishers are fenced while `payload` is whole. */
+  readonly isExclusive: boolean;
+  /** Whether this is the first attempt of the append's own replica. */
+  readonly isFirst: boolean;
+  report(error: OutsideChangeError): void;
+  /** Set once the record's inode was found to have the base, so that a retry does not read that again. */
   isCompared?: boolean;
 }
 
+type Outcome = "done" | "fenced" | "changed";
+
 /**
- * Durably writes the bytes of a committed append at their offset in the live file. Returns false, and writes nothing,
- * if that would not make the file the append's revision, or if the append is no longer due.
- *
- * A write cannot be fenced, so it has to be harmless however late it comes (I3). The service never shortens a live file
- * or changes one of its bytes, so a late write puts into the file what is there already. The file is opened before
- * `isDue` is asked, because a later revision may get the same inode number.
+ * Durably adds the bytes of a committed append to the file that is at its path now, as `>>` would, unless an earlier
+ * attempt has written them. Returns false if this attempt was fenced, or the file kept changing.
  */
 export async function extendFile(volume: Volume, extension: Extension): Promise<boolean> {
-  const { change } = extension;
-  const { offset, mtimeNs } = change.inPlace;
-  await using live = await unless(["ENOENT"], volume.locate(change.path)).catch(ignoreNotPlain);
-  await using file = live && (await openToExtend(volume, live));
-  if (!live || !file || !(await extension.isDue())) return false;
-  const statNow = async () => (await volume.statOpen?.(live, file)) ?? (await file.stat());
-  let stat = await statNow();
-  if (stat.inode !== change.inode || stat.sizeBytes < offset) return false;
-  if (stat.sizeBytes === offset && stat.links > 1) return false;
-  // Another publisher has begun, or another program has written. Only the bytes can tell.
-  if (stat.sizeBytes > offset || BigInt.asIntN(64, stat.mtimeNs) !== mtimeNs) {
-    await using reader = await unless(["ENOENT"], volume.openFollowed(live)).catch(ignoreNotPlain);
-    if (!reader) return false;
-    extension.isCompared ||= await hasBase(reader, extension);
-    stat = await statNow();
-    if (!extension.isCompared || !(await hasRoom(reader, stat.sizeBytes, extension))) return false;
+  try {
+    for (let opens = 0; opens < OPENS_MAX; opens++) {
+      if (opens > 0) await volume.refresh(extension.change.path);
+      const outcome = await unless(GONE, extendOnce(volume, extension));
+      if (outcome === "done") return true;
+      if (outcome === "fenced" || !(await isDue(volume, extension))) break;
+    }
+    return false;
+  } catch (error) {
+    if (!(error instanceof NotPlainError)) throw error;
+    if (!(await isDue(volume, extension))) return false;
+    report(extension, "The path leads to no plain file now, so the added bytes may be only in that revision.");
+    return true;
   }
-  // Bytes that seem to be there are written again, because a failed write may have left them only in a cache.
-  if (stat.sizeBytes <= change.content.sizeBytes) await writeAdded(file, extension);
-  await file.sync();
-  return true;
 }
 
-/**
- * Writes into the file that the append has found, if another program has only renamed it since, as logrotate does. The
- * append then precedes that rename. A copy of the revision at the old path would repeat all lines of the rotated log.
- */
-export async function extendRenamed(file: Handle, extension: Extension): Promise<boolean> {
-  const { offset, mtimeNs } = extension.change.inPlace;
-  const stat = (await extension.isDue()) ? await unless(["ENOENT", "ESTALE"], file.stat()) : undefined;
-  if (stat?.links !== 1 || stat.sizeBytes !== offset || BigInt.asIntN(64, stat.mtimeNs) !== mtimeNs) return false;
-  await writeAdded(file, extension);
-  await file.sync();
-  return true;
+const isDue = (volume: Volume, { directory }: Extension) => volume.isThere(volume.control(directory));
+
+function report({ change: { path, revision }, report }: Extension, result: string): void {
+  const event = `Another program changed ${JSON.stringify(path)} before the append of revision ${revision} had ended.`;
+  report(new OutsideChangeError(`${event} ${result}`));
 }
 
-async function writeAdded(file: Handle, { change, bytes }: Extension): Promise<void> {
-  await file.write(bytes, change.inPlace.offset);
+async function extendOnce(volume: Volume, extension: Extension): Promise<Outcome> {
+  const { change, bytes, isFirst, isExclusive } = extension;
+  const { offset } = change.inPlace;
+  const isUnwritten = isFirst && isExclusive;
+  await using live = await unless(["ENOENT"], volume.locate(change.path));
+  await using file = live && (await unless(["ENOENT"], volume.openWrite(live)));
+  // A fenced write may have copied its bytes, and not yet have set the file's size.
+  if (!isUnwritten && extension.payload) await file?.awaitWrites();
+  const stat = live && file && ((await volume.statOpen?.(live, file)) ?? (await file.stat()));
+  if (!isUnwritten && live && stat?.inode !== change.inode && (await isInRotated(volume, live, extension))) {
+    // A publisher that cannot be fenced may have opened the new file.
+    if (!isExclusive && !isFirst) report(extension, MAY_REPEAT);
+    return "done";
+  }
+  if (!live || !file || !stat) return await createEmpty(volume, extension);
+  if (stat.links === 0) return "changed";
+
+  let isOnBase = isUntouched(change, stat);
+  let part: WrittenPart | undefined = isOnBase ? { position: offset, sizeBytes: 0 } : undefined;
+  if (!isOnBase && !isUnwritten) {
+    await using reader = await volume.openFollowed(live);
+    if ((await reader.stat()).inode !== stat.inode) return "changed";
+    const isSame = stat.inode === change.inode && stat.sizeBytes >= offset;
+    isOnBase = (isSame && extension.isCompared) || (await hasBase(reader, extension));
+    extension.isCompared = isSame && isOnBase;
+    part = await writtenPartOf(reader, extension, isOnBase);
+  }
+  // The file is opened before this check, because a later revision may get the same inode number.
+  if (!(await isDue(volume, extension))) return "fenced";
+  // The followers of a group have no inode, and a power cut may leave one as the head.
+  const isAsRecorded = isOnBase && part?.position === offset && [stat.inode, 0n].includes(change.inode);
+  // Publishers that cannot fence each other all write at the record's offset, where a late write changes nothing (I3).
+  // Bytes that seem to be there are written again, because a failed flush may have left them only in a cache.
+  const placedBytes = isAsRecorded && !isExclusive ? bytes.length : (part?.sizeBytes ?? 0);
+  const outcome = await write(file, live, extension, { position: part?.position ?? 0, sizeBytes: placedBytes });
+  if (outcome !== "done") return outcome;
+  if (!isFirst && !isAsRecorded) report(extension, MAY_REPEAT);
   // With the record's time, every replica knows the revision by a stat.
-  await succeeded(file.setTime(change.mtimeNs), ["EPERM"]);
+  if (isAsRecorded && stat.sizeBytes <= change.content.sizeBytes)
+    await succeeded(file.setTime(change.mtimeNs), ["EPERM", ...GONE]);
+  await file.sync();
+  return "done";
 }
 
-async function hasBase(file: Handle, { change, bytes }: Extension): Promise<boolean> {
-  const digest = createHash("sha256");
-  for await (const chunk of readHandle(file, 0, change.inPlace.offset)) digest.update(chunk);
-  return sameBytes(digest.update(bytes).digest(), change.content.sha256);
+const MAY_REPEAT = "The append was interrupted, so the log and its rotated copies may have the added bytes twice.";
+
+/** Writes the part `placed` at its position, and the other bytes at the end of the file. */
+async function write(file: Handle, live: LiveName, extension: Extension, placed: WrittenPart): Promise<Outcome> {
+  const { bytes, payload } = extension;
+  for (let from = 0; from < bytes.length; ) {
+    const position = from < placed.sizeBytes ? placed.position + from : undefined;
+    const to = position === undefined ? bytes.length : placed.sizeBytes;
+    if (payload) {
+      const written = await file.writeFrom({ source: payload.file, from, to, position, live });
+      // After a part, only a new attempt may go on: it examines the file first.
+      if (typeof written !== "number") return from > 0 ? "fenced" : written;
+      from += written;
+    } else if (position === undefined) from += await file.append(bytes.subarray(from));
+    else {
+      await file.write(bytes.subarray(from, to), position);
+      from = to;
+    }
+  }
+  return "done";
 }
 
-/** Whether the append's place holds no bytes of another program. A power cut may have left zeros there. */
-async function hasRoom(file: Handle, sizeBytes: number, { change, bytes }: Extension): Promise<boolean> {
-  const found = Buffer.alloc(bytes.length);
-  await file.read(found, change.inPlace.offset);
-  if (sizeBytes > change.content.sizeBytes) return sameBytes(found, bytes);
-  return sizeBytes >= change.inPlace.offset && found.every((byte, at) => byte === 0 || byte === bytes[at]);
+/** Whether the append is durable in its file, which now has a name like `app.log.1` in the same directory. */
+async function isInRotated(volume: Volume, live: LiveName, extension: Extension): Promise<boolean> {
+  const { path, inode } = extension.change;
+  const leaf = baseNameOf(path);
+  const stem = leaf.replace(/(?<=.)\.[^.]*$/, "");
+  for (const { name, type } of (await unless(["EACCES"], volume.listLive(parentOf(path) as FilePath))) ?? []) {
+    if (type !== "file" || name === leaf || !name.startsWith(stem)) continue;
+    const rotated = live.beside(`${path.slice(0, -leaf.length)}${name}` as FilePath);
+    if ((await volume.stat(rotated))?.inode !== inode) continue;
+    await using file = await unless(["EACCES"], volume.openFollowed(rotated)).catch(ignoreNotPlain);
+    await file?.awaitWrites();
+    const part = file && (await hasBase(file, extension)) && (await writtenPartOf(file, extension, true));
+    if (!file || !part) return false;
+    const found = Buffer.alloc(part.sizeBytes);
+    await file.read(found, part.position);
+    if (!found.equals(extension.bytes)) return false;
+    await file.sync();
+    return true;
+  }
+  return false;
+}
+
+/** Creates a removed log again, with its rights. The link replaces nothing, and fails once the append is published. */
+async function createEmpty(volume: Volume, { change, directory }: Extension): Promise<Outcome> {
+  const draft = volume.control(draftIn(directory));
+  try {
+    {
+      await using file = await volume.create(draft);
+      await file.setAttributes({ ...change.content, mtimeNs: change.mtimeNs });
+    }
+    const { live, made } = await volume.locateWithParents(change.path);
+    await using target = live;
+    if (!(await succeeded(volume.link(draft, target), ["EEXIST", "ENOENT"]))) await volume.removeEmpty(made);
+    return "changed";
+  } finally {
+    await succeeded(volume.unlink(draft), ["ENOENT"]);
+  }
 }

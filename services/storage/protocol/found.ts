@@ -20,11 +20,14 @@ export class DoubtError extends Error {
   override readonly name = "DoubtError";
 }
 
+/** Reports that another program's change has met one of the service. The stored history is not damaged. */
+export class OutsideChangeError extends DoubtError {}
+
 /**
  * Reports that another program wrote to a file just as the service replaced it. That program's data was saved in
- * `found/`. The stored history is not damaged.
+ * `found/`.
  */
-export class SetAsideError extends DoubtError {}
+export class SetAsideError extends OutsideChangeError {}
 
 /**
  * Durably moves an internal file into `found/`. If the history is stored in a separate root directory, each root has

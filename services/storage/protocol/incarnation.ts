@@ -34,6 +34,8 @@ const Identity = z.object({
   hasHistoryRoot: z.boolean().optional(),
   /** Whether it keeps `systemXattrs` in records; missing up to version 0.4.0. */
   keepsSystemXattrs: z.boolean().optional(),
+  /** Whether it appends in place from payloads, and fences those of others; missing up to version 0.6.0. */
+  fencesAppends: z.boolean().optional(),
 });
 
 /**
@@ -118,6 +120,7 @@ export class Incarnation {
       followsIndex: true,
       ...(this.volume.roots && { hasHistoryRoot: true }),
       keepsSystemXattrs: true,
+      fencesAppends: true,
     });
     try {
       return await succeeded(this.volume.createWith(name, identity, true), ["ENOENT"]);

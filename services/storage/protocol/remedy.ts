@@ -47,6 +47,13 @@ export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): 
   return run(`chattr -ia ${flagged.map(quoted).join(" ")}${chown}`);
 }
 
+/** As `remedyOf`, for an append in place, which needs the right to write to the file itself. */
+export async function logRemedyOf(volume: Volume, path: FilePath, cause: unknown): Promise<string> {
+  const entry = codeOf(cause) === "EACCES" ? (await probeOne(volume, path)).entry : undefined;
+  if (entry?.path !== path) return await remedyOf(volume, path, cause);
+  return run(`chown ${volumeUser().uid} ${quoted(entry)} && chmod u+rw ${quoted(entry)}`);
+}
+
 /**
  * Walks from the root towards `path`. `directory` is the deepest ancestor that exists as a directory. `entry` is the
  * next component, if it exists: either `path` itself, or a non-directory that blocks the way.

@@ -7,9 +7,10 @@
  * An operation never changes its layout. Other replicas try both names, so they need not know which is used.
  */
 import { DrainingError } from "../../errors/index.js";
-import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
+import { type IncarnationId, isRedo, type OperationId, partsOf } from "../../model/operation.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { fencedName, stagedName, stagingOf } from "./names.js";
+import { fencePayloads } from "./payloads.js";
 
 export type StagingLayout = "flat" | "spread";
 
@@ -43,7 +44,10 @@ export async function isStaged(volume: Volume, operation: OperationId): Promise<
 export async function fenceStaged(volume: Volume, operation: OperationId): Promise<void> {
   const fenced = volume.control(fencedName(operation));
   for (const layout of LAYOUTS)
-    if (await succeeded(volume.rename(volume.control(stagedNameIn(layout, operation)), fenced), ["ENOENT"])) return;
+    if (await succeeded(volume.rename(volume.control(stagedNameIn(layout, operation)), fenced), ["ENOENT"])) break;
+  // The redo of an append in place writes from a payload, which no rename stops.
+  if (isRedo(operation) && (await volume.stat(fenced))?.type === "directory")
+    await fencePayloads(volume, fencedName(operation));
 }
 
 /**

@@ -118,12 +118,11 @@ export class Live {
   }
 
   /**
-   * Whether the head is a move, and another program has only appended to the file since. A move keeps the inode, so a
-   * program that has the file open may go on writing, as after a log rotation. Recovery keeps such a file, because
-   * rewriting it would drop the appended data.
+   * Whether the head is a move or an append, and another program has only appended to the file since, as a daemon does
+   * to its log. Recovery keeps such a file, because rewriting it would drop the appended data.
    */
   async hasGrown(path: FilePath, known: PathHistory, { kind, content }: Left): Promise<boolean> {
-    if (kind !== "MOVE" || !content || content.link) return false;
+    if ((kind !== "MOVE" && kind !== "APPEND") || !content || content.link) return false;
     const found = await unless(["ENOENT", "EACCES"], this.volume.find(path)).catch(ignoreNotPlain);
     await using live = found?.live;
     const stat = found?.stat;

@@ -6,18 +6,20 @@ import type { Left } from "../../model/record.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
-import { addedBytes } from "../protocol/append-publisher.js";
+import { addedBytes, canFenceAppends } from "../protocol/append-publisher.js";
 import type { Claim } from "../protocol/baton-files.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../protocol/batons.js";
 import { passCommitPoint } from "../protocol/commit-point.js";
-import { extendFile, isInPlace } from "../protocol/extend-file.js";
+import { type Extension, extendFile, isInPlace } from "../protocol/extend-file.js";
 import type { Head, Heads } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import { DELETED, directoryLeaf, removeTree, stagedName } from "../protocol/names.js";
+import { addPayload } from "../protocol/payloads.js";
 import { fenceStaged } from "../protocol/staging.js";
 import type { Boots } from "./boots.js";
 import type { PathHistory } from "./history.js";
 import { Live } from "./live.js";
+import { logStateOf } from "./log-state.js";
 import { SharedSync } from "./shared-sync.js";
 
 const REDO_ATTEMPTS_MAX = 1000;
@@ -29,6 +31,8 @@ interface PathRedo {
   /** What the head left at the path. */
   readonly left: Left;
   readonly seen: Baton;
+  /** Set if the head is an append in place, and the file lacks at most its bytes. */
+  readonly append?: Pick<Extension, "change" | "bytes"> | undefined;
 }
 
 /**
@@ -58,6 +62,7 @@ export class Redoer {
     private readonly store: Store,
     private readonly incarnation: Incarnation,
     private readonly boots: Boots,
+    private readonly report: Extension["report"],
   ) {
     this.synced = new SharedSync(volume);
     this.live = new Live(volume, heads);
@@ -101,38 +106,52 @@ export class Redoer {
         left.captured !== undefined ||
         (await this.live.holds(path, left)) ||
         (await this.live.hasGrown(path, known, left));
-      const isLive = wasLive || (await this.extend(path, operation, left));
+      const log = wasLive ? undefined : await this.logAt({ path, known, left, seen });
+      const isLive = wasLive || log?.state === "published";
       const isBatonRight = isFinished(seen) && seen.last === operation && seen.epoch >= known.epoch;
-      if (isLive && isBatonRight) return !wasLive;
+      if (isLive && isBatonRight) return false;
       if (this.obstacle) throw this.obstacle;
       // The baton's owner may be another replica's redo. Fence it by renaming its temporary (staged) file away.
       // Otherwise it could still rename that file to the live path, over a later change.
       if (!isFinished(seen)) await fenceStaged(this.volume, seen.owner);
       const isDone = isLive
         ? this.take(path, seen, { owner: operation, last: operation, aboveEpoch: known.epoch })
-        : this.redoUnder({ path, known, left, seen });
-      if (await isDone) return !wasLive;
+        : this.redoUnder({ path, known, left, seen, append: log?.state === "interrupted" ? log : undefined });
+      if (await isDone) return !isLive;
     }
     throw new Error(`the ownership record of ${hash} moved away ${REDO_ATTEMPTS_MAX} times during its redo`);
   }
 
-  /** Completes an append in place without a copy of its file. False if the file lacks more than that append. */
-  private async extend(path: FilePath, head: OperationId, left: Left): Promise<boolean> {
-    const change = left.kind === "APPEND" && !this.obstacle ? (await this.heads.headAt(path, head))?.change : undefined;
-    if (!isInPlace(change)) return false;
-    const isDue = async () => {
-      const seen = await this.see(path);
-      return seen !== undefined && !(await this.isFromAfterPowerCut(seen));
-    };
-    const bytes = await addedBytes(this.store, change);
-    return (await extendFile(this.volume, { change, bytes, isDue })) && (await this.live.holds(path, left));
+  /** Undefined unless the head is an append in place. */
+  private async logAt({ path, known, left, seen }: PathRedo) {
+    const { volume, heads } = this;
+    const change = left.kind === "APPEND" ? (await heads.headAt(path, known.head))?.change : undefined;
+    if (!isInPlace(change)) return undefined;
+    const append = { change, bytes: await addedBytes(this.store, change) };
+    const isReleased = seen.last === known.head && !isRedo(seen.owner);
+    return { ...append, state: await logStateOf({ volume, heads }, append, known, isReleased) };
+  }
+
+  /** Completes an append in place, from a payload in the redo's staged directory. */
+  private async extendBy(operation: OperationId, redo: PathRedo, append: NonNullable<PathRedo["append"]>) {
+    const { volume, report } = this;
+    const { path, known, left, seen } = redo;
+    const directory = stagedName(operation);
+    await this.stage(operation, left);
+    await using payload = await addPayload(volume, directory, append.bytes);
+    const taken = await this.take(path, seen, { owner: operation, last: seen.last, aboveEpoch: known.epoch });
+    const isExclusive = await canFenceAppends(volume);
+    const extension = { ...append, directory, payload, isExclusive, isFirst: false, report };
+    const isDone = taken !== undefined && (await extendFile(volume, extension));
+    await removeTree(volume, directory);
+    return isDone && (await this.batons.move(taken, { ...taken, owner: known.head, last: known.head }));
   }
 
   /** One attempt; false if another replica has moved the baton or fenced this redo. */
   private async redoUnder(redo: PathRedo): Promise<boolean> {
     const operation = this.incarnation.nextRedo();
     try {
-      return await this.redoBy(operation, redo);
+      return await (redo.append ? this.extendBy(operation, redo, redo.append) : this.redoBy(operation, redo));
     } catch (error) {
       await this.discard(operation).catch(() => undefined);
       throw error;

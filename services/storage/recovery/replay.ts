@@ -103,7 +103,9 @@ export class Replay {
   ) {
     const { volume, batons, heads, store, incarnation } = parts;
     this.boots = new Boots(volume);
-    this.redoer = new Redoer(volume, batons, heads, store, incarnation, this.boots);
+    this.redoer = new Redoer(volume, batons, heads, store, incarnation, this.boots, (error) =>
+      parts.journals.onDamage(error),
+    );
     this.generations = new Generations(volume);
   }
 

@@ -18,6 +18,7 @@ import { type PackedFound, packInspected, packStat, toStat } from "../stat.js";
 import { setTimeSync } from "../times.js";
 import type { Direction } from "../volume.js";
 import { tryXattrsOfSync } from "../xattrs.js";
+import { mappedWriteSync } from "./mapped-write.js";
 import { listSync, surveySync } from "./survey.js";
 import {
   fillSync,
@@ -41,12 +42,12 @@ Error.stackTraceLimit = 0;
  * A call in a message: its name, then its arguments. For `read`, the number of bytes is sent instead of the target
  * buffer.
  */
-export type SentCall = readonly [name: CallName | "loadJobs" | "job", ...values: unknown[]];
+export type SentCall = readonly [name: CallName | "mappedWrite" | "loadJobs" | "job", ...values: unknown[]];
 
 /** What the kernel answered: a value, or the code and the message of an error. */
 export type KernelResult = readonly [value: unknown] | readonly [code: string, message: string];
 
-type Implementations = { readonly [Name in CallName]: (...values: never[]) => unknown };
+type Implementations = { readonly [Name in CallName | "mappedWrite"]: (...values: never[]) => unknown };
 
 const KERNEL: Implementations = {
   open: atPath(fs.openSync),
@@ -57,6 +58,7 @@ const KERNEL: Implementations = {
     return bytes.subarray(0, fs.readSync(fd, bytes, 0, sizeBytes, position));
   },
   write: (fd: number, bytes: Uint8Array, position: number) => fs.writeSync(fd, bytes, 0, bytes.length, position),
+  mappedWrite: mappedWriteSync,
   writeBack: writeBackSync,
   fill(fd: number, bytes: Uint8Array, mode: number, mtimeNs: bigint, uid?: number, gid?: number) {
     const owner = uid === undefined || gid === undefined ? undefined : { uid, gid };

@@ -84,9 +84,7 @@ export class Commit {
     else announcement.finished();
     locked.committed();
     for (const [part, file] of verified.files.entries()) if (file) this.remember(file, operation.id, published[part]);
-    // A copy with the record's time shows that the publisher had to replace the file.
-    const isReplaced = first?.inPlace && published[0]?.mtimeNs === first.mtimeNs && published[0].inode !== first.inode;
-    const caveats = { ...caveatsOf(base, verified), ...(isReplaced && { inPlace: false }) };
+    const caveats = caveatsOf(base, verified);
     return { operation: operation.id, requestId: operation.requestId, record, replayed: false, ...caveats };
   }
 
@@ -113,7 +111,8 @@ export class Commit {
   private async commit(locked: LockedOperation, base: Base, verified: Verified, keepsBaton: boolean): Promise<void> {
     const [first] = base.paths as [PathBase, ...PathBase[]];
     const { path } = first.intent;
-    const isNew = this.kind === "network" && !first.content;
+    // Another program may create a log at the same moment, as logrotate does.
+    const isNew = (this.kind === "network" || first.intent.replacesOnly === 0n) && !first.content;
     try {
       const overridesMode = !isGuarded(first.intent, locked.plan.operation);
       await locked.attempt.commit(verified.files[0]?.live, { isNew, keepsBaton, overridesMode });

@@ -84,7 +84,7 @@ export class Execute {
     const timeMs = Math.max(locked.timeMs, ...base.paths.map(({ head }) => (head?.record.timeMs ?? 0) + 1));
     const [first] = base.paths;
     if (first?.intent.inPlace) return { files: [await this.appending.stage(locked, first, timeMs)], directories: [] };
-    if (first?.intent.replacesOnly && first.intent.replacesOnly !== locked.attempt.batonOf(first.intent.path).last)
+    if (first?.intent.replacesOnly !== undefined && first.intent.replacesOnly !== (first.content ? first.inode : 0n))
       throw new OtherWayError();
     const directories: (NewDirectory | undefined)[] = [];
     const files: (StagedFile | undefined)[] = [];

@@ -42,14 +42,13 @@ export class GroupFollower {
   }
 
   /** The leader's receipt says how the group was published. */
-  committed(record: OperationRecord, { unpublished, inPlace }: Receipt): void {
+  committed(record: OperationRecord, { unpublished }: Receipt): void {
     const { operation, requestId } = record;
     this.outcome.resolve({
       operation,
       requestId,
       record,
       replayed: false,
-      inPlace,
       ...(unpublished && { unpublished }),
     });
   }

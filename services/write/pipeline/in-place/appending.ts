@@ -1,14 +1,11 @@
 import assert from "node:assert/strict";
 import { LimitExceededError, VolumeFullError } from "../../../errors/index.js";
 import { isPrivilege } from "../../../model/attributes/xattrs.js";
-import { type Content, sameBytes } from "../../../model/content.js";
+import type { Content } from "../../../model/content.js";
 import { baseRange, DELTA_CONTENT_BYTES_MIN, type RevisionId } from "../../../model/delta.js";
-import { digestOf, type Store } from "../../../storage/objects/store.js";
-import { isInPlace, openToExtend } from "../../../storage/protocol/extend-file.js";
-import { type Heads, ignoreDamage } from "../../../storage/protocol/heads.js";
+import type { Store } from "../../../storage/objects/store.js";
 import { NotGroupedError } from "../../../storage/protocol/not-grouped.js";
-import { volumeUser } from "../../../volume/user.js";
-import type { Handle, LiveName, Volume } from "../../../volume/volume.js";
+import { codeOf, type LiveName, NotPlainError, unless, type Volume } from "../../../volume/volume.js";
 import type { PathBase } from "../base.js";
 import type { Contents } from "../contents.js";
 import { idOf } from "../delta-planner.js";
@@ -18,20 +15,17 @@ import type { StagedFile } from "../staged.js";
 import type { LogDigests } from "./log-digests.js";
 import { OtherWayError, RULE_READS } from "./other-way.js";
 
-/** How many captures and moves of one inode are searched for an append in place. With more, the file is replaced. */
-const CHANGES_MAX = 64;
 /** An append within the file's last block needs no space. No file system in use has smaller blocks. */
 const BLOCK_BYTES = 1024;
 
 /**
  * The stage `execute` for an append in place (docs/internals/appends.md). It decides whether that is safe, and works out
- * the new content for the record. It writes nothing: the bytes reach the file after the commit point.
+ * the new content for the record. The bytes reach the file only after the commit point.
  */
 export class Appending {
   constructor(
     private readonly volume: Volume,
     private readonly store: Store,
-    private readonly heads: Heads,
     private readonly digests: LogDigests,
     private readonly limits: { readonly inlineBytesMax: number; readonly uploadBytesMax: number },
     private readonly contents: Contents | undefined,
@@ -42,9 +36,9 @@ export class Appending {
     const { volume, limits } = this;
     const { intent, live, content: before, revision, inode } = base;
     const { operation } = locked.plan;
-    const refusal = (reason: string) => new OtherWayError({ reason, last: locked.attempt.batonOf(intent.path).last });
-    if (!before || !live) throw refusal("it was created or removed at that moment");
-    const reason = await this.obstacleOf(locked, base, live, before);
+    const refusal = (reason: string) => new OtherWayError({ reason, inode: before ? inode : 0n });
+    if (!before || !live) throw refusal("it did not exist");
+    const reason = await this.obstacleOf(live, before);
     if (reason) throw refusal(reason);
     const hash = base.hash?.copy() ?? (await this.digests.of({ live, content: before, revision }, operation.signal));
     if (!hash) throw refusal("the history has to store it anew");
@@ -60,6 +54,7 @@ export class Appending {
     for (const member of members) rules?.checkAdded(payloadOf(member), sizeBytes);
     if (members.some((member) => !intentOf(member).hasDigest)) rules?.checkWithoutDigest();
     await this.checkSpace(before.sizeBytes, sizeBytes);
+    await locked.attempt.stageAppend(bytes);
 
     const prefixes = members.map((member) => hash.update(payloadOf(member)).copy().digest());
     const sha256 = prefixes.pop();
@@ -81,46 +76,21 @@ export class Appending {
     };
   }
 
-  private async obstacleOf({ attempt, plan }: LockedOperation, base: PathBase, live: LiveName, before: Content) {
+  /** What other programs have written since the base was read is no obstacle: the publisher only adds to it. */
+  private async obstacleOf(live: LiveName, before: Content): Promise<string | undefined> {
     const { volume } = this;
-    // Only its owner can set a file's time, and the kernel drops these privileges at a write.
-    if (![0, before.owner.uid].includes(volumeUser().uid)) return "it belongs to another user";
+    // The kernel drops these privileges at a write.
     if (before.specialBits || Object.keys(before.systemXattrs ?? {}).some(isPrivilege))
       return "it has a special mode bit or a capability";
-    const file = await openToExtend(volume, live);
-    if (!file) return "the service may not write to it";
-    attempt.keepLog(file);
-    let stat = await file.stat();
-    if (stat.links > 1) stat = (await volume.statOpen?.(live, file)) ?? stat;
-    if (stat.links > 1) return "it has a second hard link";
-    if (stat.inode !== base.inode || stat.sizeBytes !== before.sizeBytes || (base.external && before.isUnsteady))
-      return "another program is writing to it";
-    return (await this.hasKeptAppends(base, before, file, plan.operation.signal))
-      ? undefined
-      : "another program may have truncated or rewritten it";
-  }
-
-  /**
-   * Whether the file still begins with all that was appended in place to its inode. If not, a publisher of such an
-   * append could wake up, and write over the new bytes (I3). Only captures and moves hand an inode on.
-   */
-  private async hasKeptAppends({ head, inode }: PathBase, before: Content, file: Handle, signal: AbortSignal) {
-    let at = head;
-    for (let searched = 0; searched < CHANGES_MAX; searched++) {
-      if (at?.change.inode !== inode) return !at?.change.isLost;
-      const { change, record } = at;
-      if (isInPlace(change)) {
-        const { sha256, sizeBytes } = change.content;
-        if (sizeBytes >= before.sizeBytes) return sameBytes(sha256, before.sha256);
-        return sameBytes(sha256, await digestOf(file, sizeBytes, signal));
-      }
-      const { captured, movedFrom } = change;
-      if (!captured && !movedFrom) return true;
-      const source = movedFrom ? await this.heads.headAt(movedFrom.path, record.operation).catch(ignoreDamage) : at;
-      if (!source) return false;
-      at = await this.heads.before(source.change);
+    try {
+      await using file = await unless(["EACCES", "EPERM", "ETXTBSY"], volume.openWrite(live));
+      if (!file) return "the service may not write to it";
+      let stat = await file.stat();
+      if (stat.links > 1) stat = (await volume.statOpen?.(live, file)) ?? stat;
+      return stat.links > 1 ? "it has a second hard link" : undefined;
+    } catch (error) {
+      throw error instanceof NotPlainError || codeOf(error) === "ENOENT" ? new OtherWayError() : error;
     }
-    return false;
   }
 
   /** Refuses an append that would commit and then have to wait for space (I11). Its record takes as much again. */

@@ -1,14 +1,20 @@
+import { SafeOperationError, VolumeUnavailableError } from "../../../errors/index.js";
 import { SingleFlight } from "../../../model/async/serial.js";
+import { pause } from "../../../model/async/waiting.js";
 import type { Intent } from "../../../model/operation-request.js";
 import { Warnings } from "../../../model/warnings.js";
 import { toClientError } from "../../../storage/protocol/client-error.js";
+import { codeOf } from "../../../volume/volume.js";
 import type { Contents } from "../contents.js";
 import type { Finished } from "../pipeline.js";
 import type { Submit } from "../submit.js";
 import { type Obstacle, OtherWayError, RULE_READS } from "./other-way.js";
 
-/** From this attempt on, an append that has met an obstacle replaces the file, whatever has happened to it since. */
-const ATTEMPTS_MAX = 4;
+/** An append that has met an obstacle in this many files replaces whichever file is there. */
+const OBSTACLES_MAX = 3;
+const ATTEMPTS_MAX = 16;
+/** The pauses after which an append begins again that may have failed by a rotation. */
+const ROTATION_PAUSES_MS = [0, 10, 100];
 /** How long a refusal of the volume's feature is remembered. Asking reads the file of each replica. */
 const REFUSED_MS = 1_000;
 
@@ -37,27 +43,41 @@ export function withFallback(submit: Submit, feature: Feature, contents: Content
     const asked = wanted.intents[0] as Intent;
     const { inPlace: _, ...plain } = { ...asked, isLog: true as const };
     let obstacle = await obstacleOf(asked).catch((error: unknown) => Promise.reject(toClientError(error)));
-    for (let attempt = 1; ; attempt++)
+    const pausesMs = [...ROTATION_PAUSES_MS];
+    for (let attempt = 0, obstacles = 0; attempt < ATTEMPTS_MAX; attempt++)
       try {
         // One replacement ends most obstacles. So of many appends that have met the same one, only the first replaces.
         const intent = obstacle
-          ? { ...plain, replacesOnly: attempt < ATTEMPTS_MAX ? obstacle.last : undefined }
+          ? { ...plain, replacesOnly: obstacles < OBSTACLES_MAX ? obstacle.inode : undefined }
           : asked;
         return explained(await submit({ ...wanted, intents: [intent] }, onBegin), obstacle);
       } catch (error) {
-        if (!(error instanceof OtherWayError)) throw error;
-        obstacle = error.obstacle;
+        if (error instanceof OtherWayError) {
+          obstacle = error.obstacle;
+          if (obstacle?.inode) obstacles += 1;
+          continue;
+        }
+        const pauseMs = mayHaveMetRotation(error) ? pausesMs.shift() : undefined;
+        if (pauseMs === undefined || !(await pause(pauseMs, wanted.signal))) throw error;
       }
+    throw new VolumeUnavailableError(undefined, `Other writers keep removing and creating ${asked.path}.`);
   };
   return (wanted, onBegin) => (wanted.intents[0]?.inPlace && !wanted.validateOnly ? append : submit)(wanted, onBegin);
 }
 
+/** The file may vanish while it is backed up, and logrotate makes a new log private before it sets its rights. */
+const mayHaveMetRotation = (error: unknown): boolean =>
+  error instanceof SafeOperationError &&
+  error.outcome === "NOT_COMMITTED" &&
+  ["ENOENT", "ESTALE", "EACCES"].includes(codeOf(error.cause) ?? "");
+
 function explained({ receipt, timings }: Finished, obstacle: Obstacle | undefined): Finished {
   const change = receipt.record?.changes[0];
-  const inPlace = receipt.inPlace ?? (change?.inPlace !== undefined || change?.backupRevision === 0);
+  const inPlace = change?.inPlace !== undefined || change?.backupRevision === 0;
   const warnings = new Warnings();
-  const { reason = "another program has changed it during the append" } = obstacle ?? {};
-  if (!inPlace && !receipt.replayed)
-    warnings.add(`${change?.path} was replaced, because ${reason}. A program that has the file open must open it anew`);
+  if (obstacle && !inPlace && !receipt.replayed)
+    warnings.add(
+      `${change?.path} was replaced, because ${obstacle.reason}. A program that has the file open must open it anew`,
+    );
   return { receipt: { ...receipt, inPlace, warnings }, timings };
 }

@@ -1,11 +1,11 @@
-import type { OperationId } from "../../../model/operation.js";
 import { NotGroupedError } from "../../../storage/protocol/not-grouped.js";
 
-/** Why an append cannot be made in place, and the path's last operation when that was found. */
+/** Why an append cannot be made in place. */
 export interface Obstacle {
   /** Continues "the file was replaced, because". */
   readonly reason: string;
-  readonly last?: OperationId;
+  /** The file that has the obstacle; 0 if there is no file. Undefined if any file would have it. */
+  readonly inode?: bigint;
 }
 
 /**
