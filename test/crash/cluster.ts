@@ -21,6 +21,8 @@ export interface Running {
 export interface Placement {
   /** The directory where it sees the volume. */
   readonly volume: string;
+  /** The main module of another version. */
+  readonly main?: string;
   /** The beginning of the command that runs it. */
   readonly under?: readonly string[];
   /**
