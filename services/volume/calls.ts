@@ -1,7 +1,7 @@
 import type { DirectoryRights } from "../model/attributes/acl.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { StatInDirectory } from "./stat.js";
-import type { Direction, FileOwner, Inspected, Stat, StatAndBytes, Surveyed } from "./volume.js";
+import type { Direction, FileOwner, Inspected, Stat, StatAndBytes, Surveyed, WriteOutcome } from "./volume.js";
 
 /** The content and the attributes that `FileCalls.fill` writes to an empty file. */
 export interface FileFill {
@@ -15,6 +15,16 @@ export interface FileFill {
    * earlier than `mtimeNs`.
    */
   readonly isNow?: boolean | undefined;
+}
+
+/** A `FencedWrite` by descriptors. */
+export interface MappedWrite {
+  readonly target: number;
+  readonly source: number;
+  readonly from: number;
+  readonly to: number;
+  readonly position: number | undefined;
+  readonly at: string;
 }
 
 export interface ExaminedEntry {
@@ -42,6 +52,8 @@ export interface FileCalls {
   read(fd: number, into: Uint8Array, position: number): Promise<number>;
   /** Returns how many bytes were written. */
   write(fd: number, bytes: Uint8Array, position: number): Promise<number>;
+  /** Only the calls of a local volume have this. */
+  mappedWrite?(write: MappedWrite): Promise<WriteOutcome>;
   /** Writes a file's dirty pages back, and waits for them. */
   writeBack(fd: number): Promise<void>;
   /** Writes the content, starts its write-back, and sets the owner, mode and mtime. Returns the result of `inspect`. */

@@ -8,7 +8,6 @@ import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
 import { copyFile, fdatasync, ftruncate, setModeAndOwner, setOwner, some, writev } from "./pool.js";
 import { awaitWrites } from "./scan/untouched.js";
-import { mappedWrite } from "./thread/thread.js";
 import {
   type Attributes,
   DurabilityError,
@@ -98,8 +97,10 @@ export class PosixHandle implements Handle {
   }
 
   async writeFrom({ source, live, ...range }: FencedWrite): Promise<WriteOutcome> {
-    assert(source instanceof PosixHandle);
-    const outcome = await this.writing(mappedWrite({ ...range, target: this.fd, source: source.fd, at: live.at }));
+    assert(source instanceof PosixHandle && this.calls.mappedWrite, "only a local volume can fence a write");
+    const outcome = await this.writing(
+      this.calls.mappedWrite({ ...range, target: this.fd, source: source.fd, at: live.at }),
+    );
     return typeof outcome === "number" ? some(outcome) : outcome;
   }
 

@@ -309,7 +309,9 @@ export class Simulation {
       this.count("written in place");
       // A replay publishes without a name in committed/.
       const mayBeCommitted = this.boots > 1 || this.disk.walk(this.disk.control, ["committed"]).entries.size > 0;
-      this.liveWrites.see(write, mayBeCommitted, this.ledger.touched.has(write.path));
+      const isTouched = this.ledger.touched.has(write.path);
+      // On a network volume, a late publisher may repeat its bytes in a file that another program has put there.
+      if (!isTouched || this.kind === "local") this.liveWrites.see(write, mayBeCommitted, isTouched);
     });
     // An append to a file that another program has just put there is no revision, but a change from outside.
     this.disk.onLiveWritten = ({ path, content }) => {

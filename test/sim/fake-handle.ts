@@ -37,6 +37,7 @@ export class FakeHandle implements Handle {
     private readonly appends = false,
   ) {
     inode.appenders += Number(appends);
+    inode.awaitsAppend ||= appends;
   }
 
   private get disk(): FakeDisk {

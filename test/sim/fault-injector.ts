@@ -159,7 +159,8 @@ export class FaultInjector {
     for (const path of PATHS) {
       if (!this.world.ledger.touched.has(path)) continue;
       const content = this.world.live(path);
-      if (content === undefined || !this.world.ledger.isWhole(path, content))
+      // The replay of a log does not repeat another program's rename that the cut has undone.
+      if (content === undefined || this.world.logs || !this.world.ledger.isWhole(path, content))
         this.world.ledger.fromOutside(path, content);
     }
     if (this.world.chance(0.3)) this.world.redis.flush();
@@ -205,8 +206,14 @@ export class FaultInjector {
       const isLink = (this.world.format === 3 || this.world.compacts) && this.world.chance(0.2);
       const content = `${isLink ? LINK : ""}outside ${this.world.scheduler.steps} ${"o".repeat(Math.floor(this.world.random() * 600))}`;
       this.world.ledger.fromOutside(path, content);
-      // The fake disk has no lock that keeps this write out of the middle of an append in place.
-      if (!isLink && found instanceof FileInode && found.appenders === 0 && this.world.chance(0.3)) {
+      // The ledger cannot judge a read of a file that is rewritten during an append in place.
+      if (
+        !isLink &&
+        found instanceof FileInode &&
+        found.appenders === 0 &&
+        !found.awaitsAppend &&
+        this.world.chance(0.3)
+      ) {
         if (this.world.moves) this.world.ledger.inPlace.add(content);
         found.resize(0);
         found.write(Buffer.from(content), 0);

@@ -94,6 +94,8 @@ export class FileInode extends Inode {
   content: Buffer = NOTHING;
   /** How many handles have it open to append in place. */
   appenders = 0;
+  /** An append in place has opened it, and none has flushed it since. */
+  awaitsAppend = false;
   private durable: Buffer = NOTHING;
   private changes: Change[] = [];
 
@@ -117,6 +119,7 @@ export class FileInode extends Inode {
   /** Makes content, size and rights durable. */
   sync(): void {
     this.writeBack();
+    this.awaitsAppend = false;
     this.durableRights = this.rights;
   }
 

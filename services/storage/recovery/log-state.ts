@@ -33,13 +33,12 @@ export async function logStateOf(
   if (!maker) return state;
   if (found?.stat.type !== "file") return "lost";
   const { stat, extended } = found;
-  const isWrittenAfter = (timeMs: number) => Number(stat.mtimeNs / 1_000_000n) > timeMs;
-  // A file that the cut has brought back is older than the change that had replaced it.
-  if (stat.inode !== maker.change.inode)
-    return stat.inode === change.inode || isWrittenAfter(maker.record.timeMs) ? state : "lost";
-  if (![stat.inode, 0n].includes(change.inode)) return "lost";
-  if (state === "published") return state;
-  if (!sameMetadata(change.content, metadataOf(stat, extended))) return "lost";
+  // A later time alone proves nothing: the cut may have brought back a replaced file that a daemon still wrote to.
+  if (state === "published" && stat.mtimeNs > change.mtimeNs) return state;
+  if (stat.inode !== (change.inode || maker.change.inode)) return "lost";
+  // Another program has made this file since.
+  if (stat.inode !== maker.change.inode) return state;
+  if (state !== "published" && !sameMetadata(change.content, metadataOf(stat, extended))) return "lost";
   await using live = await volume.locate(path);
   await using file = await volume.openRead(live);
   return (await hasBase(file, append)) ? state : "lost";

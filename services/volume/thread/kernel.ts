@@ -42,12 +42,12 @@ Error.stackTraceLimit = 0;
  * A call in a message: its name, then its arguments. For `read`, the number of bytes is sent instead of the target
  * buffer.
  */
-export type SentCall = readonly [name: CallName | "mappedWrite" | "loadJobs" | "job", ...values: unknown[]];
+export type SentCall = readonly [name: CallName | "loadJobs" | "job", ...values: unknown[]];
 
 /** What the kernel answered: a value, or the code and the message of an error. */
 export type KernelResult = readonly [value: unknown] | readonly [code: string, message: string];
 
-type Implementations = { readonly [Name in CallName | "mappedWrite"]: (...values: never[]) => unknown };
+type Implementations = { readonly [Name in CallName]: (...values: never[]) => unknown };
 
 const KERNEL: Implementations = {
   open: atPath(fs.openSync),

@@ -1,4 +1,5 @@
 import fs, { constants } from "node:fs";
+import type { MappedWrite } from "../calls.js";
 import { lastError, libc } from "../native.js";
 import { codeOf, type WriteOutcome } from "../volume.js";
 import { readAtSync, releaseSync, statIfExistsSync, statOfSync } from "./sync-calls.js";
@@ -10,16 +11,6 @@ const pwrite = libc.func("int64_t pwrite(int fd, intptr_t bytes, size_t size, in
 const PROT_READ = 1;
 /** MAP_PRIVATE and MAP_POPULATE. */
 const MAPPING = 0x2 | 0x8000;
-
-/** A `FencedWrite` by descriptors. */
-export interface MappedWrite {
-  readonly target: number;
-  readonly source: number;
-  readonly from: number;
-  readonly to: number;
-  readonly position: number | undefined;
-  readonly at: string;
-}
 
 /**
  * Writes from a memory mapping of the source. A truncation removes a file's pages from all mappings, and a write from

@@ -6,12 +6,12 @@ import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import { announceBuild } from "../../model/build.js";
 import type { FileCalls, FileFill } from "../calls.js";
+import type { OnDurabilityError } from "../handle.js";
 import { pool, readInPool } from "../pool.js";
 import { stallDetector } from "../stall-detector.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "../stat.js";
-import type { DurabilityError, Inspected, Volume, WriteOutcome } from "../volume.js";
+import type { Inspected, Volume } from "../volume.js";
 import type { CallName, KernelResult, SentCall } from "./kernel.js";
-import type { MappedWrite } from "./mapped-write.js";
 import { Slots } from "./slots.js";
 import { splitNames, unpackSurvey } from "./survey.js";
 
@@ -201,7 +201,7 @@ export const slots = new Slots();
 export interface ThreadVolume {
   readonly root: number;
   readonly control: number;
-  readonly onDurabilityError: (error: DurabilityError) => void;
+  readonly onDurabilityError: OnDurabilityError;
 }
 
 /**
@@ -216,8 +216,6 @@ export const loadJobs = (module: URL): Promise<void> => calls.call("loadJobs", f
 /** Runs a job on the worker. For the size of a batch, the job counts as `paths` calls. */
 export const sendJob = <T>(name: string, { root, control }: ThreadVolume, job: object, paths: number): Promise<T> =>
   calls.weighed(paths, ["job", name, root, control, job]);
-
-export const mappedWrite = (write: MappedWrite): Promise<WriteOutcome> => calls.call("mappedWrite", write);
 
 const on =
   (name: CallName) =>
@@ -236,6 +234,7 @@ export const thread: FileCalls = {
   },
   write: (fd, bytes, position) =>
     bytes.length > PIECE_BYTES_MAX ? pool.write(fd, bytes, position) : calls.write(fd, bytes, position),
+  mappedWrite: on("mappedWrite"),
   writeBack: on("writeBack"),
   fill: (fd, filling) => (filling.bytes.length > PIECE_BYTES_MAX ? pool.fill(fd, filling) : calls.fill(fd, filling)),
   statBeneath: on("statBeneath"),
