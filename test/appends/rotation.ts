@@ -47,6 +47,10 @@ export async function rotationTrial(trial: Rotation): Promise<string> {
   fs.mkdirSync(directory, 0o755);
   fs.writeFileSync(config, `${file} {\nrotate ${rotations}\n${WAYS[way].directives}\n}\n`, { mode: 0o644 });
   let daemon = fs.openSync(file, "a");
+  const { uid, gid } = fs.statSync(`${cluster.volume}/.safefile`);
+  for (const each of [directory, file]) fs.chownSync(each, uid, gid);
+  // The other host may have cached the former owner.
+  if (hosts) await sleep(1_200);
   const shell = async (text: string, to: string) => void (await run("sh", ["-c", 'echo "$0" >> "$1"', text, to]));
   const writer = (at: number) => async (text: string) => {
     if (isPlain) return await shell(text, `${hosts?.[at] ?? cluster.volume}/${path}`);
