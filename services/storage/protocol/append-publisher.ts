@@ -108,7 +108,7 @@ export class AppendPublisher {
     const bytes = isWhole ? inRecords : await addedBytes(this.store, change);
     const isGone = async () => !(await this.isMarked(operation));
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
-      if (await this.attempt(operation, change, bytes, isOwn)) return;
+      if (await this.attempt(group.at(-1) as OperationRecord, change, bytes, isOwn)) return;
       // The wait is random, so that two publishers do not keep fencing each other.
       const msMax = attempt * OWNER_MS * (0.5 + randomBytes(1).readUInt8() / 256);
       if (await until({ msMax, pauseMs: (poll) => 10 * poll }, isGone)) return;
@@ -117,7 +117,12 @@ export class AppendPublisher {
   }
 
   /** False if another publisher has fenced this attempt. */
-  private async attempt(operation: OperationId, change: InPlaceChange, bytes: Uint8Array, isOwn: boolean) {
+  private async attempt(
+    { operation, timeMs }: OperationRecord,
+    change: InPlaceChange,
+    bytes: Uint8Array,
+    isOwn: boolean,
+  ) {
     const { volume } = this;
     const directory = committedName(operation);
     const isExclusive = await this.canFence();
@@ -129,6 +134,7 @@ export class AppendPublisher {
     if (takesOver && !payload) return false;
     const extension: Extension = {
       ...{ change, bytes, directory, payload, isExclusive, isFirst },
+      aloneUntilMs: timeMs + OWNER_MS,
       isCompared: this.compared.has(operation),
       report: (error) => this.journals.onDamage(error),
     };

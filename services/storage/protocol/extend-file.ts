@@ -41,6 +41,8 @@ export interface Extension {
   readonly isExclusive: boolean;
   /** Whether this is the first attempt of the append's own replica. */
   readonly isFirst: boolean;
+  /** The time since 1970 until which other replicas leave the append to its own. */
+  readonly aloneUntilMs: number;
   report(error: OutsideChangeError): void;
   /** Set once the record's inode was found to have the base, so that a retry does not read that again. */
   isCompared?: boolean;
@@ -112,7 +114,8 @@ async function extendOnce(volume: Volume, extension: Extension): Promise<Outcome
   const placedBytes = isAsRecorded && !isExclusive ? bytes.length : (part?.sizeBytes ?? 0);
   const outcome = await write(file, live, extension, { position: part?.position ?? 0, sizeBytes: placedBytes });
   if (outcome !== "done") return outcome;
-  if (!isFirst && !isAsRecorded) report(extension, MAY_REPEAT);
+  const wasAlone = isUnwritten || (isFirst && Date.now() < extension.aloneUntilMs);
+  if (!wasAlone && !isAsRecorded) report(extension, MAY_REPEAT);
   // With the record's time, every replica knows the revision by a stat.
   if (isAsRecorded && stat.sizeBytes <= change.content.sizeBytes)
     await succeeded(file.setTime(change.mtimeNs), ["EPERM", ...GONE]);

@@ -141,7 +141,7 @@ export class Redoer {
     await using payload = await addPayload(volume, directory, append.bytes);
     const taken = await this.take(path, seen, { owner: operation, last: seen.last, aboveEpoch: known.epoch });
     const isExclusive = await canFenceAppends(volume);
-    const extension = { ...append, directory, payload, isExclusive, isFirst: false, report };
+    const extension = { ...append, directory, payload, isExclusive, isFirst: false, aloneUntilMs: 0, report };
     const isDone = taken !== undefined && (await extendFile(volume, extension));
     await removeTree(volume, directory);
     return isDone && (await this.batons.move(taken, { ...taken, owner: known.head, last: known.head }));

@@ -20,8 +20,8 @@ type PublishCall = "payload" | "fence" | "open" | "search" | "ask" | "write" | "
 /** One attempt to publish the append of the writer `of`. */
 interface Publishing {
   readonly of: number;
-  /** The owner's first attempt. */
-  readonly isFirst?: boolean;
+  /** The owner's first attempt. Without a fence, that counts only while no other replica may take over. */
+  isFirst?: boolean;
   hasPayload?: boolean;
   open?: number;
   /** How many letters are in the file, and whether the others go to the record's offset instead of the end. */
@@ -136,6 +136,7 @@ export class AppendSpace implements Space<Node> {
         if (owner?.name === "staged") owner.name = "fenced";
         if (owner?.name !== "committed" || this.plant === "no finish before the takeover") return "take";
         own.publishing = { of: state.baton.owner! };
+        if (this.scenario.isNetwork && owner.publishing) owner.publishing.isFirst = false;
         return this.scenario.isNetwork ? "open" : "payload";
       }
       case "take": {
