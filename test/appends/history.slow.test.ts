@@ -9,7 +9,8 @@ import { append, inPlace, withLog } from "./fixture.js";
 const OLD_BYTES = 200_000;
 
 async function withLargeLog(t: TestContext) {
-  const log = await withLog(t);
+  // As on a volume of 0.6.0, so that the tests also enable the feature.
+  const log = await withLog(t, { features: ["exact-trees", "path-order", "lean-commits"] });
   await log.core.write(LOG, randomBytes(OLD_BYTES / 2).toString("hex"));
   const stored = (pattern: string) => globSync(`${log.world.root}/.safefile/${pattern}`);
   const expected = await historyOf(log.core);

@@ -26,7 +26,7 @@ for (const volumeKind of ["local", "network"] as const)
     const first = formatOf(world.root);
     assert.match(first, /exact-trees.*path-order.*lean-commits/);
     await core.write("d/a", "1");
-    for (const feature of ["exactTrees", "pathOrder", "leanCommits"] as const)
+    for (const feature of ["exactTrees", "pathOrder", "leanCommits", "externalDeltas"] as const)
       assert(core.archive.allows(feature), feature);
     await capture(core, "d");
     await core.history.compact();

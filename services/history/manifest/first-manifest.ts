@@ -1,5 +1,5 @@
 import { formatAllows } from "../../old-formats/capabilities.js";
-import { EXACT_TREES, LEAN_COMMITS, openFormat, PATH_ORDER } from "../../storage/protocol/format.js";
+import { EXACT_TREES, EXTERNAL_DELTAS, LEAN_COMMITS, openFormat, PATH_ORDER } from "../../storage/protocol/format.js";
 import type { Volume } from "../../volume/volume.js";
 import { assertCurrent } from "./evidence.js";
 import { EMPTY } from "./manifest.js";
@@ -20,6 +20,7 @@ export async function beginHistory(volume: Volume, manifests: Manifests): Promis
     ...(format.features.includes(EXACT_TREES) && { exactTrees: true as const }),
     ...(format.features.includes(PATH_ORDER) && { pathOrder: true as const }),
     ...(format.features.includes(LEAN_COMMITS) && { leanCommits: true as const }),
+    ...(format.features.includes(EXTERNAL_DELTAS) && { externalDeltas: true as const }),
   };
   await manifests.create({ ...EMPTY, ...features, format: 3, heads: [], epochFloor: 0, policies: [DEFAULT_POLICY] });
   await manifests.current();

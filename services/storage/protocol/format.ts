@@ -48,7 +48,7 @@ export const FEATURES = [
   EXTERNAL_DELTAS,
 ];
 /** A new volume has these from its start. An older one gets each at its first use (old-formats/features.ts). */
-const FIRST_FEATURES = [EXACT_TREES, PATH_ORDER, LEAN_COMMITS];
+const FIRST_FEATURES = [EXACT_TREES, PATH_ORDER, LEAN_COMMITS, EXTERNAL_DELTAS];
 /** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
 export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
