@@ -13,7 +13,7 @@ jobs:
   release:
     runs-on: ubuntu-24.04
     # A part should end within 30 minutes, after the installation of its tools.
-    timeout-minutes: 45
+    timeout-minutes: ${{ matrix.part == 'sweep' && 180 || 45 }}
     strategy:
       fail-fast: false
       matrix:
@@ -32,6 +32,8 @@ jobs:
             glusterfs-tour,
             tours,
             network,
+            sweep,
+            logs,
             faults,
             history,
             crowd,

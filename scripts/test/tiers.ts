@@ -32,6 +32,9 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   "glusterfs-tour": ["test/tour/glusterfs"],
   tours: ["test/tour/"],
   network: ["test/network/"],
+  // It takes over an hour.
+  sweep: ["test/faults/sweep/"],
+  logs: ["test/appends/"],
   faults: ["test/faults/", "test/crash/"],
   history: ["test/history/", "test/integrity/"],
   // It judges how long renewals take, so no other file may run beside it.
