@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../model/snapshot.js";
-import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { ignoreAbsentRevision } from "../../read/query/lost.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Rights } from "../grpc/rights.js";
 
@@ -7,9 +7,9 @@ import type { Rights } from "../grpc/rights.js";
 export async function linkWarnings({ revisions }: ApiDependencies, snapshot: Snapshot, rights: Rights) {
   const { path } = snapshot;
   if (path === "" || !rights.mayRead(path)) return [];
-  const revision = await revisions.numberIn(snapshot, path).catch(ignoreDamage);
+  const revision = await revisions.numberIn(snapshot, path).catch(ignoreAbsentRevision);
   // If the revision is damaged or was removed, skip the warning and do not fail. A restore from the snapshot reports
   // that problem when it needs the revision.
-  const found = revision ? await revisions.find(path, revision).catch(() => undefined) : undefined;
+  const found = revision ? await revisions.find(path, revision).catch(ignoreAbsentRevision) : undefined;
   return found?.content?.link ? [`The snapshot has only the link ${path}, and not the files to which it leads.`] : [];
 }

@@ -1,4 +1,3 @@
-import { BackupVersionError } from "../../errors/index.js";
 import type { Archive } from "../../history/store/archive.js";
 import { memory } from "../../memory/budget.js";
 import { inBatches } from "../../model/async/batches.js";
@@ -8,12 +7,10 @@ import { flattened, type Items, repeatable } from "../../model/async/sequences.j
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import { baseNameOf, type FilePath, isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import { RevisionLostError } from "../../read/query/lost.js";
-import { RevisionRemovedError } from "../../read/query/removed.js";
+import { ignoreAbsentRevision, RevisionLostError } from "../../read/query/lost.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import { ignoreNotPlain, type Stat, unless, type Volume } from "../../volume/volume.js";
 import { holdsFile, type MoveCandidate, type Original, storedFileOf } from "./move-candidates.js";
@@ -39,11 +36,6 @@ export async function liveFileAt(volume: Volume, path: FilePath): Promise<Stat |
   const stat = await unless(["ENOENT", "ENOTDIR", "EACCES"], volume.peek(path)).catch(ignoreNotPlain);
   return stat?.type === "file" || stat?.type === "symlink" ? stat : undefined;
 }
-
-const ignoreMissing = (error: unknown): undefined =>
-  [BackupVersionError, RevisionLostError, RevisionRemovedError].some((each) => error instanceof each)
-    ? undefined
-    : ignoreDamage(error);
 
 /**
  * The keys that an arrival may share with its departure. A name counts only if the arrival's path is new and the
@@ -160,7 +152,7 @@ export class CrossingMoves {
   private async fileAt(head: HeadEntry, revision: number): Promise<Original | undefined> {
     if (revision === 0) return undefined;
     if (revision === head.revision) return holdsFile(head) ? head : undefined;
-    const info = await this.dependencies.revisions.find(head.path, revision).catch(ignoreMissing);
+    const info = await this.dependencies.revisions.find(head.path, revision).catch(ignoreAbsentRevision);
     return info ? storedFileOf(info) : { ...head, inode: 0n, sizeBytes: 0, mtimeNs: 0n };
   }
 

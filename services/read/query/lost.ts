@@ -1,4 +1,5 @@
 import { BackupError } from "../../errors/index.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
 
 /** The record of the revision that was asked for, by its number or by a time, is damaged or missing (I18). */
 export class RevisionLostError extends BackupError {
@@ -11,3 +12,7 @@ export class RevisionLostError extends BackupError {
     );
   }
 }
+
+/** For the lookup of a revision that may be lost, removed or never made. Any other error says nothing about it. */
+export const ignoreAbsentRevision = (error: unknown): undefined =>
+  error instanceof BackupError && error.reason !== "BACKUP_STORAGE" ? undefined : ignoreDamage(error);

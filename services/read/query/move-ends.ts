@@ -4,6 +4,7 @@ import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { changeOf, type MoveEnd, type PathChange } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { ignoreAbsentRevision } from "./lost.js";
 import type { Revisions } from "./revisions.js";
 
 /**
@@ -43,7 +44,7 @@ export class MoveEndFinder {
   private async among(changes: readonly Outline[], info: RevisionInfo): Promise<Outline | undefined> {
     const candidates = changes.filter(({ kind, path }) => kind === "MOVE" && path !== info.path);
     if (candidates.length < 2 || candidates.length > CANDIDATES_MAX) return candidates[1] ? undefined : candidates[0];
-    const at = (path: FilePath, revision: number) => this.revisions.find(path, revision).catch(() => undefined);
+    const at = (path: FilePath, revision: number) => this.revisions.find(path, revision).catch(ignoreAbsentRevision);
     const moved = info.content ? info : await at(info.path, info.revision - 1);
     const alike: Outline[] = [];
     for (const each of candidates) {

@@ -1,10 +1,4 @@
-import {
-  BackupError,
-  BackupVersionError,
-  NoHistoryError,
-  PathNotFoundError,
-  PathNotPlainError,
-} from "../../errors/index.js";
+import { BackupVersionError, NoHistoryError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { entriesOf, type RevisionEntry } from "../../index/redis/entries.js";
 import type { Index } from "../../index/redis/index.js";
 import { collected } from "../../model/async/batches.js";
@@ -18,7 +12,7 @@ import { type Baton, type Batons, batonName, isFinished, isWaiting } from "../..
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { Files } from "./files.js";
-import { RevisionLostError } from "./lost.js";
+import { ignoreAbsentRevision, RevisionLostError } from "./lost.js";
 import { RevisionRemovedError } from "./removed.js";
 
 /** How many records of a page are read at the same time. */
@@ -123,8 +117,8 @@ export class Revisions {
       isInDoubt = true;
     });
     // A cache or a receipt may outlast the pack, but does not tell whether its revision came before the snapshot.
-    const ignoreLoss = (error: unknown) => (error instanceof BackupError ? undefined : ignoreDamage(error));
-    if (isInDoubt && (await this.find(path, revision).catch(ignoreLoss))) throw new RevisionLostError(path, revision);
+    if (isInDoubt && (await this.find(path, revision).catch(ignoreAbsentRevision)))
+      throw new RevisionLostError(path, revision);
     return revision;
   }
 
