@@ -11,8 +11,8 @@ const VARIABLES = ["SAFEFILE_ADDRESS", "SAFEFILE_PROFILE", "SAFEFILE_TOKEN_FILE"
 
 /** The settings given explicitly by a program or a command line. */
 export interface GivenAccess extends Access {
-  /** One address, or several with commas between. */
-  readonly address?: string | undefined;
+  /** One address, or several as a list or with commas between. */
+  readonly address?: string | readonly string[] | undefined;
   /** The name of a profile. */
   readonly profile?: string | undefined;
 }
@@ -93,4 +93,5 @@ function filled(upper: Access, lower: Access): Access {
   };
 }
 
-const addressesIn = (text: string): readonly string[] => (SCHEME.test(text) ? [text] : text.split(","));
+const addressesIn = (given: string | readonly string[]): readonly string[] =>
+  typeof given === "string" && !SCHEME.test(given) ? given.split(",") : [given].flat();

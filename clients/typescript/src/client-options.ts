@@ -12,11 +12,11 @@ export interface ClientOptions {
    */
   readonly fencingLockIds?: readonly string[] | undefined;
   /**
-   * `host:port`, or several addresses as `ipv4:10.0.0.1:7420,10.0.0.2:7420`: the client uses the first that answers.
-   * Any other form throws an AddressError. A proxy named by the environment (`http_proxy` and the like) is never used
-   * for a loopback address.
+   * `host:port`, or several addresses as a list or as `ipv4:10.0.0.1:7420,10.0.0.2:7420`: the client uses the first
+   * that answers. Any other form throws an AddressError. A proxy named by the environment (`http_proxy` and the like)
+   * is never used for a loopback address.
    */
-  readonly address?: string;
+  readonly address?: string | readonly string[];
   /**
    * An alternative to `address`. Give either a list of `host:port`, of which the client uses the first that answers, or
    * a single `dns:///host:port` whose host name resolves to all replicas.

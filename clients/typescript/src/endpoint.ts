@@ -40,7 +40,7 @@ export function endpointOf(options: ClientOptions): Endpoint {
 function addressesOf({ address, addresses }: ClientOptions): readonly [string, ...string[]] {
   if (address !== undefined && addresses !== undefined)
     throw new AddressError("Give `address` or `addresses`, not both.");
-  const [first, ...others] = addresses ?? (address === undefined ? [] : [address]);
+  const [first, ...others] = addresses ?? [address ?? []].flat();
   if (first === undefined) throw new AddressError("A client needs an address, as 127.0.0.1:7420.");
   return [first, ...others];
 }
