@@ -37,7 +37,8 @@ export class Cluster {
   ) {
     this.volume = options.volume;
     this.mirrorUrl = options.env.SAFEFILE_MIRROR_URL;
-    this.clients = this.addresses.map((address) => new SafefileClient({ address }));
+    // The callers of these clients turn to another replica when one is dead.
+    this.clients = this.addresses.map((address) => new SafefileClient({ address, retry: { attemptsMax: 5 } }));
     this.failed = Promise.race(members.map((member) => member.failed));
     this.failed.catch(() => undefined);
   }

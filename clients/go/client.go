@@ -251,8 +251,11 @@ func (s *clientSettings) check(address string, local bool) error {
 	return nil
 }
 
-// Close closes the connection, and ends all calls, watches and renewals. Held locks count as lost, and expire.
+// Close closes the connection, and ends all calls, watches and renewals. Held locks count as lost. Those of
+// [Client.Lead] are released, and the others expire.
 func (c *Client) Close() error {
+	c.conn.isClosing.Store(true)
+	c.resign()
 	c.conn.closeDropped.Stop()
 	c.conn.failover.close()
 	return c.conn.grpc.Close()

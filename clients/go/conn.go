@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,6 +39,9 @@ type conn struct {
 	mayKeepMessages bool
 	// Closes the connection when no client, stub or stream refers to this conn any more.
 	closeDropped runtime.Cleanup
+	// Its keys are the *HeldLock of the present leaders, which Close releases.
+	leads     sync.Map
+	isClosing atomic.Bool
 }
 
 // reusable returns a buffer like one whose message SendMsg has taken. gRPC has encoded the message by then, so the same
@@ -75,7 +79,7 @@ func (c *conn) invoke(ctx context.Context, method string, request, answer any, o
 		ctx, cancel = context.WithTimeout(ctx, c.deadlineOf(request))
 		defer cancel()
 	}
-	retry, wait := c.newRetry(), beginLockWait(request)
+	retry, wait := c.newRetry(), c.beginLockWait(request)
 	for {
 		var sent sentMark
 		began := time.Now()

@@ -56,7 +56,7 @@ type Error struct {
 	// Message is a sentence for people.
 	Message string
 	// Reason is the name of a safefilev1.ErrorReason without its prefix, as in "LOCK_FENCED". Empty when the error does
-	// not come from the service itself, except for "LOCK_LOST" and "WATCH_GAP".
+	// not come from the service itself, except for "LOCK_LOST", "WATCH_GAP" and the errors about an entry of a [State].
 	Reason string
 	// Outcome is set for every failed change. It may be empty for a failed read.
 	Outcome Outcome

@@ -36,7 +36,7 @@ func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings, 
 		return grant{}, err
 	}
 	request := l.requestOf(ctx, targets, s)
-	wait := beginLockWait(request)
+	wait := l.client.conn.beginLockWait(request)
 	for round := 0; ; round++ {
 		request.FirstTtl = durationpb.New(firstTTL << round)
 		answer, err := l.stub.AcquireLock(ctx, request)

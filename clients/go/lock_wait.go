@@ -9,16 +9,14 @@ import (
 	"github.com/safefile/safefile/clients/go/safefilev1"
 )
 
-// The default of the replicas' lockWaitMs. It only limits the repeats of an acquisition that names no wait.
-const lockWaitAssumed = 20 * time.Second
-
 // lockWait is the time that all attempts of a call together may wait for a lock.
 type lockWait struct{ end time.Time }
 
-func beginLockWait(request any) lockWait {
+func (c *conn) beginLockWait(request any) lockWait {
 	wait := lockWaitOf(request)
 	if _, ok := request.(*safefilev1.AcquireLockRequest); ok && wait == nil {
-		wait = durationpb.New(lockWaitAssumed)
+		// The length of the server's own wait is not known, so the client's deadline limits the repeats.
+		wait = durationpb.New(c.deadline)
 	}
 	return lockWait{time.Now().Add(wait.AsDuration())}
 }

@@ -14,7 +14,7 @@ import (
 // RetryPolicy says how often, and for how long, an UNAVAILABLE call is repeated. All attempts carry the same request
 // id. A field that is zero has its default.
 type RetryPolicy struct {
-	// AttemptsMax counts the first attempt, too: 1 means no repeats. Default 5.
+	// AttemptsMax counts the first attempt, too: 1 means no repeats. Default: no limit.
 	AttemptsMax int
 	// TimeMax is how long after the first failure an attempt may still begin. Default 30 s.
 	TimeMax time.Duration
@@ -27,7 +27,7 @@ type RetryPolicy struct {
 
 func (p RetryPolicy) withDefaults() RetryPolicy {
 	if p.AttemptsMax <= 0 {
-		p.AttemptsMax = 5
+		p.AttemptsMax = math.MaxInt
 	}
 	if p.TimeMax <= 0 {
 		p.TimeMax = 30 * time.Second
@@ -47,6 +47,11 @@ var beforeRequestID = []codes.Code{
 }
 
 var transient = []codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.Aborted}
+
+// isTransient reports whether the error may pass by itself. Unauthenticated has no reason when the token source failed.
+func (e *Error) isTransient() bool {
+	return slices.Contains(transient, e.Code) || e.Code == codes.Unauthenticated && e.Reason == ""
+}
 
 // A stream that fails again within this time has not recovered. Otherwise replicas that each send one message and then
 // fail would be tried in turn without any pause.
@@ -75,6 +80,8 @@ type retry struct {
 	triedLast time.Time
 	// Until then the limits of the policy do not apply.
 	waitEnd time.Time
+	// Set once an endless watch has begun.
+	reporter *troubleReporter
 }
 
 func newRetry(policy RetryPolicy) *retry {
@@ -98,6 +105,10 @@ func (r *retry) after(ctx context.Context, failure *Error, requestID string) err
 		return failure
 	}
 	r.attempts++
+	if ok && r.reporter != nil {
+		r.renewed = false
+		r.reporter.failed(failure, false)
+	}
 	if ok && r.sleep(ctx, pause) {
 		r.noteMoves()
 		return nil
@@ -116,17 +127,12 @@ func (r *retry) sleep(ctx context.Context, pause time.Duration) bool {
 	return sleep(limited, pause) || ctx.Err() == nil
 }
 
-// afterTransient is after for a loop that runs until ctx ends. It repeats every error that may pass by itself.
-func (r *retry) afterTransient(ctx context.Context, err error) error {
-	failure := errorFrom(ctx, err)
-	if ctx.Err() == nil && !slices.Contains(transient, failure.Code) {
-		return err
+func (r *retry) repeats(ctx context.Context, failure *Error) bool {
+	if ctx.Err() != nil || hasOneAttempt(ctx) {
+		return false
 	}
-	if !r.sleep(ctx, r.backoffAfter(failure)) || ctx.Err() != nil {
-		return endedBy(ctx)
-	}
-	r.attempts++
-	return nil
+	isTokenLate := r.renewed && failure.Metadata["problem"] == "expired"
+	return failure.Code == codes.Unavailable || r.reporter != nil && (failure.isTransient() || isTokenLate)
 }
 
 // sleep returns false when ctx ends first.
@@ -145,7 +151,7 @@ func sleep(ctx context.Context, pause time.Duration) bool {
 func (r *retry) pause(ctx context.Context, failure *Error) (time.Duration, bool) {
 	now := r.now()
 	isLimited := !now.Before(r.waitEnd)
-	if failure.Code != codes.Unavailable || ctx.Err() != nil || isLimited && r.attempts >= r.policy.AttemptsMax {
+	if !r.repeats(ctx, failure) || isLimited && r.attempts >= r.policy.AttemptsMax {
 		return 0, false
 	}
 	pause := r.backoffAfter(failure)
@@ -190,6 +196,9 @@ func (r *retry) reset() {
 	r.attempts = 1
 	r.failed = time.Time{}
 	r.renewed = false
+	if r.reporter != nil {
+		r.reporter.recovered()
+	}
 }
 
 // persist is for a watch that has begun, which must outlive a restart: attempts are no longer counted, and for an
@@ -199,7 +208,8 @@ func (r *retry) persist(endless bool) {
 		return
 	}
 	r.policy.AttemptsMax = math.MaxInt
-	if endless {
+	if endless && r.reporter == nil {
+		r.reporter = &troubleReporter{subject: "a watch"}
 		r.policy.TimeMax = math.MaxInt64
 	}
 }

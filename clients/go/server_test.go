@@ -83,7 +83,7 @@ func (s *script) client(t *testing.T, options ...ClientOption) *Client {
 	dial := func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
 	client, err := New("script:1", append([]ClientOption{
 		WithDialOptions(grpc.WithContextDialer(dial)),
-		WithRetry(RetryPolicy{BackoffMin: 1, BackoffMax: 1}),
+		WithRetry(RetryPolicy{AttemptsMax: 5, BackoffMin: 1, BackoffMax: 1}),
 	}, options...)...)
 	if err != nil {
 		t.Fatal(err)

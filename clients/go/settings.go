@@ -48,6 +48,7 @@ type settings struct {
 	resumeToken string
 	releases    bool
 	noContents  bool
+	onTrouble   func(*Trouble)
 	onLeftOut   func(*safefilev1.LeftOutEntry)
 
 	update  updateSettings

@@ -2,6 +2,10 @@ package safefile
 
 import (
 	"context"
+	"fmt"
+	"unicode/utf8"
+
+	"google.golang.org/grpc/codes"
 
 	"github.com/safefile/safefile/clients/go/safefilev1"
 )
@@ -17,14 +21,50 @@ type State struct {
 	ResumeToken string
 }
 
+// Text returns the content of a file, which must be UTF-8. A path that the state lacks is PATH_NOT_FOUND, and a link or
+// directory is PATH_INVALID.
+func (s *State) Text(path string) (string, error) {
+	switch file, ok := s.Files[path]; {
+	case !ok:
+		return "", entryError(codes.NotFound, "PATH_NOT_FOUND", path, "is not in the state")
+	case file.Info.GetType() != safefilev1.FileType_FILE_TYPE_FILE || int64(len(file.Data)) != file.Info.GetSizeBytes():
+		return "", noContent(path, file.Info)
+	case !utf8.Valid(file.Data):
+		return "", fmt.Errorf("safefile: %s is not UTF-8: use its Data", path)
+	default:
+		return string(file.Data), nil
+	}
+}
+
+// noContent is the error for an entry that must not pass for an empty file or tree.
+func noContent(path string, info *safefilev1.FileInfo) error {
+	problem := "is a special file, and has no text"
+	switch info.GetType() {
+	case safefilev1.FileType_FILE_TYPE_FILE:
+		problem = "was read without its content. Read the state with contents"
+	case safefilev1.FileType_FILE_TYPE_DIRECTORY:
+		problem = "is a directory, and has no text. Name a file in it"
+	case safefilev1.FileType_FILE_TYPE_SYMLINK:
+		problem = fmt.Sprintf(
+			"is a symbolic link to %s, which the service does not resolve. Use the path of its target", info.GetLinkTarget())
+	}
+	return entryError(codes.InvalidArgument, "PATH_INVALID", path, problem)
+}
+
+func entryError(code codes.Code, reason, path, problem string) error {
+	metadata := map[string]string{"path": path}
+	return &Error{Code: code, Reason: reason, Message: path + " " + problem + ".", Metadata: metadata, hasOwnReason: true}
+}
+
 // File is an entry of a [State].
 type File struct {
 	Info *safefilev1.FileInfo
-	// Data is the content of a regular file. Empty with [WithoutContents].
+	// Data is the content of a regular file. Empty for a link or directory, and with [WithoutContents].
 	Data []byte
 }
 
-// StateOption is taken by [Client.ReadFiles], [Client.ReadTree] and [Client.Follow]: [InVolume], [WithoutContents].
+// StateOption is taken by [Client.ReadFiles], [Client.ReadTree] and [Client.Follow]: [InVolume], [WithoutContents],
+// and for Follow [OnTrouble].
 type StateOption interface {
 	apply(*settings)
 	isState()

@@ -16,7 +16,7 @@ test("with one Redis server, a change waits while the index is rebuilt", async (
   const volume = await tempVolume(cleanup);
   const { url } = await startRedis({ cleanup });
   const { address } = await startReplica({ cleanup, volume, redis: [url] });
-  const client = new SafefileClient({ address });
+  const client = new SafefileClient({ address, retry: { attemptsMax: 5 } });
   const redis = new Redis(url);
   cleanup.defer(() => client.close());
   cleanup.defer(() => redis.disconnect());

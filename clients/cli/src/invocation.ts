@@ -75,7 +75,16 @@ export class Invocation {
     // their locks has been lost, so the client sends the lock ids with it. `slice(1)` drops the innermost lock, which
     // is already sent as --lock-id (by default from SAFEFILE_LOCK_ID).
     const fencingLockIds = lockScopeOf(env, this.address)?.lockIds.slice(1);
-    const client = new SafefileClient({ ...options, volume, deadlineMs: timeoutMs, idleMs: timeoutMs, fencingLockIds });
+    // A person at a terminal should learn within seconds that no server is there.
+    const retry = { attemptsMax: 5 };
+    const client = new SafefileClient({
+      ...options,
+      retry,
+      volume,
+      deadlineMs: timeoutMs,
+      idleMs: timeoutMs,
+      fencingLockIds,
+    });
     try {
       return await work({
         client,

@@ -21,7 +21,7 @@ from driver.calls import lock_wishes
 from driver.contents import Received
 from driver.golden import golden
 from driver.opening import client_arguments
-from driver.states import change_value, state_value
+from driver.states import Troubles, change_value, ending_with, state_value
 from driver.tracing import tracing
 from driver.values import answer, message, messages
 from driver.verbs import CALLS, ITERATIONS
@@ -89,6 +89,7 @@ class Driver:
         self._watches: dict[tuple[str, str], Listener] = {}
         self._held: dict[tuple[str, str], aio.HeldLock] = {}
         self._states: dict[tuple[str, str], aio.States] = {}
+        self._troubles = Troubles()
         self._leads: dict[tuple[str, str], Cancellation] = {}
 
     async def run(self) -> None:
@@ -176,7 +177,9 @@ class Driver:
                 handle, path = (name, args.needed("handle")), args.take("path", "")
                 self._begin(args)
                 if handle not in self._states:
-                    self._states[handle] = self._client(name).follow(path, cancel=args.cancel)
+                    self._states[handle] = self._client(name).follow(
+                        path, cancel=args.cancel, on_trouble=self._troubles.recorder(handle)
+                    )
                 return state_value(await anext(self._states[handle]))
             case "changes":
                 path, count = args.take("path", ""), args.needed("count")
@@ -186,6 +189,8 @@ class Driver:
                     return {"changes": [change_value(await anext(changes)) for _ in range(count)]}
             case "lead":
                 return await self._lead(name, args)
+            case "troubles":
+                return self._troubles.value(name, args)
             case "resign":
                 handle = (name, args.needed("handle"))
                 args.finish()
@@ -244,20 +249,24 @@ class Driver:
         ttl, owner = args.seconds("ttlMs"), args.take("owner", "")
         pause, appends = args.seconds("pauseMs") or 0, args.take("appends")
         handle = (name, args.take("handle", ""))
+        last_error = args.take("lastError")
         cancel = self._leads[handle] = args.cancel or Cancellation()
         self._begin(args)
 
         async def work(held: aio.HeldLock) -> None:
             nonlocal terms
             terms += 1
-            for count in itertools.count(1):
-                await client.append(target, f"{held.fencing_token}\n")
-                if count == appends:
-                    return
-                await asyncio.sleep(pause)
+            with ending_with(last_error):
+                for count in itertools.count(1):
+                    await client.append(target, f"{held.fencing_token}\n")
+                    if count == appends:
+                        return
+                    await asyncio.sleep(pause)
 
         try:
-            await client.lead(path, work, ttl=ttl, owner=owner, cancel=cancel)
+            await client.lead(
+                path, work, ttl=ttl, owner=owner, cancel=cancel, on_trouble=self._troubles.recorder(handle)
+            )
         except SafefileError as error:
             if error.code is not grpc.StatusCode.CANCELLED or handle in self._leads:
                 raise

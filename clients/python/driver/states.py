@@ -2,14 +2,41 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from driver.arguments import Arguments
 from driver.calls import Call
 from driver.contents import received
 from driver.values import message
-from safefile import State
+from safefile import State, Trouble
 from safefile.v1.file_ops_service_pb2 import FileChange
+
+
+class Troubles:
+    """What the handler of each loop was told."""
+
+    def __init__(self) -> None:
+        self._words: dict[tuple[str, str], list[str]] = {}
+
+    def recorder(self, handle: tuple[str, str]) -> Callable[[Trouble | None], None]:
+        words = self._words.setdefault(handle, [])
+        return lambda trouble: words.append((trouble.error.reason or "unanswered") if trouble else "over")
+
+    def value(self, name: str, args: Arguments) -> dict[str, Any]:
+        handle = (name, args.needed("handle"))
+        args.finish()
+        return {"troubles": " ".join(self._words.get(handle, []))}
+
+
+@contextlib.contextmanager
+def ending_with(message: str | None) -> Iterator[None]:
+    try:
+        yield
+    finally:
+        if message:
+            raise RuntimeError(message)
 
 
 def state_value(state: State) -> dict[str, Any]:
@@ -26,7 +53,8 @@ def change_value(change: FileChange) -> dict[str, Any]:
 
 def read_files(args: Arguments) -> Call:
     paths, given, options = args.needed("paths"), args.given(without_contents="withoutContents"), args.call()
-    return Call(lambda client: client.read_files(paths, **given, **options), state_value)
+    value = (lambda state: {"text": state.text(paths[0])}) if args.take("asText") else state_value
+    return Call(lambda client: client.read_files(paths, **given, **options), value)
 
 
 def read_tree(args: Arguments) -> Call:

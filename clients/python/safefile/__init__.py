@@ -46,6 +46,7 @@ from safefile.states import States
 from safefile.transaction import Transaction
 from safefile.tree_jobs import TreeJobs
 from safefile.tree_transaction import TREE_PATHS_MAX, TreeTransaction
+from safefile.trouble import Trouble
 from safefile.update_state import Updated
 from safefile.v1.common_pb2 import FileInfo, Incident, MutationResult, Point, Revision
 from safefile.v1.file_ops_service_pb2 import FileEdit
@@ -100,6 +101,7 @@ __all__ = [
     "TreeJobs",
     "TreeOptions",
     "TreeTransaction",
+    "Trouble",
     "UndoSelector",
     "UpdateOptions",
     "Updated",

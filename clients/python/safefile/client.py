@@ -129,8 +129,11 @@ class Client(Elections):
     open = open_file
 
     def close(self) -> None:
-        """Closes the connection and ends its calls, watches, waits and renewals."""
-        self._connection.close()
+        """Closes the connection and ends its calls, watches, waits and renewals. Releases the locks of `lead`."""
+        try:
+            self._resign()
+        finally:
+            self._connection.close()
 
     def __enter__(self) -> Self:
         return self

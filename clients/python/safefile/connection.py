@@ -51,6 +51,8 @@ class Connection:
         self.updates = UpdateQueue()
         self.closing = Cancellation()
         """Cancelled when the client is closed."""
+        self.leads: dict[str, int] = {}
+        """The ids of the locks that `lead` holds, each with the id of its process."""
         self._access = access
         channel = Channel(address, access, settings)
         self.channel: grpc.Channel = channel
@@ -88,7 +90,7 @@ class Connection:
     ) -> A:
         """Makes a call with one answer, and repeats it while the service is UNAVAILABLE."""
         end = time.monotonic() + plan.timeout
-        retry = self.retry()
+        retry = self.retry().once() if plan.is_once else self.retry()
         while True:
             try:
                 return self._once(method, request, plan, end)
@@ -118,9 +120,8 @@ class Connection:
                 return
             request.page_token = page.next_page_token
 
-    def repeated(self, attempt: Callable[[], A], cancel: Cancellation | None) -> A:
+    def repeated(self, attempt: Callable[[], A], cancel: Cancellation | None, retry: Retry) -> A:
         """Repeats an attempt while the service is UNAVAILABLE and the caller has received nothing."""
-        retry = self.retry()
         while True:
             try:
                 return attempt()

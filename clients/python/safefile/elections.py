@@ -4,25 +4,25 @@
 from __future__ import annotations
 
 import inspect
+import os
 import unicodedata
 from collections.abc import Callable, Mapping
 from typing import TypeVar, Unpack
 
-from safefile.cancellation import Cancellation, bind
+from safefile.cancellation import Cancellation, bind, following
 from safefile.errors import SafefileError, cancelled
 from safefile.held_lock import HeldLock
 from safefile.keywords import checks_keywords
-from safefile.locks import Locks
+from safefile.locks import Locks, give_back
+from safefile.loop import Loop
 from safefile.options import CallOptions, LockOptions
 from safefile.path import StrPath, path_of
-from safefile.retry import Backoff
+from safefile.renewal import deposed
 from safefile.state_reads import StateReads
+from safefile.trouble import TroubleHandler, TroubleReporter
 from safefile.v1.lock_service_pb2 import LOCK_MODE_SHARED, Lock
 
 T = TypeVar("T")
-
-# After each such wait a standby queues anew.
-_WAIT_SECONDS = 600.0
 
 
 @checks_keywords
@@ -41,42 +41,65 @@ class Elections(StateReads):
         labels: Mapping[str, str] | None = None,
         volume: str | None = None,
         cancel: Cancellation | None = None,
+        on_trouble: TroubleHandler | None = None,
     ) -> T:
         """Waits as long as it takes for the lock `name`, and runs `work` in its block. Returns what that returns.
 
         When the lead is lost, the changes of `work` fail, and the `cancellation` of its argument is cancelled; with
-        asyncio, so is `work` itself. Once `work` has ended, the caller stands again. `cancel` tells `work` in the same
-        way, and ends this call with CANCELLED.
+        asyncio, so is `work` itself. Once `work` has ended, the caller stands again. It also does so when `work` fails
+        because the service is away. `cancel` tells `work` in the same way, and ends this call with CANCELLED, or with
+        the error of `work`. `on_trouble` is as for `follow`.
         """
-        options: LockOptions = {"ttl": ttl, "owner": owner, "labels": labels or {}, "cancel": cancel}
+        stop = following(cancel, self._connection.closing)
+        loop = Loop(self._settings.retry, TroubleReporter(f'lead of "{path_of(name)}"', on_trouble), stop)
+        options: LockOptions = {"ttl": ttl, "owner": owner, "labels": labels or {}, "cancel": stop}
         options["volume"] = self._settings.volume if volume is None else volume
-        options["lock_wait"] = _WAIT_SECONDS
         while True:
-            held = self._elected(name, options)
+            held = self._elected(name, options, loop)
+            self._connection.leads[held.lock_id] = os.getpid()
             try:
                 with held:
-                    bind(cancel, held.cancellation.cancel)
+                    bind(stop, held.cancellation.cancel)
+                    loop.recovered()
                     result = work(held)
                     if inspect.iscoroutine(result):
                         result.close()
                         raise TypeError("work returned a coroutine that never ran: it, with safefile")
             except Exception as error:
-                if not held.is_cause_of(error):
-                    raise
+                pause = loop.pause_after_work(error, is_lost=held.is_cause_of(error), loss=held.lost or deposed())
+                # Tasks that the work has left behind must end before the next term.
+                held.cancellation.cancel()
             else:
                 if not held.cancellation.cancelled:
                     return result
+                pause = 0.0
+            finally:
+                self._connection.leads.pop(held.lock_id, None)
+            self._connection.wait(pause, stop)
 
-    def _elected(self, name: StrPath, options: LockOptions) -> HeldLock:
-        backoff = Backoff(self._settings.retry)
-        while True:
+    def _elected(self, name: StrPath, options: LockOptions, loop: Loop) -> HeldLock:
+        while not loop.stop.cancelled:
+            # A request that does not wait shows at once whether the service accepts it.
+            waits = loop.is_running and not loop.is_failing
+            given: LockOptions = options if waits else {**options, "lock_wait": 0.0}
             try:
-                return self.locks.hold(name, **options)
+                return self.locks._hold(self.locks._request(name, given), given, is_once=True)
             except SafefileError as failure:
                 if failure.reason == "LOCK_TIMEOUT":
-                    backoff.reset()
-                if not self._connection.wait(backoff.pause_after(failure), options.get("cancel")):
-                    raise cancelled(None, None) from failure
+                    loop.recovered()
+                    pause = self._settings.retry.backoff_min if waits else 0.0
+                else:
+                    pause = loop.pause_after(failure)
+            self._connection.wait(pause, loop.stop)
+        raise cancelled(None, None)
+
+    def _resign(self) -> None:
+        """Tells the work of each leader to end, and releases its lock. A forked child leaves its parent's alone."""
+        leads = self._connection.leads.copy()
+        self._connection.closing.cancel()
+        for lock_id, pid in leads.items():
+            if pid == os.getpid():
+                give_back(self._connection, lock_id)
 
     def leader(self, name: StrPath, **options: Unpack[CallOptions]) -> Lock | None:
         """The lock of the present leader, with its `owner` and `labels`. None when nobody leads."""

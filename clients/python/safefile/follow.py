@@ -33,6 +33,7 @@ class Watch(Iterator[A], Generic[A]):
         cancel: Cancellation | None,
         *,
         is_endless: bool = False,
+        is_once: bool = False,
     ) -> None:
         """`start` opens the stream after a position; `position_of` returns that of a message, or None for none.
 
@@ -47,7 +48,7 @@ class Watch(Iterator[A], Generic[A]):
         self._position = position or ""
         self._can_resume = position is not None
         self._cancel = cancel
-        self._retry = connection.retry()
+        self._retry = connection.retry().once() if is_once else connection.retry()
         self._call: Incoming[A] | None = None
         self._forget_call: Callable[[], object] = lambda: None
         self._ended = False

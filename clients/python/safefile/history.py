@@ -366,8 +366,8 @@ class History:
 
     def _open(self, path: StrPath, start: Callable[[], Incoming[Part]], options: CallOptions) -> Download:
         """Repeats the attempt until the header has come: before that the caller has received nothing."""
-        cancel = options.get("cancel")
-        return self._connection.repeated(lambda: Download.opened(self._connection, start, path, cancel), cancel)
+        cancel, retry = options.get("cancel"), self._connection.retry().within(options.get("timeout"))
+        return self._connection.repeated(lambda: Download.opened(self._connection, start, path, cancel), cancel, retry)
 
     def _whole(self, start: Callable[[], Download], bytes_max: int, options: CallOptions) -> tuple[bytes, Download]:
         def attempt() -> tuple[bytes, Download]:
@@ -375,4 +375,5 @@ class History:
             download = start().resuming_by(None)
             return download.whole(bytes_max), download
 
-        return self._connection.repeated(attempt, options.get("cancel"))
+        retry = self._connection.retry().within(options.get("timeout"))
+        return self._connection.repeated(attempt, options.get("cancel"), retry)

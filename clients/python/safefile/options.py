@@ -95,6 +95,8 @@ class Plan:
     cancel: Cancellation | None
     request_id: str | None
     """The request id of a change; its errors then have an outcome. None for a call that changes nothing."""
+    is_once: bool = False
+    """The call belongs to a loop, which repeats it by itself."""
 
 
 Overwrite = Literal["always", "never", "if-changed", "if-newer"]

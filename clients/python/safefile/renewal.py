@@ -73,6 +73,11 @@ class Renewal:
         return None
 
 
+def deposed() -> SafefileError:
+    message = "The lock has ended while its leader was at work, so another program may lead."
+    return SafefileError(grpc.StatusCode.ABORTED, message, Details(reason="LOCK_LOST"))
+
+
 def abandoned() -> SafefileError:
     message = "The client was closed, so the lock is no longer renewed. Release a lock before you close its client."
     return SafefileError(grpc.StatusCode.ABORTED, message, Details(reason="LOCK_LOST"))

@@ -13,6 +13,7 @@ from typing import Protocol
 import grpc
 
 from safefile.errors import SafefileError
+from safefile.trouble import TroubleReporter
 
 # With these codes the service may answer before it has looked up the request id.
 _BEFORE_REQUEST_ID = (
@@ -35,8 +36,8 @@ _DOUBLINGS_MAX = 64
 class RetryPolicy:
     """How often, and for how long, an UNAVAILABLE call is repeated with the same request id. Times in seconds."""
 
-    attempts_max: int = 5
-    """How many attempts there are, the first one included. 1 means no repeats."""
+    attempts_max: int = sys.maxsize
+    """How many attempts there are, the first one included. 1 means no repeats. Default: no limit."""
     time_max: float = 30.0
     """No attempt begins later than this after the first failure."""
     backoff_min: float = 0.1
@@ -79,6 +80,8 @@ class Retry:
         self._attempts = 1
         self._failed: float | None = None
         self._persists_until = -math.inf
+        # Set once an endless watch has begun.
+        self._reporter: TroubleReporter | None = None
         self.unsettled: SafefileError | None = None
         """The last failure of an attempt that may have committed. None when there was none."""
 
@@ -90,7 +93,7 @@ class Retry:
             self._has_new_token = True
             self._on_refused(self._progressed)
             return 0.0
-        if not isinstance(error, SafefileError) or error.code is not grpc.StatusCode.UNAVAILABLE:
+        if not isinstance(error, SafefileError) or not self._repeats(error):
             raise error
         pause = 0.0 if self._moves_to_untried() else max(self._backoff(), error.retry_after or 0.0)
         now = self._now()
@@ -101,7 +104,26 @@ class Retry:
         if (is_spent and now >= self._persists_until) or resume >= end:
             raise error
         self._attempts += 1
+        if self._reporter is not None:
+            self._has_new_token, self._progressed = False, time.monotonic()
+            self._reporter.failed(error)
         return pause
+
+    def _repeats(self, error: SafefileError) -> bool:
+        if self._reporter is None:
+            return error.code is grpc.StatusCode.UNAVAILABLE
+        return is_transient(error) or (self._has_new_token and error.metadata.get("problem") == "expired")
+
+    def once(self) -> Retry:
+        """For the requests of a loop, which repeats them by itself so that it sees each failure."""
+        self._policy = dataclasses.replace(self._policy, attempts_max=1)
+        return self
+
+    def within(self, timeout: float | None) -> Retry:
+        """A timeout does not end a stream of content, but it limits the repeats."""
+        if timeout is not None and timeout < self._policy.time_max:
+            self._policy = dataclasses.replace(self._policy, time_max=timeout)
+        return self
 
     def reset(self) -> None:
         """Counts from the first attempt again, because the call made progress."""
@@ -109,6 +131,8 @@ class Retry:
         self._attempts = 1
         self._failed = None
         self._has_new_token = False
+        if self._reporter is not None:
+            self._reporter.recovered()
 
     def persist(self, is_endless: bool) -> None:
         """For a watch that has begun, which must outlive a restart: attempts are no longer counted, and with
@@ -117,6 +141,8 @@ class Retry:
         if self._policy.attempts_max > 1:
             time_max = math.inf if is_endless else self._policy.time_max
             self._policy = dataclasses.replace(self._policy, attempts_max=sys.maxsize, time_max=time_max)
+            if is_endless and self._reporter is None:
+                self._reporter = TroubleReporter("a watch")
 
     def persist_until(self, end: float) -> None:
         """Like `persist`, for a wait that ends at this monotonic time."""
@@ -146,30 +172,14 @@ class Retry:
         return self._failover_count > before and self._attempts < self._failovers.replica_count
 
     def _backoff(self) -> float:
-        return _backoff_of(self._policy, self._attempts, self._chance())
+        return backoff_of(self._policy, self._attempts, self._chance())
 
 
-class Backoff:
-    """The pauses of a loop that outlasts every transient error."""
-
-    def __init__(self, policy: RetryPolicy) -> None:
-        self._policy = policy
-        self._failures = 0
-
-    def reset(self) -> None:
-        self._failures = 0
-
-    def pause(self) -> float:
-        self._failures += 1
-        return _backoff_of(self._policy, self._failures, random.random())
-
-    def pause_after(self, failure: SafefileError) -> float:
-        """Raises an error that will not pass by itself. A deadlock lasts while the caller keeps its other locks."""
-        if failure.code not in _TRANSIENT or failure.reason == "LOCK_DEADLOCK":
-            raise failure
-        return max(self.pause(), failure.retry_after or 0.0)
+def is_transient(error: SafefileError) -> bool:
+    """Whether an error may pass by itself. UNAUTHENTICATED has no reason when the token function has failed."""
+    return error.code in _TRANSIENT or (error.code is grpc.StatusCode.UNAUTHENTICATED and error.reason is None)
 
 
-def _backoff_of(policy: RetryPolicy, failures: int, chance: float) -> float:
+def backoff_of(policy: RetryPolicy, failures: int, chance: float) -> float:
     longest = min(policy.backoff_max, policy.backoff_min * 2.0 ** min(failures - 1, _DOUBLINGS_MAX))
     return longest * (1 - chance / 2)

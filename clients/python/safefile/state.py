@@ -10,8 +10,9 @@ from typing import NamedTuple
 import grpc
 
 from safefile.content import crc32c
-from safefile.errors import SafefileError
-from safefile.v1.common_pb2 import FILE_TYPE_FILE, FileInfo
+from safefile.errors import Details, SafefileError
+from safefile.path import StrPath, path_of
+from safefile.v1.common_pb2 import FILE_TYPE_DIRECTORY, FILE_TYPE_FILE, FILE_TYPE_SYMLINK, FileInfo
 from safefile.v1.file_ops_service_pb2 import ReadFilesRequest, ReadFilesResponse, StateTrailer
 
 
@@ -33,6 +34,29 @@ class State:
     """The named paths that hold nothing."""
     resume_token: str = dataclasses.field(compare=False)
     """A watch with this token misses no later change."""
+
+    def text(self, path: StrPath) -> str | None:
+        """A content as text; None for a path that the state lacks.
+
+        A link or directory raises PATH_INVALID, and bytes that are not UTF-8 raise UnicodeDecodeError.
+        """
+        if (found := self.files.get(name := path_of(path))) is None:
+            return None
+        if found.file.type != FILE_TYPE_FILE or len(found.data) != found.file.size_bytes:
+            raise no_content(name, found.file)
+        return found.data.decode()
+
+
+def no_content(path: str, file: FileInfo) -> SafefileError:
+    """The error for an entry that must not pass for an empty file or tree."""
+    problem = {
+        FILE_TYPE_FILE: "was read without its content. Read the state with contents",
+        FILE_TYPE_DIRECTORY: "is a directory, and has no text. Name a file in it",
+        FILE_TYPE_SYMLINK: f"is a symbolic link to {file.link_target.decode(errors='replace')}, "
+        "which the service does not resolve. Use the path of its target",
+    }.get(file.type, "is a special file, and has no text")
+    details = Details(reason="PATH_INVALID", metadata={"path": path})
+    return SafefileError(grpc.StatusCode.INVALID_ARGUMENT, f"{path} {problem}.", details)
 
 
 class ReceivedState:

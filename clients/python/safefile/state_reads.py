@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import time
+import unicodedata
 from collections.abc import Iterable
 from typing import Unpack
 
@@ -13,9 +14,11 @@ from safefile.follow import Watch
 from safefile.keywords import checks_keywords
 from safefile.options import CallOptions
 from safefile.path import StrPath, path_of, paths_of
-from safefile.state import ReceivedState, State
+from safefile.state import ReceivedState, State, no_content
 from safefile.states import States
+from safefile.trouble import TroubleHandler, TroubleReporter
 from safefile.updates import Updates
+from safefile.v1.common_pb2 import FILE_TYPE_SYMLINK
 from safefile.v1.file_ops_service_pb2 import ReadFilesRequest, ReadFilesResponse, WatchFilesRequest, WatchFilesResponse
 
 
@@ -41,20 +44,27 @@ class StateReads(Updates):
         without_contents: bool = False,
         volume: str | None = None,
         cancel: Cancellation | None = None,
+        on_trouble: TroubleHandler | None = None,
     ) -> States:
         """Yields the present state of a tree, and a new one whenever it has changed.
 
             for state in client.follow("conf"):
-                print(state.files["conf/app.json"].data)
+                print(state.text("conf/app.json"))
 
-        It reads only what has changed, and outlasts gaps and failovers. A busy consumer skips to the newest state.
+        It reads only what has changed. A busy consumer skips to the newest state. It waits for the service, and after
+        the first state outlasts all trouble. `on_trouble` is called when trouble begins or its reason changes, and with
+        None when it is over. Without it, trouble that lasts for 10 s goes to the logger `safefile`.
         """
         path, name = path_of(tree), self._settings.volume if volume is None else volume
 
         def read(before: State | None, stop: Cancellation) -> State:
             since = "" if before is None else before.resume_token
             request = ReadFilesRequest(tree=path, without_contents=without_contents, changed_since=since)
-            return self._state(request, before, {"volume": name, "cancel": stop})
+            state = self._state(request, before, {"volume": name, "cancel": stop}, is_once=True)
+            root = state.files.get(path) or state.files.get(unicodedata.normalize("NFC", path))
+            if root is not None and root.file.type == FILE_TYPE_SYMLINK:
+                raise no_content(path, root.file)
+            return state
 
         def watch(token: str) -> Incoming[WatchFilesResponse]:
             request = WatchFilesRequest(
@@ -62,9 +72,11 @@ class StateReads(Updates):
             )
             return self._files.WatchFiles(request, metadata=metadata())
 
-        return States(self._connection, read, watch, cancel)
+        return States(self._connection, read, watch, cancel, TroubleReporter(f'follow of "{path}"', on_trouble))
 
-    def _state(self, request: ReadFilesRequest, before: State | None, options: CallOptions) -> State:
+    def _state(
+        self, request: ReadFilesRequest, before: State | None, options: CallOptions, *, is_once: bool = False
+    ) -> State:
         request.volume = self._volume(options)
         cancel, timeout, began = options.get("cancel"), options.get("timeout"), time.monotonic()
 
@@ -79,4 +91,5 @@ class StateReads(Updates):
                     received.take(message)
             return received.state(before)
 
-        return self._connection.repeated(attempt, cancel)
+        retry = self._connection.retry().within(timeout)
+        return self._connection.repeated(attempt, cancel, retry.once() if is_once else retry)

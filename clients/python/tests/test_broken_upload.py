@@ -30,7 +30,7 @@ def failing() -> Iterator[bytes]:
 
 def state(can_repeat: bool = False) -> UploadState:
     header = UploadHeader(path="a", options=MutationOptions(request_id="r"))
-    retry = Retry(RetryPolicy(backoff_min=0.001))
+    retry = Retry(RetryPolicy(attempts_max=5, backoff_min=0.001))
     return UploadState(header, can_repeat=can_repeat, upload_id=None, retry=retry, on_progress=None, on_resumed=None)
 
 

@@ -12,7 +12,7 @@ from safefile.v1.common_pb2 import ContentChunk, ContentHeader, ContentTrailer, 
 from safefile.v1.file_ops_service_pb2 import ReadFileResponse
 from tests.service import PATIENCE, Service, serving
 
-POLICY = RetryPolicy(backoff_min=0.001, backoff_max=0.002)
+POLICY = RetryPolicy(attempts_max=5, backoff_min=0.001, backoff_max=0.002)
 TRACEPARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 

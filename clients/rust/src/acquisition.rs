@@ -15,8 +15,8 @@ use crate::{CallOptions, LockOptions, Locks, Result, v1};
 const FIRST_TTL: Duration = Duration::from_secs(3);
 /// How often a lock that expired before its first renewal is acquired again, even when the wait is over.
 const REPEATS_MIN: u32 = 2;
-/// How long the release of a [`LockGuard`] may take. The lock would also expire.
-const RELEASE_MAX: Duration = Duration::from_secs(5);
+/// How long the release of a held lock or a [`LockGuard`] may take. The lock would also expire.
+const RELEASE_MAX: Duration = Duration::from_secs(10);
 
 pub(crate) struct Acquisition<'a> {
     locks: &'a Locks,
@@ -142,5 +142,9 @@ impl Drop for LockGuard {
 }
 
 async fn release(locks: Locks, lock_id: String) {
-    locks.release(&lock_id, &CallOptions { deadline: Some(RELEASE_MAX), ..Default::default() }).await.ok();
+    locks.release(&lock_id, &releasing()).await.ok();
+}
+
+pub(crate) fn releasing() -> CallOptions {
+    CallOptions { deadline: Some(RELEASE_MAX), ..Default::default() }
 }

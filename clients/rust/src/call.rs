@@ -42,6 +42,13 @@ impl Caller {
             .failing_over(self.channel.failover.clone())
     }
 
+    /// For the requests of a loop, which repeats them by itself so that it sees each failure.
+    pub(crate) fn once(&self) -> Caller {
+        let mut options = ClientOptions::clone(&self.options);
+        options.retry.attempts_max = 1;
+        Caller { options: Arc::new(options), ..self.clone() }
+    }
+
     pub(crate) fn volume(&self, options: &CallOptions) -> String {
         let volume = options.volume.as_ref().or(self.options.volume.as_ref());
         volume.cloned().unwrap_or_default()

@@ -95,7 +95,8 @@ impl Client {
     }
 
     /// Ends all calls, streams and lock renewals of this client and its clones. They fail with `CANCELLED`, so wait for
-    /// changes first. Held locks are lost, and expire. A client also closes when it and all that it returned are dropped.
+    /// changes first. Held locks are lost, and expire; [`lead`](Self::lead) releases its own once its work has ended.
+    /// A client also closes when it and all that it returned are dropped.
     pub fn close(&self) {
         self.caller.channel.failover.close();
     }

@@ -8,6 +8,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use crate::acquisition::releasing;
 use crate::error::{Error, ServiceError};
 use crate::lock_scope::{LockScope, ScopedLock};
 use crate::locks::Locks;
@@ -131,7 +132,7 @@ impl HeldLock {
     /// Releases the lock. Returns false when it had ended before.
     pub async fn release(mut self) -> Result<bool> {
         self.stop();
-        let released = self.locks.release(&self.scoped.lock.lock_id, &CallOptions::default()).await;
+        let released = self.locks.release(&self.scoped.lock.lock_id, &releasing()).await;
         // Set only now: if the caller drops this future earlier, dropping the lock makes the release.
         self.is_released = true;
         released
@@ -156,7 +157,7 @@ impl Drop for HeldLock {
         // Without a runtime the lock expires by itself.
         if let Ok(runtime) = Handle::try_current() {
             let (locks, lock_id) = (self.locks.clone(), self.scoped.lock.lock_id.clone());
-            runtime.spawn(async move { locks.release(&lock_id, &CallOptions::default()).await.ok() });
+            runtime.spawn(async move { locks.release(&lock_id, &releasing()).await.ok() });
         }
     }
 }

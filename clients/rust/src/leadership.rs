@@ -1,14 +1,18 @@
 //! Leader election by an exclusive lock.
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::TryStreamExt;
 use tokio_util::sync::CancellationToken;
+use tonic::Code;
 
+use crate::acquisition::releasing;
 use crate::call::unless_cancelled;
-use crate::retry::{cancelled, is_transient};
-use crate::{CallOptions, Client, HeldLock, LockOptions, LocksOptions, Outcome, Result, v1};
+use crate::retry_loop::RetryLoop;
+use crate::trouble::{Trouble, TroubleHandler, TroubleReporter};
+use crate::{CallOptions, Client, Error, HeldLock, LockOptions, Locks, LocksOptions, Result, v1};
 
 /// One term of a leader.
 #[derive(Clone, Debug)]
@@ -24,36 +28,45 @@ pub struct Leadership {
 
 /// Options of [`Client::lead`].
 #[derive(Clone, Debug, Default)]
-pub struct LeadOptions(LockOptions);
+pub struct LeadOptions {
+    lock: LockOptions,
+    on_trouble: Option<TroubleHandler>,
+}
 
 impl LeadOptions {
     /// How long a dead leader keeps the lead. Default: the server's own.
     pub fn ttl(mut self, ttl: Duration) -> Self {
-        self.0.ttl = Some(ttl);
+        self.lock.ttl = Some(ttl);
         self
     }
 
     /// The name that [`Client::leader`] shows. Default: `PROGRAM@HOST:PID`.
     pub fn owner(mut self, name: impl Into<String>) -> Self {
-        self.0.owner = name.into();
+        self.lock.owner = name.into();
         self
     }
 
     /// A label that [`Client::leader`] shows, such as the leader's address. No secrets.
     pub fn label(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
-        self.0.labels.insert(key.into(), value.into());
+        self.lock.labels.insert(key.into(), value.into());
         self
     }
 
     /// The volume. Default: that of the client.
     pub fn volume(mut self, name: impl Into<String>) -> Self {
-        self.0.call.volume = Some(name.into());
+        self.lock.call.volume = Some(name.into());
         self
     }
 
-    /// Ends the call with `CANCELLED`, after the work has returned and the lock is released.
+    /// Called when trouble begins or its reason changes, and with `None` when it is over.
+    /// Default: trouble that lasts for 10 s goes to the crate `log`.
+    pub fn on_trouble(self, handler: impl Fn(Option<Trouble>) + Send + Sync + 'static) -> Self {
+        Self { on_trouble: Some(TroubleHandler(Arc::new(handler))), ..self }
+    }
+
+    /// Ends the call with `CANCELLED` or the error of the work, after the work has returned and the lock is released.
     pub fn cancel(mut self, token: CancellationToken) -> Self {
-        self.0.call.cancel = Some(token);
+        self.lock.call.cancel = Some(token);
         self
     }
 }
@@ -61,16 +74,20 @@ impl LeadOptions {
 impl Client {
     /// Waits for the exclusive lock of the path `name` as long as it takes, and runs `work` in its
     /// [scope](HeldLock::scope). When the lead is lost, it waits for the work to end and stands again. When the work
-    /// ends while it leads, it releases the lock and returns that result.
+    /// ends while it leads, it releases the lock and returns that result. But it stands again if the work has failed
+    /// because the service is away.
     pub async fn lead<R, F: Future<Output = Result<R>>>(
         &self,
         name: &str,
         mut work: impl FnMut(Leadership) -> F,
         options: LeadOptions,
     ) -> Result<R> {
-        let cancel = options.0.call.cancel.as_ref();
+        let cancel = options.lock.call.cancel.as_ref();
+        let reporter = TroubleReporter::new(format!("lead of {name:?}"), options.on_trouble);
+        let mut retries = RetryLoop::new(&self.caller, reporter, cancel.cloned());
         loop {
-            let held = self.campaign(name, &options.0).await?;
+            let held = self.campaign(name, &options.lock, &mut retries).await?;
+            retries.recovered();
             let (ended, lock_id) = (held.lost(), held.lock_id().to_string());
             let term =
                 Leadership { lock: held.lock().clone(), fencing_token: held.fencing_token(), ended: ended.clone() };
@@ -78,22 +95,43 @@ impl Client {
             let mut working = pin!(held.scope(async { work(term).await }));
             let done = unless_cancelled(cancel, &mut working).await;
             drop(ending);
-            let Some(done) = done else {
-                working.await.ok();
-                held.release().await.ok();
-                return Err(cancelled(None, Outcome::Unknown));
+            let done = match done {
+                Some(done) => done,
+                None => working.await,
             };
-            let is_lost = held.is_lost();
-            let was_held = held.release().await.unwrap_or(false);
-            let is_deposed = done.as_ref().is_err_and(|error| {
+            let loss = held.error();
+            let was_held = self.resign(held).await;
+            if let Err(cancelled) = retries.check_cancelled() {
+                return done.and(Err(cancelled));
+            }
+            let is_deposed = |error: &Error| {
                 let named = error.service().and_then(|it| it.metadata.get("lock_id"));
                 (error.is_reason("LOCK_LOST") || error.is_reason("LOCK_FENCED"))
                     && (!was_held || named == Some(&lock_id))
-            });
-            if !is_lost && !is_deposed {
-                return done;
-            }
+            };
+            let trouble = match (done, loss) {
+                (Err(error), _) if is_deposed(&error) || is_outage(&error) => error,
+                (Err(error), Some(loss)) if error.service().is_none_or(|it| it.code != Code::Cancelled) => {
+                    retries.reporter.log(&format!("was lost, and then its work failed: {error}"));
+                    loss
+                }
+                (_, Some(loss)) => loss,
+                (done, None) => return done,
+            };
+            retries.after(trouble, true).await?;
         }
+    }
+
+    /// Releases the lock of a leader, also after `close`. Returns whether it was held until then.
+    async fn resign(&self, held: HeldLock) -> bool {
+        let lock_id = held.lock_id().to_string();
+        let released = held.release().await;
+        if released.is_err() && self.caller.channel.failover.closed.is_cancelled() {
+            // This clone has a connection of its own.
+            let caller = self.clone().with_endpoint(|it| it).caller.once();
+            Locks { caller }.release(&lock_id, &releasing()).await.ok();
+        }
+        released.unwrap_or(false)
     }
 
     /// The lock of the program that leads under this name, with its owner and labels. None when nobody does.
@@ -118,16 +156,29 @@ impl Client {
         Ok(None)
     }
 
-    async fn campaign(&self, name: &str, options: &LockOptions) -> Result<HeldLock> {
-        let mut pauses = self.caller.retry();
+    async fn campaign(&self, name: &str, options: &LockOptions, retries: &mut RetryLoop) -> Result<HeldLock> {
+        let (locks, once) = (self.locks(), Locks { caller: self.caller.once() });
         loop {
-            match self.locks().hold([name], options).await {
-                Err(error) if error.is_reason("LOCK_TIMEOUT") => pauses.reset(),
-                Err(error) if is_transient(&error) => {}
+            // A request that does not wait shows at once whether the service accepts it.
+            let waits = retries.is_running && !retries.is_failing;
+            let options = LockOptions { lock_wait: (!waits).then_some(Duration::ZERO), ..options.clone() };
+            match locks.hold_by(&once, locks.request([name], &options)?, &options).await {
+                Err(error) if error.is_reason("LOCK_TIMEOUT") => {
+                    retries.recovered();
+                    if waits {
+                        // The next attempt notices a cancellation.
+                        unless_cancelled(options.call.cancel.as_ref(), self.caller.retry().pause(Duration::ZERO)).await;
+                    }
+                }
+                Err(error) => retries.after(error, false).await?,
                 held => return held,
             }
-            // The next attempt notices a cancellation.
-            unless_cancelled(options.call.cancel.as_ref(), pauses.pause()).await;
         }
     }
+}
+
+/// Whether a call has failed because the service, or the issuer of its token, is away.
+fn is_outage(error: &Error) -> bool {
+    let codes = [Code::Unavailable, Code::DeadlineExceeded, Code::Unauthenticated];
+    error.service().is_some_and(|it| codes.contains(&it.code)) && !error.is_reason("LOCK_TIMEOUT")
 }

@@ -53,6 +53,7 @@ mod replay_window;
 mod replicas;
 mod resumption;
 mod retry;
+mod retry_loop;
 mod revisions;
 #[cfg(test)]
 mod script;
@@ -75,6 +76,7 @@ mod tree_attempt;
 mod tree_follower;
 mod tree_jobs;
 mod tree_transaction;
+mod trouble;
 mod update;
 mod update_queue;
 mod upload;
@@ -110,6 +112,7 @@ pub use state::{State, StateFile, StateOptions};
 pub use transaction::Transaction;
 pub use tree_jobs::TreeJobs;
 pub use tree_transaction::{TREE_PATHS_MAX, TreeTransaction};
+pub use trouble::Trouble;
 pub use update::{UpdateOptions, Updated};
 
 pub use bytes::Bytes;

@@ -138,12 +138,21 @@ impl Locks {
         targets: impl IntoIterator<Item = T>,
         options: &LockOptions,
     ) -> Result<HeldLock> {
-        let request = self.request(targets, options)?;
+        self.hold_by(self, self.request(targets, options)?, options).await
+    }
+
+    /// Acquires with the retry policy of `acquirer`. Renewals and the release keep that of the client.
+    pub(crate) async fn hold_by(
+        &self,
+        acquirer: &Locks,
+        request: v1::AcquireLockRequest,
+        options: &LockOptions,
+    ) -> Result<HeldLock> {
         let session = request.session.clone();
         let first_path =
             request.targets.iter().find(|it| it.mode() == v1::LockMode::Exclusive).map(|it| it.path.clone());
         let Acquired { lock, ttl, asked_at } =
-            Box::pin(Acquisition::new(self, request, options).confirmed(true)).await?;
+            Box::pin(Acquisition::new(acquirer, request, options).confirmed(true)).await?;
         let scoped = self.caller.own_locks.scoped(lock, session);
         Ok(HeldLock::new(self.clone(), scoped, first_path, ttl, asked_at))
     }

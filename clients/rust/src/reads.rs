@@ -84,7 +84,7 @@ impl Client {
         R: Future<Output = Result<Parts, Status>>,
     {
         let cancel = options.call.cancel.as_ref();
-        let mut retry = self.caller.retry();
+        let mut retry = self.caller.retry().within(options.call.deadline);
         loop {
             let mut request = Request::new(request.clone());
             trace_context::inject(request.metadata_mut());
@@ -107,7 +107,7 @@ impl Client {
     {
         let bytes_max = options.bytes_max.unwrap_or(WHOLE_BYTES_MAX);
         let cancel = options.call.cancel.as_ref();
-        let mut retry = self.caller.retry();
+        let mut retry = self.caller.retry().within(options.call.deadline);
         loop {
             let mut download = open().await?;
             let failure: Error = match download.bytes(bytes_max).await {

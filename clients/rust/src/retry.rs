@@ -8,11 +8,12 @@ use uuid::Uuid;
 use crate::access::Token;
 use crate::error::{Error, Outcome, ServiceError};
 use crate::failover::Failover;
+use crate::trouble::TroubleReporter;
 
 /// How often, and for how long, an `UNAVAILABLE` call is repeated with the same request id.
 #[derive(Clone, Debug)]
 pub struct RetryPolicy {
-    /// How many attempts there are, the first one included. 1 means no repeats.
+    /// How many attempts there are, the first one included. 1 means no repeats. Default: no limit.
     pub attempts_max: u32,
     /// No attempt begins later than this after the first failure.
     pub time_max: Duration,
@@ -25,7 +26,7 @@ pub struct RetryPolicy {
 impl Default for RetryPolicy {
     fn default() -> Self {
         RetryPolicy {
-            attempts_max: 5,
+            attempts_max: u32::MAX,
             time_max: Duration::from_secs(30),
             backoff_min: Duration::from_millis(100),
             backoff_max: Duration::from_secs(5),
@@ -49,11 +50,22 @@ pub(crate) struct Retry {
     has_new_token: bool,
     /// With its count at the start of the call, or at the last failure.
     failover: Option<(Arc<Failover>, u64)>,
+    /// Set once an endless watch has begun.
+    reporter: Option<Box<TroubleReporter>>,
 }
 
 impl Retry {
     pub(crate) fn new(policy: RetryPolicy) -> Self {
-        Retry { policy, attempts: 1, failed_at: None, unknown: None, token: None, has_new_token: false, failover: None }
+        Retry {
+            policy,
+            attempts: 1,
+            failed_at: None,
+            unknown: None,
+            token: None,
+            has_new_token: false,
+            failover: None,
+            reporter: None,
+        }
     }
 
     pub(crate) fn renewing(self, token: Option<Token>) -> Self {
@@ -65,8 +77,15 @@ impl Retry {
         Retry { failover: Some((failover, count)), ..self }
     }
 
+    /// A deadline does not end a stream of content, but it limits the repeats.
+    pub(crate) fn within(mut self, deadline: Option<Duration>) -> Self {
+        self.policy.time_max = self.policy.time_max.min(deadline.unwrap_or(Duration::MAX));
+        self
+    }
+
     /// Returns the time of the next attempt when the call may be repeated, or else the error to report.
     pub(crate) fn next(&mut self, failure: Error, end: Option<Instant>) -> Result<Instant, Error> {
+        let is_repeated = self.repeats(&failure);
         let error = match self.settle(failure) {
             Error::Service(error)
                 if error.code == Code::Unauthenticated && self.token.is_some() && !self.has_new_token =>
@@ -76,13 +95,12 @@ impl Retry {
                 return Ok(Instant::now());
             }
             Error::Service(mut error)
-                if error.code == Code::Unavailable
-                    && self.failover.as_ref().is_some_and(|(it, _)| it.closed.is_cancelled()) =>
+                if is_repeated && self.failover.as_ref().is_some_and(|(it, _)| it.closed.is_cancelled()) =>
             {
                 (error.code, error.message) = (Code::Cancelled, "The client was closed.".into());
                 return Err(Error::Service(error));
             }
-            Error::Service(error) if error.code == Code::Unavailable => error,
+            Error::Service(error) if is_repeated => error,
             other => return Err(other),
         };
         let pause = if self.moves_to_untried_replica() {
@@ -97,6 +115,10 @@ impl Retry {
         match now.checked_add(pause).filter(in_time) {
             Some(resume) if self.attempts < self.policy.attempts_max => {
                 self.attempts += 1;
+                if let Some(reporter) = &mut self.reporter {
+                    self.has_new_token = false;
+                    reporter.failed(&error, false);
+                }
                 Ok(resume)
             }
             _ => Err(Error::Service(error)),
@@ -111,6 +133,7 @@ impl Retry {
         }
         if is_endless {
             self.policy.time_max = Duration::MAX;
+            self.reporter.get_or_insert_with(|| Box::new(TroubleReporter::new("a watch".into(), None)));
         }
     }
 
@@ -120,9 +143,10 @@ impl Retry {
         self.failed_at = None;
     }
 
-    /// Pauses, and doubles the next pause. For a caller that decides by itself what is repeated.
-    pub(crate) async fn pause(&mut self) {
-        tokio::time::sleep(self.backoff(random_fraction())).await;
+    /// Pauses, and doubles the next pause. For a caller that decides by itself what is repeated. `delay` is added,
+    /// which keeps the jitter when the server gives all callers the same one.
+    pub(crate) async fn pause(&mut self, delay: Duration) {
+        tokio::time::sleep(self.backoff(random_fraction()).saturating_add(delay)).await;
         self.attempts = self.attempts.saturating_add(1);
     }
 
@@ -131,6 +155,9 @@ impl Retry {
         self.attempts = 1;
         self.failed_at = None;
         self.has_new_token = false;
+        if let Some(reporter) = &mut self.reporter {
+            reporter.recovered();
+        }
     }
 
     /// Returns the error to report. When one attempt may have committed, a later one does not change that if it never
@@ -159,6 +186,12 @@ impl Retry {
         if self.unknown.is_some() { Outcome::Unknown } else { Outcome::NotCommitted }
     }
 
+    fn repeats(&self, error: &Error) -> bool {
+        let Some(said) = error.service() else { return false };
+        let is_token_late = self.has_new_token && said.metadata.get("problem").is_some_and(|it| it == "expired");
+        said.code == Code::Unavailable || (self.reporter.is_some() && (may_pass(error) || is_token_late))
+    }
+
     /// Failed replicas come last, so the first attempts each go to another one.
     fn moves_to_untried_replica(&mut self) -> bool {
         let Some((failover, count)) = &mut self.failover else { return false };
@@ -172,7 +205,12 @@ impl Retry {
     }
 }
 
-/// Whether a loop that runs until it is cancelled should try again.
+/// Whether an error may pass by itself. `Unauthenticated` has no reason when the token function has failed.
+pub(crate) fn may_pass(error: &Error) -> bool {
+    is_transient(error) || error.service().is_some_and(|it| it.code == Code::Unauthenticated && it.reason.is_none())
+}
+
+/// Whether the service is away or busy.
 pub(crate) fn is_transient(error: &Error) -> bool {
     let codes = [Code::Unavailable, Code::DeadlineExceeded, Code::ResourceExhausted, Code::Aborted];
     error.service().is_some_and(|it| codes.contains(&it.code)) && !error.is_reason("LOCK_DEADLOCK")

@@ -36,7 +36,7 @@ impl Script {
         let address = listener.local_addr().unwrap();
         let addresses = vec![address.to_string()];
         let backoff = Duration::from_millis(1);
-        let retry = RetryPolicy { backoff_min: backoff, backoff_max: backoff, ..Default::default() };
+        let retry = RetryPolicy { attempts_max: 5, backoff_min: backoff, backoff_max: backoff, ..Default::default() };
         let client = Client::with_options(ClientOptions { addresses, retry, ..Default::default() }).unwrap();
         let (calls, called) = watch::channel(Vec::new());
         let (answers, calls): (Answers, _) = (Arc::new(answers), Arc::new(calls));

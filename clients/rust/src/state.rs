@@ -1,6 +1,7 @@
 //! Several files, read as one state.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,7 +10,8 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::call::CallContext;
 use crate::connection::files;
-use crate::{CallOptions, Channel, Client, Result, v1};
+use crate::trouble::{Trouble, TroubleHandler};
+use crate::{CallOptions, Channel, Client, Error, Result, ServiceError, v1};
 
 /// Files as they were at one moment: with all of a transaction or deploy, or with none of it.
 #[derive(Clone, Debug, Default)]
@@ -21,6 +23,36 @@ pub struct State {
     pub missing: Vec<String>,
     /// A watch from this token misses no change after the state.
     pub resume_token: String,
+}
+
+impl State {
+    /// A content as text; None for a path that the state lacks. A link or directory is `PATH_INVALID`, and bytes that
+    /// are not UTF-8 are `INVALID_ARGUMENT` without a reason.
+    pub fn text(&self, path: &str) -> Result<Option<&str>> {
+        let Some(StateFile { info, content }) = self.files.get(path) else { return Ok(None) };
+        if info.r#type() != v1::FileType::File || info.size_bytes != content.len() as i64 {
+            return Err(no_content(path, info));
+        }
+        let not_text = |_| ServiceError::new(Code::InvalidArgument, format!("{path} is not UTF-8. Use its content."));
+        Ok(Some(str::from_utf8(content).map_err(not_text)?))
+    }
+}
+
+/// The error for an entry that must not pass for an empty file or tree.
+pub(crate) fn no_content(path: &str, info: &v1::FileInfo) -> Error {
+    let problem = match info.r#type() {
+        v1::FileType::File => "was read without its content. Read the state with contents",
+        v1::FileType::Directory => "is a directory, and has no text. Name a file in it",
+        v1::FileType::Symlink => &format!(
+            "is a symbolic link to {}, which the service does not resolve. Use the path of its target",
+            String::from_utf8_lossy(&info.link_target)
+        ),
+        _ => "is a special file, and has no text",
+    };
+    let mut error = ServiceError::new(Code::InvalidArgument, format!("{path} {problem}."));
+    error.reason = Some("PATH_INVALID".into());
+    error.metadata.insert("path".into(), path.into());
+    error.into()
 }
 
 /// An entry of a [`State`].
@@ -39,9 +71,16 @@ pub struct StateFile {
 pub struct StateOptions {
     pub(crate) call: CallOptions,
     without_contents: bool,
+    pub(crate) on_trouble: Option<TroubleHandler>,
 }
 
 impl StateOptions {
+    /// [`Client::follow`] calls this when trouble begins or its reason changes, and with `None` when it is over.
+    /// Default: trouble that lasts for 10 s goes to the crate `log`.
+    pub fn on_trouble(self, handler: impl Fn(Option<Trouble>) + Send + Sync + 'static) -> Self {
+        Self { on_trouble: Some(TroubleHandler(Arc::new(handler))), ..self }
+    }
+
     /// Describes the entries, and reads no bytes.
     pub fn without_contents(self, without_contents: bool) -> Self {
         StateOptions { without_contents, ..self }

@@ -22,7 +22,7 @@ import { keepPingingAfterGoAway } from "./keepalive.js";
 import { OwnLocks } from "./own-locks.js";
 import { Retry, type RetryPolicy } from "./retry.js";
 import { type OutcomeName, type ReasonName, SafefileError } from "./safefile-error.js";
-import { LinkedAbort } from "./signals.js";
+import { LinkedAbort, pause } from "./signals.js";
 import type { Token } from "./token.js";
 import { traced } from "./trace-context.js";
 
@@ -73,20 +73,24 @@ const dropped = new FinalizationRegistry<Failover>((failover) => failover.close(
 export class Channel {
   readonly idleMsMax: number;
   readonly locks: OwnLocks;
+  readonly policy: RetryPolicy;
   readonly #failover: Failover;
-  readonly #retry: RetryPolicy;
+  readonly #given: ChannelOptions;
   readonly #token: Token | undefined;
   /** The options of every call, with the token if there is one. */
   readonly #options: grpc.CallOptions;
   readonly #closing = new LinkedAbort();
   /** The open watches and downloads, which end when the client is closed. */
   readonly #lasting = new Set<AnyCall>();
+  #drained: Promise<void> | undefined;
 
-  constructor({ interceptors = [], channelOptions, fencingLockIds, ...options }: ChannelOptions) {
+  constructor(given: ChannelOptions) {
+    const { interceptors = [], channelOptions, fencingLockIds, ...options } = given;
     const { isDirect, serverName, token, receiveBytes, retry, idleMsMax, ...endpoint } = options;
     this.idleMsMax = idleMsMax;
     this.locks = new OwnLocks(fencingLockIds);
-    this.#retry = retry;
+    this.#given = given;
+    this.policy = retry;
     this.#token = token;
     this.#options = { interceptors: [...interceptors], ...(token && { credentials: token.credentials }) };
     keepPingingAfterGoAway("client");
@@ -119,9 +123,29 @@ export class Channel {
   close(): void {
     dropped.unregister(this);
     const error = closed(undefined);
+    this.#drained ??= this.#failover.drained();
     this.#closing.abort(error);
     for (const call of this.#lasting) call.call?.cancelWithStatus(error.code, error.message);
     this.#failover.close();
+  }
+
+  /**
+   * Makes one more call after `close`, on a connection of its own, once the calls under way have finished. It sends
+   * nothing if those outlast the deadline.
+   */
+  async afterClose<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodUnary<I, O>,
+    request: MessageInitShape<I>,
+    deadlineMs: number,
+  ): Promise<void> {
+    const drained = new AbortController();
+    void this.#drained?.then(() => drained.abort());
+    await pause(deadlineMs, drained.signal);
+    if (!drained.signal.aborted) return;
+    const last = new Channel({ ...this.#given, retry: { ...this.policy, attemptsMax: 1 } });
+    await last
+      .unary(method, request, { deadlineMs, signal: undefined, requestId: undefined })
+      .finally(() => last.close());
   }
 
   /** Aborted when the client is closed. */
@@ -183,8 +207,12 @@ export class Channel {
   /**
    * Runs `attempt` with retries. It must not hand data to the application, or a retry would deliver that data twice.
    */
-  async repeated<T>(signal: AbortSignal | undefined, attempt: () => Promise<T>): Promise<T> {
-    const retry = this.retry();
+  async repeated<T>(
+    signal: AbortSignal | undefined,
+    attempt: () => Promise<T>,
+    policy?: Partial<RetryPolicy>,
+  ): Promise<T> {
+    const retry = this.retry(policy);
     for (;;) {
       try {
         return await attempt();
@@ -195,8 +223,8 @@ export class Channel {
   }
 
   /** Creates the retry state for a call that runs its own retry loop. */
-  retry(): Retry {
-    return new Retry(this.#retry, this.#token, this.#failover, this.closing);
+  retry(policy?: Partial<RetryPolicy>): Retry {
+    return new Retry(policy ? { ...this.policy, ...policy } : this.policy, this.#token, this.#failover, this.closing);
   }
 
   /** Lets `close` end this call. */

@@ -20,7 +20,7 @@ import { type Content, textIn } from "./content.js";
 import { Download, type Resumption } from "./download.js";
 import { endpointOf } from "./endpoint.js";
 import { type EventsOptions, watchEvents } from "./events.js";
-import { followTree } from "./follow-tree.js";
+import { type FollowOptions, followTree } from "./follow-tree.js";
 import {
   AdminService,
   type DrainReplicaResponse,
@@ -37,7 +37,7 @@ import { type LeadOptions, lead, leader, type Term } from "./lead.js";
 import { Locks } from "./locks.js";
 import { pages } from "./pages.js";
 import { checkPointKeys } from "./point.js";
-import { RETRY_DEFAULT } from "./retry.js";
+import { RETRY_DEFAULT, type RetryPolicy } from "./retry.js";
 import { type RevisionsOptions, revisionsIn } from "./revision-pages.js";
 import { Snapshots } from "./snapshots.js";
 import { readState, type State, type StateOptions } from "./state.js";
@@ -161,17 +161,18 @@ export class SafefileClient extends ChangeCalls {
     return (await readState(this.#channel, { tree }, this.#onVolume(options))).state;
   }
 
-  /** Yields the state of a tree, and the newest one after each change. It outlasts gaps and outages. */
-  follow(tree: string, options: StateOptions = {}): AsyncGenerator<State> {
+  /** Yields the state of a tree, and the newest one after each change. It outlasts trouble; see `onTrouble`. */
+  follow(tree: string, options: FollowOptions = {}): AsyncGenerator<State> {
     return followTree(this.#channel, tree, this.#onVolume(options));
   }
 
   /**
    * Waits for the lock `name` as long as it takes, and runs `work` fenced by it. If the lead is lost, it aborts the
-   * term's signal, waits for `work` to end, and stands again. Otherwise it ends as `work` does.
+   * term's signal, waits for `work` to end, and stands again. It also stands again if `work` fails because the
+   * service is away. Otherwise it ends as `work` does.
    */
   lead<T>(name: string, work: (term: Term) => T | Promise<T>, options: LeadOptions = {}): Promise<T> {
-    return lead(this.locks, this.#channel.closing, name, work, options);
+    return lead(this.locks, this.#channel, name, work, options);
   }
 
   /** The lock of the present leader, with its owner and labels. Undefined when nobody leads. */
@@ -307,7 +308,10 @@ export class SafefileClient extends ChangeCalls {
     return this.#channel.unary(method, request, this.#context(options, undefined));
   }
 
-  /** Ends watches, downloads, lock waits and renewals, and closes the connection. Other calls that were sent finish. */
+  /**
+   * Ends watches, downloads, lock waits and renewals, and closes the connection. Other calls that were sent finish.
+   * `lead` releases its lock once its work has ended.
+   */
   close(): void {
     this.#channel.close();
   }
@@ -347,13 +351,14 @@ export class SafefileClient extends ChangeCalls {
 
   #open(
     path: string,
-    { signal }: CallOptions,
+    { signal, deadlineMs }: CallOptions,
     start: () => Parameters<typeof Download.open>[0],
     resumption?: Resumption,
     skipsDigest?: boolean,
   ): Promise<Download> {
     const options = { path, idleMsMax: this.#channel.idleMsMax, signal, skipsDigest };
-    return this.#channel.repeated(signal, () => Download.open(this.#channel.untilClosed(start()), options, resumption));
+    const attempt = () => Download.open(this.#channel.untilClosed(start()), options, resumption);
+    return this.#channel.repeated(signal, attempt, this.#within(deadlineMs));
   }
 
   #resumption(path: string, options: ReadOptions): Resumption {
@@ -366,11 +371,16 @@ export class SafefileClient extends ChangeCalls {
 
   #whole(
     path: string,
-    { signal, bytesMax = WHOLE_BYTES_MAX }: WholeReadOptions,
+    { signal, deadlineMs, bytesMax = WHOLE_BYTES_MAX }: WholeReadOptions,
     start: () => Parameters<typeof receiveWhole>[0],
   ): Promise<Whole> {
     const options = { path, idleMsMax: this.#channel.idleMsMax, signal, bytesMax };
-    return this.#channel.repeated(signal, () => receiveWhole(start(), options));
+    return this.#channel.repeated(signal, () => receiveWhole(start(), options), this.#within(deadlineMs));
+  }
+
+  /** A deadline does not end a stream of content, but it limits the repeats. */
+  #within(deadlineMs = Number.POSITIVE_INFINITY): Partial<RetryPolicy> {
+    return { timeMsMax: Math.min(this.#channel.policy.timeMsMax, deadlineMs) };
   }
 
   #context(options: ChangeOptions, requestId: string | undefined): CallContext {

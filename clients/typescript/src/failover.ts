@@ -98,6 +98,12 @@ export class Failover {
   }
 
   /** Calls under way go on, and their connections close after the last one. */
+  /** Fulfilled when the calls that are open now have ended. */
+  async drained(): Promise<void> {
+    const calls = [...this.#waiting, ...this.#calls.keys()];
+    await Promise.all(calls.map((call) => new Promise((resolve) => call.once("status", resolve))));
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#balancer = undefined;

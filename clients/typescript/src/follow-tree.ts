@@ -1,50 +1,63 @@
 import { equals } from "@bufbuild/protobuf";
 import { status as Code } from "@grpc/grpc-js";
-import { Backoff } from "./backoff.js";
-import { type Channel, cancelled } from "./channel.js";
+import type { Channel } from "./channel.js";
 import { deferred } from "./deferred.js";
 import { DropGuard } from "./drop-guard.js";
-import { FileInfoSchema } from "./gen/safefile/v1/common_pb.js";
+import { FileInfoSchema, FileType } from "./gen/safefile/v1/common_pb.js";
+import { Loop } from "./loop.js";
+import { ONE_ATTEMPT } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 import { LinkedAbort } from "./signals.js";
-import { readState, State, type StateOptions } from "./state.js";
+import { noContent, readState, State, type StateOptions } from "./state.js";
+import { type TroubleOptions, TroubleReporter } from "./trouble.js";
 import { watchFiles } from "./watch.js";
+
+export interface FollowOptions extends StateOptions, TroubleOptions {}
 
 /**
  * Yields one whole state of a tree after another. The watch only says when to read. Each read asks for the changes
  * since the read before, so the service alone decides what a state has.
  */
-export async function* followTree(channel: Channel, tree: string, options: StateOptions): AsyncGenerator<State> {
-  let { state } = await readState(channel, { tree }, options);
-  yield state;
-  using trigger = new Trigger(channel, tree, state.resumeToken, options);
+export async function* followTree(channel: Channel, tree: string, given: FollowOptions): AsyncGenerator<State> {
+  using trigger = new Trigger(channel, tree, given);
   using _guard = new DropGuard(trigger);
-  for (;;) {
-    await trigger.next();
+  const options = { ...given, ...ONE_ATTEMPT, signal: trigger.signal };
+  const reporter = new TroubleReporter(`follow of ${JSON.stringify(tree)}`, given.onTrouble);
+  const loop = new Loop(channel.policy, reporter, trigger.signal);
+  let state: State | undefined;
+  for (let isDue = true; ; ) {
     const before = state;
-    state = await stateAfter(channel, tree, before, { ...options, signal: trigger.signal });
-    if (!areEqual(before, state)) yield state;
+    try {
+      if (before && !isDue) await trigger.next(before.resumeToken, loop.isFailing);
+      isDue = true;
+      state = await stateAfter(channel, tree, before, options);
+      isDue = false;
+    } catch (error) {
+      trigger.endWatch();
+      // A follower that gets no stream for its watch still reads after each pause.
+      isDue ||= error instanceof SafefileError && error.code === Code.RESOURCE_EXHAUSTED;
+      await loop.after(error);
+      continue;
+    }
+    loop.isRunning = true;
+    if (!before || !areEqual(before, state)) yield state;
+    if (trigger.isWatching) loop.recovered();
   }
 }
 
 async function stateAfter(
   channel: Channel,
   tree: string,
-  before: State,
-  options: StateOptions & { readonly signal: AbortSignal },
+  before: State | undefined,
+  options: StateOptions,
 ): Promise<State> {
-  const backoff = new Backoff(options.signal);
-  for (;;) {
-    try {
-      const { state, isDelta } = await readState(channel, { tree, changedSince: before.resumeToken }, options);
-      if (!isDelta) return state;
-      const files = new Map([...before.files, ...state.files]);
-      for (const path of state.missing) files.delete(path);
-      return new State(files, [], state.resumeToken);
-    } catch (error) {
-      await backoff.after(error);
-    }
-  }
+  const { state, isDelta } = await readState(channel, { tree, changedSince: before?.resumeToken }, options);
+  const root = (state.files.get(tree) ?? state.files.get(tree.normalize()))?.file;
+  if (root?.type === FileType.SYMLINK) throw noContent(tree, root);
+  if (!before || !isDelta) return state;
+  const files = new Map([...before.files, ...state.files]);
+  for (const path of state.missing) files.delete(path);
+  return new State(files, [], state.resumeToken);
 }
 
 function areEqual(one: State, other: State): boolean {
@@ -63,22 +76,37 @@ class Trigger implements Disposable {
   readonly signal: AbortSignal;
   readonly #stop: LinkedAbort;
   #due = deferred<void>();
+  #watching: LinkedAbort | undefined;
   #failure: unknown;
 
-  constructor(channel: Channel, tree: string, resumeToken: string, { volume = "", signal }: StateOptions) {
-    this.#stop = new LinkedAbort(signal, channel.closing);
+  constructor(
+    private readonly channel: Channel,
+    private readonly tree: string,
+    private readonly options: StateOptions,
+  ) {
+    this.#stop = new LinkedAbort(options.signal, channel.closing);
     this.signal = this.#stop.signal;
-    this.#watch(channel, volume, tree, resumeToken).catch((failure) => {
-      this.#failure = failure;
-      this.#due.resolve();
-    });
   }
 
-  /** Returns when the tree may have changed since this last returned. */
-  async next(): Promise<void> {
+  get isWatching(): boolean {
+    return this.#watching !== undefined && !this.#failure;
+  }
+
+  /**
+   * Returns when the tree may have changed since this last returned. If there is no watch, it begins one at
+   * `resumeToken`. With `isStale`, the first message of that watch counts as a change.
+   */
+  async next(resumeToken: string, isStale: boolean): Promise<void> {
+    if (!this.#watching) void this.#watch(resumeToken, isStale);
     await this.#due.promise;
-    if (this.signal.aborted) throw cancelled(this.signal, undefined, undefined);
     if (this.#failure) throw this.#failure;
+    this.#due = deferred();
+  }
+
+  endWatch(): void {
+    this.#watching?.abort();
+    this.#watching = undefined;
+    this.#failure = undefined;
     this.#due = deferred();
   }
 
@@ -91,21 +119,23 @@ class Trigger implements Disposable {
     this.cancel();
   }
 
-  async #watch(channel: Channel, volume: string, tree: string, from: string): Promise<never> {
-    const backoff = new Backoff(this.signal);
-    const options = { recursive: true, followReleases: true, resumeToken: from, signal: this.signal };
-    for (;;) {
-      try {
-        for await (const { event, resumeToken } of watchFiles(channel, volume, tree, options)) {
-          options.resumeToken = resumeToken;
-          backoff.reset();
-          if (event.case === "gap" || (event.case === "change" && event.value.endsOperation !== false))
-            this.#due.resolve();
-        }
-        throw new SafefileError(Code.UNAVAILABLE, "The server ended the watch.");
-      } catch (error) {
-        await backoff.after(error);
+  async #watch(resumeToken: string, isStale: boolean): Promise<void> {
+    using watching = new LinkedAbort(this.signal);
+    this.#watching = watching;
+    const options = { ...ONE_ATTEMPT, recursive: true, followReleases: true, resumeToken, signal: watching.signal };
+    let isAnyDue = isStale;
+    try {
+      for await (const { event } of watchFiles(this.channel, this.options.volume ?? "", this.tree, options)) {
+        if (this.#watching !== watching) return;
+        if (isAnyDue || event.case === "gap" || (event.case === "change" && event.value.endsOperation !== false))
+          this.#due.resolve();
+        isAnyDue = false;
       }
+      throw new SafefileError(Code.UNAVAILABLE, "The server ended the watch.");
+    } catch (error) {
+      if (this.#watching !== watching) return;
+      this.#failure = error;
+      this.#due.resolve();
     }
   }
 }

@@ -3,7 +3,9 @@ import { type ClientReadableStream, status as Code } from "@grpc/grpc-js";
 import { type Channel, cancelled, isServiceError } from "./channel.js";
 import { DropGuard } from "./drop-guard.js";
 import { IdleTimer } from "./idle-timer.js";
+import type { RetryPolicy } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
+import { TroubleReporter } from "./trouble.js";
 
 /** A server stream that can resume after a message. */
 export interface Followed<Method extends DescMethodServerStreaming> {
@@ -16,7 +18,7 @@ export interface Followed<Method extends DescMethodServerStreaming> {
   positionOf(message: MessageShape<Method["output"]>): string | undefined;
   /** The stream has heartbeats, and only the caller ends it. */
   readonly isEndless?: boolean;
-  /** Called when the stream has broken after a message and the client tries again. */
+  /** Called when the stream has broken after a message and the client tries again, and when the code changes. */
   readonly onInterrupted?: ((error: SafefileError) => void) | undefined;
 }
 
@@ -29,8 +31,12 @@ export async function* follow<Method extends DescMethodServerStreaming>(
   channel: Channel,
   { method, from, request, positionOf, isEndless = false, onInterrupted }: Followed<Method>,
   signal: AbortSignal | undefined,
+  policy?: Partial<RetryPolicy>,
 ): AsyncGenerator<MessageShape<Method["output"]>> {
-  const retry = channel.retry();
+  const retry = channel.retry(policy);
+  const reporter = isEndless && !onInterrupted ? new TroubleReporter("a watch") : undefined;
+  let isRunning = false;
+  let toldCode: Code | undefined;
   let position: string | undefined = from;
   for (;;) {
     if (signal?.aborted) throw cancelled(signal, undefined, undefined);
@@ -48,7 +54,9 @@ export async function* follow<Method extends DescMethodServerStreaming>(
         position = positionOf(next.value);
         if (!hasBegun) retry.persist(isEndless);
         hasBegun = true;
+        isRunning = true;
         retry.reset();
+        reporter?.recovered();
         yield next.value;
       }
       return;
@@ -60,7 +68,10 @@ export async function* follow<Method extends DescMethodServerStreaming>(
       await retry.after(failure, signal).catch((last) => {
         throw signal?.aborted ? cancelled(signal, undefined, undefined) : last;
       });
-      if (hasBegun && failure instanceof SafefileError) onInterrupted?.(failure);
+      if (!isRunning || !(failure instanceof SafefileError)) continue;
+      reporter?.failed(failure);
+      if (hasBegun || failure.code !== toldCode) onInterrupted?.(failure);
+      toldCode = failure.code;
     } finally {
       signal?.removeEventListener("abort", abort);
       call.cancel();

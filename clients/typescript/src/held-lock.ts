@@ -10,6 +10,8 @@ const RETRY_MS = 200;
  * another before the lock expires.
  */
 const ATTEMPT_MS = 5_000;
+/** The deadline of a release. The lock expires by itself, so an outage need not hold up its program for longer. */
+export const RELEASE_MS = 10_000;
 
 /** A client lock that is renewed until it is released. Disposing of it releases it. */
 export class HeldLock implements AsyncDisposable {
@@ -112,7 +114,7 @@ export class HeldLock implements AsyncDisposable {
     if (this.#ending.signal.aborted) return false;
     this.#ending.abort();
     await this.#renewing;
-    return await this.#locks.release(this.lockId);
+    return await this.#locks.release(this.lockId, { deadlineMs: RELEASE_MS });
   }
 
   /** A failed release does not turn successful work into an error: the lock expires by itself. */

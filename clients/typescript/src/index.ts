@@ -37,6 +37,7 @@ export { crc32c } from "./crc32c.js";
 export { Download } from "./download.js";
 export type { Appended, AppendOptions, AttributeOptions, Attributes, Edit, PatchOptions } from "./edits.js";
 export type { EventsOptions } from "./events.js";
+export type { FollowOptions } from "./follow-tree.js";
 export * from "./gen/safefile/v1/admin_service_pb.js";
 export * from "./gen/safefile/v1/capture_service_pb.js";
 export * from "./gen/safefile/v1/common_pb.js";
@@ -115,6 +116,7 @@ export {
   type TreeWork,
 } from "./tree-jobs.js";
 export type { TreeContent, TreeStep } from "./tree-steps.js";
+export type { Trouble, TroubleOptions } from "./trouble.js";
 export type { Updated, UpdateOptions } from "./update.js";
 export type { UploadOptions } from "./upload.js";
 export type { ChangesOptions, FileWatchOptions, WatchedChange } from "./watch.js";

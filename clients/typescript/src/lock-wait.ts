@@ -2,6 +2,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { type Channel, isServiceError, neverBegan } from "./channel.js";
 import { AcquireLockRequestSchema, type AcquireLockResponse, LockService } from "./gen/safefile/v1/lock_service_pb.js";
+import type { RetryPolicy } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 import { LinkedAbort } from "./signals.js";
 
@@ -20,6 +21,7 @@ export class LockWait {
       readonly deadlineMs: number;
       readonly lockWaitMs?: number;
       readonly signal?: AbortSignal;
+      readonly policy?: Partial<RetryPolicy>;
     },
   ) {
     this.#endMs = performance.now() + options.deadlineMs;
@@ -34,7 +36,7 @@ export class LockWait {
   async acquire(firstTtlMs?: number): Promise<AcquireLockResponse> {
     const { lockWaitMs } = this.options;
     using stop = new LinkedAbort(this.options.signal, this.channel.closing);
-    const retry = this.channel.retry();
+    const retry = this.channel.retry(this.options.policy);
     for (;;) {
       const startMs = performance.now();
       const request = create(AcquireLockRequestSchema, this.request);

@@ -19,6 +19,7 @@ import { HeldLock } from "./held-lock.js";
 import { LockWait } from "./lock-wait.js";
 import { ownerName } from "./owner-name.js";
 import { guard } from "./refusal.js";
+import { POLICY, type PolicyOption } from "./retry.js";
 import { isReason } from "./safefile-error.js";
 
 /** What to lock: a path, alone or with everything below it, exclusively or shared. */
@@ -106,7 +107,11 @@ export class Locks {
     return (await this.#acquire(wishes, options, false)).lock;
   }
 
-  async #acquire(wishes: LockWish | readonly LockWish[], options: LockOptions, isHeld: boolean): Promise<Acquired> {
+  async #acquire(
+    wishes: LockWish | readonly LockWish[],
+    options: LockOptions & PolicyOption,
+    isHeld: boolean,
+  ): Promise<Acquired> {
     const { ttlMs, lockWaitMs, signal, priority = 0, owner = "", labels } = options;
     const { requestId, session } = this.#idsOf(options);
     const request = {
@@ -123,7 +128,7 @@ export class Locks {
     const deadlineMs = options.deadlineMs ?? this.#deadlineMs + (lockWaitMs ?? 0);
     try {
       return await this.#confirmed(
-        new LockWait(this.#channel, request, { deadlineMs, lockWaitMs, signal }),
+        new LockWait(this.#channel, request, { deadlineMs, lockWaitMs, signal, policy: options[POLICY] }),
         options,
         isHeld,
       );

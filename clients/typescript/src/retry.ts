@@ -6,7 +6,7 @@ import type { Token } from "./token.js";
 
 /** How often, and for how long, an UNAVAILABLE call is repeated. All attempts carry the same request id. */
 export interface RetryPolicy {
-  /** How many attempts there are, the first one included. 1 means no retries. */
+  /** How many attempts there are, the first one included. 1 means no retries. Default: no limit. */
   readonly attemptsMax: number;
   /** No attempt begins later than this after the first failure. */
   readonly timeMsMax: number;
@@ -19,11 +19,36 @@ export interface RetryPolicy {
 }
 
 export const RETRY_DEFAULT: RetryPolicy = {
-  attemptsMax: 5,
+  attemptsMax: Number.POSITIVE_INFINITY,
   timeMsMax: 30_000,
   backoffMsMin: 100,
   backoffMsMax: 5_000,
 };
+
+/** The key of an internal option that overrides the client's policy for one call. */
+export const POLICY = Symbol("retry policy");
+
+export interface PolicyOption {
+  readonly [POLICY]?: Partial<RetryPolicy> | undefined;
+}
+
+/** The option for the requests of a loop, which repeats them by itself so that it sees each failure. */
+export const ONE_ATTEMPT: PolicyOption = { [POLICY]: { attemptsMax: 1 } };
+
+const TRANSIENT: ReadonlySet<Code> = new Set([
+  Code.UNAVAILABLE,
+  Code.DEADLINE_EXCEEDED,
+  Code.RESOURCE_EXHAUSTED,
+  Code.ABORTED,
+]);
+
+/** Whether an error may pass by itself. UNAUTHENTICATED has no reason when the token function has failed. */
+export const isTransient = ({ code, reason }: SafefileError): boolean =>
+  TRANSIENT.has(code) || (code === Code.UNAUTHENTICATED && reason === undefined);
+
+/** The pause after so many failures in a row. */
+export const backoffMsOf = (policy: RetryPolicy, failures: number, random = Math.random()): number =>
+  Math.min(policy.backoffMsMax, policy.backoffMsMin * 2 ** Math.min(failures - 1, 64)) * (1 - random / 2);
 
 /**
  * The status codes that the service may return before it has looked up the request id. They say nothing about whether
@@ -50,6 +75,7 @@ export class Retry {
   #persistsUntilMs = 0;
   #unknown: SafefileError | undefined;
   #hasNewToken = false;
+  #isEndless = false;
   /** How many failovers there had been when the last attempt began. */
   #failovers: number;
 
@@ -69,18 +95,20 @@ export class Retry {
   async after(failure: unknown, signal: AbortSignal | undefined, deadlineMs = Number.POSITIVE_INFINITY): Promise<void> {
     const error = this.#settle(failure);
     if (this.#renewsToken(error, signal)) return;
-    if (!(error instanceof SafefileError) || error.code !== Code.UNAVAILABLE) throw error;
+    if (!(error instanceof SafefileError) || !this.#repeats(error)) throw error;
     throwIfCancelled(error, signal);
     // Skip the backoff if the client has just failed over to a replica that this call has not tried. Failed replicas
     // move to the end of the list, so each failover reaches a new one until all have been tried.
     const isUntried = this.failover.count > this.#failovers && this.#attempts < this.failover.replicas;
-    const pauseMs = isUntried ? 0 : Math.max(this.#backoffMs(), error.retryAfterMs ?? 0);
+    const backoffMs = backoffMsOf(this.#policy, this.#attempts, this.random());
+    const pauseMs = isUntried ? 0 : Math.max(backoffMs, error.retryAfterMs ?? 0);
     const nowMs = performance.now();
     this.#failedMs ??= nowMs;
     const resumeMs = nowMs + pauseMs;
     const isSpent = this.#attempts >= this.#policy.attemptsMax || resumeMs - this.#failedMs > this.#policy.timeMsMax;
     if ((isSpent && nowMs >= this.#persistsUntilMs) || resumeMs >= deadlineMs) throw error;
     this.#attempts++;
+    if (this.#isEndless) this.#hasNewToken = false;
     await pause(pauseMs, signal, this.closing);
     throwIfCancelled(error, signal);
     this.#failovers = this.failover.count;
@@ -113,6 +141,7 @@ export class Retry {
   persist(isEndless: boolean): void {
     const { attemptsMax, timeMsMax } = this.#policy;
     if (attemptsMax <= 1) return;
+    this.#isEndless = isEndless;
     this.#policy = { ...this.#policy, attemptsMax: Infinity, timeMsMax: isEndless ? Infinity : timeMsMax };
   }
 
@@ -129,9 +158,9 @@ export class Retry {
     return this.#hasNewToken;
   }
 
-  #backoffMs(): number {
-    const ms = Math.min(this.#policy.backoffMsMax, this.#policy.backoffMsMin * 2 ** (this.#attempts - 1));
-    return ms * (1 - this.random() / 2);
+  #repeats(error: SafefileError): boolean {
+    const isTokenLate = this.#hasNewToken && error.metadata.problem === "expired";
+    return error.code === Code.UNAVAILABLE || (this.#isEndless && (isTransient(error) || isTokenLate));
   }
 
   /**

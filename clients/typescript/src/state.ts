@@ -6,6 +6,7 @@ import { crc32c } from "./crc32c.js";
 import { type FileInfo, FileType } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type ReadFilesResponse, type StateTrailer } from "./gen/safefile/v1/file_ops_service_pb.js";
 import { Parts } from "./parts.js";
+import { POLICY, type PolicyOption } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 
 export interface StateOptions extends Pick<CallOptions, "volume" | "signal"> {
@@ -31,11 +32,28 @@ export class State {
     readonly resumeToken: string,
   ) {}
 
-  /** A content as text; undefined for a path that the state lacks. Bytes that are not UTF-8 throw a TypeError. */
+  /**
+   * A content as text; undefined for a path that the state lacks. A link or directory throws PATH_INVALID, and bytes
+   * that are not UTF-8 throw a TypeError.
+   */
   text(path: string): string | undefined {
     const found = this.files.get(path);
-    return found && textIn(found.bytes, path);
+    if (!found) return undefined;
+    const { file, bytes } = found;
+    if (file.type !== FileType.FILE || bytes.length !== Number(file.sizeBytes)) throw noContent(path, file);
+    return textIn(bytes, path);
   }
+}
+
+/** The error for an entry that must not pass for an empty file or tree. */
+export function noContent(path: string, { type, linkTarget }: FileInfo): SafefileError {
+  const problems: Partial<Record<FileType, string>> = {
+    [FileType.FILE]: "was read without its content. Read the state with contents",
+    [FileType.DIRECTORY]: "is a directory, and has no text. Name a file in it",
+    [FileType.SYMLINK]: `is a symbolic link to ${Buffer.from(linkTarget)}, which the service does not resolve. Use the path of its target`,
+  };
+  const message = `${path} ${problems[type] ?? "is a special file, and has no text"}.`;
+  return new SafefileError(Code.INVALID_ARGUMENT, message, { reason: "PATH_INVALID", metadata: { path } });
 }
 
 interface Selection {
@@ -54,10 +72,10 @@ export interface StateAnswer {
 export function readState(
   channel: Channel,
   { paths, tree, changedSince }: Selection,
-  { volume, signal, withoutContents = false }: StateOptions,
+  { volume, signal, withoutContents = false, [POLICY]: policy }: StateOptions & PolicyOption,
 ): Promise<StateAnswer> {
   const request = { volume, paths: paths && [...paths], tree, withoutContents, changedSince };
-  return channel.repeated(signal, async () => {
+  const attempt = async () => {
     const call = channel.serverStream(FileOpsService.method.readFiles, request);
     const parts = new Parts(call, { path: tree || "the files", idleMsMax: channel.idleMsMax, signal });
     try {
@@ -65,7 +83,8 @@ export function readState(
     } finally {
       parts.cancel();
     }
-  });
+  };
+  return channel.repeated(signal, attempt, policy);
 }
 
 async function receive(

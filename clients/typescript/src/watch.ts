@@ -5,6 +5,7 @@ import type { Channel } from "./channel.js";
 import { follow } from "./follow.js";
 import { type Revision, RevisionKind } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type WatchFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
+import { POLICY, type PolicyOption } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 
 export interface FileWatchOptions extends Pick<CallOptions, "signal" | "volume"> {
@@ -18,7 +19,7 @@ export interface FileWatchOptions extends Pick<CallOptions, "signal" | "volume">
   readonly followReleases?: boolean;
   /** The `resumeToken` of the last event seen. Default: from now on. */
   readonly resumeToken?: string;
-  /** Called when the watch has lost its replica. It goes on trying, and then reports what happened meanwhile. */
+  /** Called when the watch has lost its replica or token. It goes on trying, and then reports what happened meanwhile. */
   readonly onInterrupted?: (error: SafefileError) => void;
 }
 
@@ -30,14 +31,16 @@ export function watchFiles(
   channel: Channel,
   volume: string,
   path: string,
-  { recursive = false, followReleases = false, resumeToken: from = "", signal, onInterrupted }: FileWatchOptions,
+  options: FileWatchOptions & PolicyOption,
 ): AsyncGenerator<WatchFilesResponse> {
+  const { recursive = false, followReleases = false, resumeToken: from = "", signal, onInterrupted } = options;
   const request = (resumeToken: string) => ({ volume, path, recursive, followReleases, resumeToken });
   const positionOf = (event: WatchFilesResponse) => event.resumeToken;
   const events = follow(
     channel,
     { method: FileOpsService.method.watchFiles, from, request, positionOf, isEndless: true, onInterrupted },
     signal,
+    options[POLICY],
   );
   return followReleases ? confirmed(events) : events;
 }

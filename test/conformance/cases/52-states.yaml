@@ -142,4 +142,4 @@
     - { do: write, with: { path: t/a, content: { text: x } } }
     - { do: nextState, with: { path: t, handle: f }, expect: { found: [{ path: t/a }] } }
   plants:
-    - { on: ReadFiles, skip: 1, refuse: { code: PERMISSION_DENIED } }
+    - { on: ReadFiles, refuse: { code: PERMISSION_DENIED } }

@@ -1,7 +1,7 @@
 # Waiting for a lock, for an update's turn, and for the lead.
 - name: wait-persists
   shows: a lock wait outlasts more failures than other calls do
-  settings: { retry: { backoffMsMin: 10, backoffMsMax: 20 } }
+  settings: { retry: { attemptsMax: 5, backoffMsMin: 10, backoffMsMax: 20 } }
   steps:
     - { fault: { on: AcquireLock, times: 7, refuse: { code: UNAVAILABLE, reason: REPLICA_DRAINING } } }
     - { do: acquire, with: { targets: [{ path: a }], lockWaitMs: 20000 } }

@@ -6,6 +6,7 @@ export class Party {
   readonly held = new Map<string, HeldLock>();
   readonly follows = new Map<string, AsyncGenerator<State>>();
   readonly leads = new Map<string, AbortController>();
+  readonly troubles = new Map<string, string[]>();
 
   constructor(readonly client: SafefileClient) {}
 

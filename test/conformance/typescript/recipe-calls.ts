@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { FileInfoSchema, LockSchema, type State, type Term } from "@safefile/client";
+import { FileInfoSchema, LockSchema, type State, type Term, type Trouble } from "@safefile/client";
 import type { Call } from "./calls.js";
 import { contentFacts, json } from "./facts.js";
 
@@ -12,13 +12,21 @@ async function stateFacts({ files, missing, resumeToken }: State): Promise<objec
   return { found, missing, resumeToken };
 }
 
+function recorder(troubles: Map<string, string[]>, handle: string): (trouble: Trouble | undefined) => void {
+  const words: string[] = [];
+  troubles.set(handle, words);
+  return (trouble) => words.push(trouble ? (trouble.error.reason ?? "unanswered") : "over");
+}
+
 export const RECIPE_CALLS: Readonly<Record<string, Call>> = {
-  readFiles: async ({ client }, { paths, ...rest }, options) =>
-    stateFacts(await client.readFiles(paths, { ...options, ...rest })),
+  readFiles: async ({ client }, { paths, asText, ...rest }, options) => {
+    const state = await client.readFiles(paths, { ...options, ...rest });
+    return asText ? { text: state.text(paths[0]) } : stateFacts(state);
+  },
   readTree: async ({ client }, { path, ...rest }, options) =>
     stateFacts(await client.readTree(path, { ...options, ...rest })),
-  nextState: async ({ client, follows }, { path, handle }) => {
-    if (!follows.has(handle)) follows.set(handle, client.follow(path));
+  nextState: async ({ client, follows, troubles }, { path, handle }) => {
+    if (!follows.has(handle)) follows.set(handle, client.follow(path, { onTrouble: recorder(troubles, handle) }));
     return stateFacts((await follows.get(handle)!.next()).value);
   },
   changes: async ({ client }, { path, count, ...rest }, options) => {
@@ -27,7 +35,7 @@ export const RECIPE_CALLS: Readonly<Record<string, Call>> = {
       if (changes.push({ path: revision.path, deleted, endsOperation }) === count) break;
     return { changes };
   },
-  lead: async ({ client, leads }, { path, handle, target, pauseMs, appends, ...rest }) => {
+  lead: async ({ client, leads, troubles }, { path, handle, target, pauseMs, appends, lastError, ...rest }) => {
     const resigning = new AbortController();
     leads.set(handle, resigning);
     let terms = 0;
@@ -39,11 +47,14 @@ export const RECIPE_CALLS: Readonly<Record<string, Call>> = {
         await sleep(pauseMs, undefined, { signal });
       }
     };
-    await client.lead(path, work, { ...rest, signal: resigning.signal }).catch((error) => {
+    const failing = (term: Term) => work(term).finally(() => Promise.reject(new Error(lastError)));
+    const options = { ...rest, signal: resigning.signal, onTrouble: recorder(troubles, handle) };
+    await client.lead(path, lastError ? failing : work, options).catch((error) => {
       if (!resigning.signal.aborted || error.status !== "CANCELLED") throw error;
     });
     return { terms };
   },
+  troubles: async ({ troubles }, { handle }) => ({ troubles: troubles.get(handle)?.join(" ") ?? "" }),
   resign: async ({ leads }, { handle }) => {
     leads.get(handle)!.abort();
     return {};

@@ -23,7 +23,7 @@ type driver struct {
 	watches map[string]*watch
 	holds   map[string]*safefile.HeldLock
 	// Each *follower, and the context.CancelCauseFunc of each lead.
-	followers, leads sync.Map
+	followers, leads, troubles sync.Map
 	// The options of all clients.
 	options []safefile.ClientOption
 }
@@ -52,7 +52,7 @@ var verbs = map[string]func(*call) (any, error){
 	"acquire": acquire, "renew": renew, "release": release, "listLocks": listLocks, "breakLock": breakLock,
 	"hold": hold, "held": isHeld, "unhold": unhold,
 	"readFiles": readFiles, "readTree": readTree, "nextState": nextState, "changes": changes,
-	"lead": lead, "resign": resign, "leader": leader,
+	"lead": lead, "resign": resign, "leader": leader, "troubles": troubles,
 }
 
 func (d *driver) run(ctx context.Context, command command) (any, error) {

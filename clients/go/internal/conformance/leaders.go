@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	safefile "github.com/safefile/safefile/clients/go"
@@ -14,17 +16,18 @@ var errResigned = errors.New("the leader has resigned")
 func lead(c *call) (any, error) {
 	var args struct {
 		handleArgs
-		Path    string        `json:"path"`
-		TTLMs   *milliseconds `json:"ttlMs"`
-		Owner   string        `json:"owner"`
-		Target  string        `json:"target"`
-		PauseMs milliseconds  `json:"pauseMs"`
-		Appends int           `json:"appends"`
+		Path      string        `json:"path"`
+		TTLMs     *milliseconds `json:"ttlMs"`
+		Owner     string        `json:"owner"`
+		Target    string        `json:"target"`
+		PauseMs   milliseconds  `json:"pauseMs"`
+		Appends   int           `json:"appends"`
+		LastError string        `json:"lastError"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
-	with := []safefile.LeadOption{safefile.Owner(args.Owner)}
+	with := []safefile.LeadOption{safefile.Owner(args.Owner), c.recorder(args.Handle)}
 	if args.TTLMs != nil {
 		with = append(with, safefile.TTL(args.TTLMs.duration()))
 	}
@@ -33,7 +36,10 @@ func lead(c *call) (any, error) {
 	ctx, end := context.WithCancelCause(ctx)
 	c.driver.leads.Store(c.key(args.Handle), end)
 	terms := 0
-	err := c.client.Lead(ctx, args.Path, func(ctx context.Context, held *safefile.HeldLock) error {
+	err := c.client.Lead(ctx, args.Path, func(ctx context.Context, held *safefile.HeldLock) (err error) {
+		if args.LastError != "" {
+			defer func() { err = errors.New(args.LastError) }()
+		}
 		terms++
 		for appends := 1; ; appends++ {
 			_, err := c.client.Append(ctx, args.Target, fmt.Appendln(nil, held.FencingToken()))
@@ -51,6 +57,27 @@ func lead(c *call) (any, error) {
 		err = nil
 	}
 	return object{"terms": terms}, err
+}
+
+func (c *call) recorder(handle string) safefile.TroubleOption {
+	var words []string
+	return safefile.OnTrouble(func(trouble *safefile.Trouble) {
+		word := "over"
+		if trouble != nil {
+			word = cmp.Or(trouble.Err.Reason, "unanswered")
+		}
+		words = append(words, word)
+		c.driver.troubles.Store(c.key(handle), strings.Join(words, " "))
+	})
+}
+
+func troubles(c *call) (any, error) {
+	var args handleArgs
+	if err := c.decode(&args); err != nil {
+		return nil, err
+	}
+	words, _ := c.driver.troubles.LoadOrStore(c.key(args.Handle), "")
+	return object{"troubles": words}, nil
 }
 
 func resign(c *call) (any, error) {

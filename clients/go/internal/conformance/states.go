@@ -26,14 +26,20 @@ func (a stateArgs) options() []safefile.StateOption {
 func readFiles(c *call) (any, error) {
 	var args struct {
 		stateArgs
-		Paths []string `json:"paths"`
+		Paths  []string `json:"paths"`
+		AsText bool     `json:"asText"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
 	ctx, cancel := args.context(c.ctx)
 	defer cancel()
-	return stateValue(c.client.ReadFiles(ctx, args.Paths, args.options()...))
+	state, err := c.client.ReadFiles(ctx, args.Paths, args.options()...)
+	if err != nil || !args.AsText {
+		return stateValue(state, err)
+	}
+	text, err := state.Text(args.Paths[0])
+	return object{"text": text}, err
 }
 
 func readTree(c *call) (any, error) {
@@ -69,7 +75,7 @@ func nextState(c *call) (any, error) {
 	found.Lock()
 	defer found.Unlock()
 	if found.next == nil {
-		found.next, found.stop = iter.Pull2(c.client.Follow(c.ctx, args.Path))
+		found.next, found.stop = iter.Pull2(c.client.Follow(c.ctx, args.Path, c.recorder(args.Handle)))
 	}
 	state, err, ok := found.next()
 	if !ok {

@@ -64,6 +64,8 @@ class Connection:
         self.updates = UpdateQueue()
         self.closing = Cancellation()
         """Cancelled when the client is closed."""
+        self.leads: dict[str, int] = {}
+        """The ids of the locks that `lead` holds, each with the id of its process."""
         self._access = access
         channel = Channel(address, access, settings)
         self.channel: grpc.aio.Channel = channel
@@ -102,7 +104,7 @@ class Connection:
     ) -> A:
         """Makes a call with one answer, and repeats it while the service is UNAVAILABLE."""
         end = time.monotonic() + plan.timeout
-        retry = self.retry()
+        retry = self.retry().once() if plan.is_once else self.retry()
         while True:
             try:
                 return await self._once(method, request, plan, end)
@@ -134,9 +136,8 @@ class Connection:
                 return
             request.page_token = page.next_page_token
 
-    async def repeated(self, attempt: Callable[[], Awaitable[A]], cancel: Cancellation | None) -> A:
+    async def repeated(self, attempt: Callable[[], Awaitable[A]], cancel: Cancellation | None, retry: Retry) -> A:
         """Repeats an attempt while the service is UNAVAILABLE and the caller has received nothing."""
-        retry = self.retry()
         while True:
             try:
                 return await attempt()

@@ -369,8 +369,10 @@ class History:
 
     async def _open(self, path: StrPath, start: Callable[[], Incoming[Part]], options: CallOptions) -> Download:
         """Repeats the attempt until the header has come: before that the caller has received nothing."""
-        cancel = options.get("cancel")
-        return await self._connection.repeated(lambda: Download.opened(self._connection, start, path, cancel), cancel)
+        cancel, retry = options.get("cancel"), self._connection.retry().within(options.get("timeout"))
+        return await self._connection.repeated(
+            lambda: Download.opened(self._connection, start, path, cancel), cancel, retry
+        )
 
     async def _whole(
         self, start: Callable[[], Awaitable[Download]], bytes_max: int, options: CallOptions
@@ -380,4 +382,5 @@ class History:
             download = (await start()).resuming_by(None)
             return await download.whole(bytes_max), download
 
-        return await self._connection.repeated(attempt, options.get("cancel"))
+        retry = self._connection.retry().within(options.get("timeout"))
+        return await self._connection.repeated(attempt, options.get("cancel"), retry)

@@ -40,7 +40,8 @@ from safefile.v1.lock_service_pb2_grpc import LockServiceStub
 _FIRST_TTL_SECONDS = 3.0
 # How often a lock is acquired when its first term keeps ending before the renewal. Each term is twice as long.
 _ACQUISITIONS_MAX = 5
-_GIVE_BACK_SECONDS_MAX = 5.0
+# A lock expires by itself, so an outage need not hold up its program for longer.
+_RELEASE_SECONDS_MAX = 10.0
 
 
 @checks_keywords
@@ -62,9 +63,10 @@ class Locks:
         return (await self._acquire(self._request(targets, options), options, is_held=False))[0]
 
     async def _acquire(
-        self, request: AcquireLockRequest, options: LockOptions, *, is_held: bool
+        self, request: AcquireLockRequest, options: LockOptions, *, is_held: bool, is_once: bool = False
     ) -> tuple[Lock, Renewal]:
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
+        plan = dataclasses.replace(plan, is_once=is_once)
         lock_wait, end, lapses = LockWait(request, plan.timeout), time.monotonic() + plan.timeout, 0
         while True:
             request.first_ttl.CopyFrom(duration_of(_FIRST_TTL_SECONDS * 2**lapses))
@@ -138,17 +140,20 @@ class Locks:
         """
 
         async def hold() -> HeldLock:
-            request = self._request(targets, options)
-            lock, renewal = await self._acquire(request, options, is_held=True)
-
-            def renew(timeout: float, cancel: Cancellation | None = None) -> Awaitable[object]:
-                return self.renew(lock.lock_id, ttl=renewal.ttl, timeout=timeout, cancel=cancel)
-
-            return HeldLock(
-                lock, renewal, renew, lambda: self.release(lock.lock_id), self._own, request, self._connection.closing
-            )
+            return await self._hold(self._request(targets, options), options)
 
         return Holding(hold)
+
+    async def _hold(self, request: AcquireLockRequest, options: LockOptions, *, is_once: bool = False) -> HeldLock:
+        lock, renewal = await self._acquire(request, options, is_held=True, is_once=is_once)
+
+        def renew(timeout: float, cancel: Cancellation | None = None) -> Awaitable[object]:
+            return self.renew(lock.lock_id, ttl=renewal.ttl, timeout=timeout, cancel=cancel)
+
+        def release() -> Awaitable[bool]:
+            return self.release(lock.lock_id, timeout=min(self._settings.timeout, _RELEASE_SECONDS_MAX))
+
+        return HeldLock(lock, renewal, renew, release, self._own, request, self._connection.closing)
 
     async def list(
         self,
@@ -207,8 +212,8 @@ class Locks:
 
 
 async def give_back(connection: Connection, lock_id: str) -> None:
-    """Releases a lock that the caller never saw. If that fails, the lock expires."""
-    plan = plan_of(connection.settings, {"timeout": _GIVE_BACK_SECONDS_MAX})
+    """Releases a lock, and leaves its scope as it is. If that fails, the lock expires."""
+    plan = plan_of(connection.settings, {"timeout": _RELEASE_SECONDS_MAX})
     with contextlib.suppress(Exception):
         await connection.unary(
             LockServiceStub(connection.channel).ReleaseLock, ReleaseLockRequest(lock_id=lock_id), plan

@@ -83,7 +83,9 @@ class Past(Service):
                 self._connection, lambda: self._stub.ReadPast(request, metadata=metadata()), path, cancel
             )
 
-        found = await self._connection.repeated(attempt, cancel)
+        found = await self._connection.repeated(
+            attempt, cancel, self._connection.retry().within(options.get("timeout"))
+        )
         if found.revision.path and not found.revision.revision:
             # A revision that is read through a deployed path has no number, so only the point finds it again.
             return found.resuming_by(

@@ -114,6 +114,7 @@ impl Driver {
             "watchStop" => return watches::stop(args, &self.watches),
             "held" => return locks::held(args, &self.held),
             "unhold" => return locks::unhold(args, &self.held).await,
+            "troubles" => return self.recipes.troubles(args),
             "resign" => return self.recipes.resign(args),
             "threads" => return Ok(json!({"count": tokio::runtime::Handle::current().metrics().num_alive_tasks()})),
             "sleep" => {

@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::{StreamExt, TryStreamExt};
 use safefile::tonic::Code;
-use safefile::{BoxStream, CancellationToken, Client, LeadOptions, Leadership, State, StateOptions, WatchOptions};
+use safefile::{
+    BoxStream, CancellationToken, Client, LeadOptions, Leadership, State, StateOptions, Trouble, WatchOptions,
+};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -22,14 +24,30 @@ type Done = Result<Value, Failure>;
 pub struct Recipes {
     followers: Mutex<HashMap<String, BoxStream<Arc<State>>>>,
     leads: Mutex<HashMap<String, CancellationToken>>,
+    troubles: Arc<Mutex<HashMap<String, Vec<String>>>>,
 }
 
 impl Recipes {
+    fn recorder(&self, handle: &str) -> impl Fn(Option<Trouble>) + use<> {
+        let (troubles, handle) = (self.troubles.clone(), handle.to_string());
+        move |trouble| {
+            let word = trouble.map_or("over".into(), |it| it.error.reason.unwrap_or("unanswered".into()));
+            lock(&troubles).entry(handle.clone()).or_default().push(word);
+        }
+    }
+
+    pub fn troubles(&self, mut args: Args) -> Done {
+        let handle = args.text_or_empty("handle")?;
+        args.end()?;
+        Ok(json!({"troubles": lock(&self.troubles).entry(handle).or_default().join(" ")}))
+    }
+
     pub async fn next_state(&self, client: &Client, mut args: Args) -> Done {
         let (path, handle, call) =
             (args.text_or_empty("path")?, args.text_or_empty("handle")?, call_options(&mut args)?);
         args.end()?;
-        let mut states = lock(&self.followers).remove(&handle).unwrap_or_else(|| client.follow(&path, call.into()));
+        let options = StateOptions::from(call).on_trouble(self.recorder(&handle));
+        let mut states = lock(&self.followers).remove(&handle).unwrap_or_else(|| client.follow(&path, options));
         let next = states.try_next().await?.ok_or_else(|| Failure::other("the states ended"))?;
         lock(&self.followers).insert(handle, states);
         state(&next)
@@ -40,9 +58,10 @@ impl Recipes {
         let (pause, appends) = (args.ms("pauseMs")?.unwrap_or_default(), args.number("appends")?.unwrap_or(u64::MAX));
         let timer = call_options(&mut args)?.cancel.unwrap_or_default();
         let cancel = timer.child_token();
-        lock(&self.leads).insert(args.text_or_empty("handle")?, cancel.clone());
+        let (handle, last_error) = (args.text_or_empty("handle")?, &args.text_or_empty("lastError")?);
+        lock(&self.leads).insert(handle.clone(), cancel.clone());
         let options = LeadOptions::default().owner(args.text_or_empty("owner")?).cancel(cancel.clone());
-        let options = args.ms("ttlMs")?.into_iter().fold(options, LeadOptions::ttl);
+        let options = args.ms("ttlMs")?.into_iter().fold(options, LeadOptions::ttl).on_trouble(self.recorder(&handle));
         args.end()?;
         let mut terms = 0;
         let work = |term: Leadership| {
@@ -54,7 +73,7 @@ impl Recipes {
                         break;
                     }
                 }
-                Ok(())
+                if last_error.is_empty() { Ok(()) } else { Err(safefile::Error::Function(last_error.clone().into())) }
             }
         };
         if let Err(error) = client.lead(&name, work, options).await {
@@ -77,13 +96,14 @@ impl Recipes {
 pub async fn read(client: &Client, verb: &str, mut args: Args) -> Done {
     let (paths, tree) = (args.texts("paths")?, args.text_or_empty("path")?);
     let options = StateOptions::from(call_options(&mut args)?).without_contents(args.flag("withoutContents")?);
+    let as_text = args.flag("asText")?;
     args.end()?;
     let read = if verb == "readTree" {
         client.read_tree(&tree, &options).await
     } else {
-        client.read_files(paths, &options).await
+        client.read_files(&paths, &options).await
     };
-    state(&read?)
+    if as_text { Ok(json!({"text": read?.text(&paths[0])?})) } else { state(&read?) }
 }
 
 pub async fn changes(client: &Client, mut args: Args) -> Done {

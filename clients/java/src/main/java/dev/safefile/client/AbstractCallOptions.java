@@ -11,6 +11,8 @@ import java.time.Duration;
 public abstract class AbstractCallOptions<O extends AbstractCallOptions<O>> {
     String volume;
     Duration deadline;
+    /** The call belongs to a loop, which repeats it by itself so that it sees each failure. */
+    boolean isOnce;
 
     AbstractCallOptions() {}
 

@@ -24,11 +24,13 @@ final class Acquisition {
     private final AcquireLockRequest.Builder request;
     private final Deadline end;
     private final Deadline waitEnd;
+    private final LockOptions given;
     private boolean isRepeat;
     private Duration firstTtl;
 
     Acquisition(SafefileClient client, Collection<LockWish> wishes, LockOptions given) {
         this.client = client;
+        this.given = given;
         request = AcquireLockRequest.newBuilder()
                 .setVolume(client.volume(given))
                 .addAllTargets(wishes.stream().map(LockWish::message).toList())
@@ -91,7 +93,7 @@ final class Acquisition {
     /** Once a replica has been reached, attempts are not limited while the wait lasts. */
     private <Q, A> A call(MethodDescriptor<Q, A> method, Supplier<Q> requests, Deadline limit) {
         Connection connection = client.connection;
-        Retry retry = connection.retry();
+        Retry retry = connection.retry().limitedBy(given);
         while (true) {
             Q sent = requests.get();
             try {

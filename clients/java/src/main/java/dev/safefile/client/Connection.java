@@ -51,6 +51,8 @@ final class Connection implements AutoCloseable {
     final OwnLocks locks = new OwnLocks();
     final UpdateQueues updates = new UpdateQueues();
     final Failover failover;
+    /** Set before the locks of leaders are released, so that none stands again. */
+    volatile boolean isClosing;
 
     private final ManagedChannel channel;
     private final ChannelCredentials credentials;

@@ -28,8 +28,8 @@ final class Contents {
     }
 
     /** Repeats the attempt until the header has come: before that the caller has received nothing. */
-    Download open(Supplier<Download> once) {
-        Retry retry = connection.retry();
+    Download open(AbstractCallOptions<?> given, Supplier<Download> once) {
+        Retry retry = connection.retry().limitedBy(given);
         while (true) {
             try {
                 return once.get();
@@ -42,13 +42,13 @@ final class Contents {
     /** Lets a download go on after its stream broke. */
     Download resumable(String path, String volume, Download download) {
         Resumption.Opener opener = (revision, range) ->
-                open(() -> revision == 0 ? file(path, volume, range) : revision(path, revision, volume, range));
+                open(range, () -> revision == 0 ? file(path, volume, range) : revision(path, revision, volume, range));
         return download.resumingBy(new Resumption(path, connection.retry(), Context.current(), opener));
     }
 
     /** Reads everything into memory, and begins anew when the stream breaks. */
     Content whole(Supplier<Download> once, ReadOptions given) {
-        Retry retry = connection.retry();
+        Retry retry = connection.retry().limitedBy(given);
         while (true) {
             try (Download download = once.get()) {
                 return new Content(download.bytes(given.bytesMax), download.file(), download.revision());

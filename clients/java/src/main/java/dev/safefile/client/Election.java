@@ -5,12 +5,22 @@ import dev.safefile.v1.HeldTarget;
 import dev.safefile.v1.Lock;
 import dev.safefile.v1.LockEntry;
 import dev.safefile.v1.LockMode;
+import io.grpc.Status;
+import java.io.InterruptedIOException;
+import java.nio.channels.ClosedByInterruptException;
 import java.text.Normalizer;
+import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CancellationException;
+import java.util.stream.Stream;
 
 /** Leader election by the exclusive lock of the path `name`. */
 record Election(SafefileClient client, String name) {
+    /** The causes of an error may form a cycle. */
+    private static final int CAUSES_MAX = 32;
+
     /** How the work has ended. */
     private static final class Term<T> {
         T result;
@@ -19,19 +29,31 @@ record Election(SafefileClient client, String name) {
 
     @SuppressWarnings("unchecked")
     <T, X extends Exception> T lead(Leader<T, X> work, LeadOptions given) throws X {
+        Loop loop = new Loop(client.connection, new TroubleReporter("lead of \"" + name + "\"", given.onTrouble));
         while (true) {
-            HeldLock held = campaign(given);
+            HeldLock held = campaign(given, loop);
+            held.isLead = true;
             Term<T> term;
-            boolean isLost;
+            SafefileException loss;
             try (held) {
+                loop.recovered();
                 term = serve(held, work);
-                isLost = held.loss().isPresent();
+                loss = (SafefileException) held.loss().orElse(null);
             }
-            if (Failures.isCancelled()) throw Failures.cancelledBefore(null);
             if (term.failure instanceof Error error) throw error;
-            if (isLost || isDeposed(held, term.failure)) continue;
-            if (term.failure != null) throw (X) term.failure;
-            return term.result;
+            SafefileException said = serviceErrorIn(term.failure);
+            boolean isDeposed = said != null && isDeposed(held, said);
+            boolean isTold = term.failure == null || isCancellation(term.failure);
+            if (Failures.isCancelled() || client.connection.isClosing) {
+                if (isTold || (isDeposed && client.connection.isClosing)) throw Failures.cancelledBefore(null);
+                throw (X) term.failure;
+            }
+            if (isDeposed || (said != null && isOutage(said))) loop.after(said, true);
+            else if (loss != null) {
+                if (!isTold) loop.reporter.log("was lost, and then its work failed: " + term.failure);
+                loop.after(loss, true);
+            } else if (term.failure != null) throw (X) term.failure;
+            else return term.result;
         }
     }
 
@@ -51,15 +73,20 @@ record Election(SafefileClient client, String name) {
                 && held.getTarget().getPath().equals(Normalizer.normalize(name, Normalizer.Form.NFC));
     }
 
-    private HeldLock campaign(LeadOptions given) {
-        Retry pauses = client.connection.retry();
+    private HeldLock campaign(LeadOptions given, Loop loop) {
         while (true) {
+            boolean waits = loop.isRunning && !loop.isFailing;
             try {
-                return client.locks().hold(List.of(LockWish.of(name)), given.lock);
+                return client.locks().hold(List.of(LockWish.of(name)), given.lock.andThen(options -> {
+                    options.isOnce = true;
+                    // A request that does not wait shows at once whether the service accepts it.
+                    if (!waits) options.lockWait(Duration.ZERO);
+                }));
             } catch (SafefileException failure) {
-                if (!Failures.isTransient(failure)) throw failure;
-                if (failure.is(ErrorReason.ERROR_REASON_LOCK_TIMEOUT)) pauses.reset();
-                pauses.pauseAfter(failure);
+                if (failure.is(ErrorReason.ERROR_REASON_LOCK_TIMEOUT)) {
+                    loop.recovered();
+                    if (waits) client.connection.retry().pauseAfter(failure);
+                } else loop.after(failure, false);
             }
         }
     }
@@ -90,13 +117,40 @@ record Election(SafefileClient client, String name) {
         return term;
     }
 
-    /** Whether the work has learned of the loss before a renewal did. Streams and futures wrap that error. */
-    private static boolean isDeposed(HeldLock closed, Throwable failure) {
-        if (failure instanceof SafefileException said) {
-            return Failures.isFenced(said)
-                    && (!closed.isReleased()
-                            || closed.lockId().equals(said.metadata().get("lock_id")));
-        }
-        return failure != null && isDeposed(closed, failure.getCause());
+    /** Whether the work has learned of the loss before a renewal did. */
+    private static boolean isDeposed(HeldLock closed, SafefileException said) {
+        return Failures.isFenced(said)
+                && (!closed.isReleased()
+                        || closed.lockId().equals(said.metadata().get("lock_id")));
+    }
+
+    /** Whether a call has failed because the service, or the issuer of its token, is away. */
+    private static boolean isOutage(SafefileException said) {
+        return switch (said.code()) {
+            case UNAVAILABLE, UNAUTHENTICATED -> true;
+            case DEADLINE_EXCEEDED -> !said.is(ErrorReason.ERROR_REASON_LOCK_TIMEOUT);
+            default -> false;
+        };
+    }
+
+    private static boolean isCancellation(Throwable failure) {
+        // A wrapper without a message of its own, as streams and futures make it, says no more than its cause.
+        Throwable cause = failure.getCause();
+        if (cause != null && cause.toString().equals(failure.getMessage())) return isCancellation(cause);
+        // A timeout of a socket is a subclass of InterruptedIOException.
+        return failure instanceof InterruptedException
+                || failure.getClass() == InterruptedIOException.class
+                || failure instanceof ClosedByInterruptException
+                || failure instanceof CancellationException
+                || (failure instanceof SafefileException said && said.code() == Status.Code.CANCELLED);
+    }
+
+    /** Null when there is none. Streams and futures wrap the errors of the service. */
+    private static SafefileException serviceErrorIn(Throwable failure) {
+        return (SafefileException) Stream.iterate(failure, Objects::nonNull, Throwable::getCause)
+                .limit(CAUSES_MAX)
+                .filter(SafefileException.class::isInstance)
+                .findFirst()
+                .orElse(null);
     }
 }

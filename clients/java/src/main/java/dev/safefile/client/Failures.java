@@ -70,7 +70,14 @@ final class Failures {
                 .causedBy(last);
     }
 
-    /** Whether a loop that runs until it is cancelled should try again. */
+    /** Whether an error may pass by itself. UNAUTHENTICATED has no reason when the token function has failed. */
+    static boolean mayPass(SafefileException failure) {
+        return isTransient(failure)
+                || (failure.code() == Status.Code.UNAUTHENTICATED
+                        && failure.reason().isEmpty());
+    }
+
+    /** Whether the service is away or busy. */
     static boolean isTransient(SafefileException failure) {
         return switch (failure.code()) {
             case UNAVAILABLE, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED -> true;

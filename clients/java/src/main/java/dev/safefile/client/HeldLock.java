@@ -26,6 +26,8 @@ public final class HeldLock implements AutoCloseable {
 
     final long openSequence = SEQUENCE.incrementAndGet();
     final String session;
+    /** `lead` holds this lock, so closing the client releases it. */
+    volatile boolean isLead;
 
     private final Locks locks;
     private final Clock clock;
@@ -95,7 +97,7 @@ public final class HeldLock implements AutoCloseable {
 
     /** Releases the lock. Returns false when it had ended before. */
     public boolean release() {
-        return release(options -> {});
+        return release(options -> options.deadline(Locks.RELEASE_MAX));
     }
 
     boolean release(Consumer<CallOptions> options) {

@@ -285,8 +285,10 @@ abstract class History extends Changes {
         // A replica that knows no snapshots would export the files as they are.
         if (sent.hasAsOfSnapshot())
             new Snapshots(this).get(sent.getAsOfSnapshot(), given -> given.volume(sent.getVolume()));
-        return contents.open(() -> contents.download(
-                request.getPath(), RecoveryServiceGrpc.getExportTreeMethod(), sent.build(), ContentPart::of));
+        return contents.open(
+                new CallOptions(),
+                () -> contents.download(
+                        request.getPath(), RecoveryServiceGrpc.getExportTreeMethod(), sent.build(), ContentPart::of));
     }
 
     /**

@@ -2,11 +2,13 @@ package dev.safefile.client;
 
 import java.time.Duration;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.Consumer;
 
 /** Options of `lead`. It has no deadline. */
 public final class LeadOptions {
     Consumer<LockOptions> lock = options -> {};
+    Consumer<Optional<Trouble>> onTrouble;
 
     LeadOptions() {}
 
@@ -28,6 +30,15 @@ public final class LeadOptions {
     /** The volume. Default: that of the client. */
     public LeadOptions volume(String name) {
         return locking(options -> options.volume(name));
+    }
+
+    /**
+     * Called when trouble begins or its reason changes, and with an empty value when it is over.
+     * Default: trouble that lasts for 10 s goes to the System.Logger `dev.safefile`.
+     */
+    public LeadOptions onTrouble(Consumer<Optional<Trouble>> handler) {
+        onTrouble = handler;
+        return this;
     }
 
     private LeadOptions locking(Consumer<LockOptions> more) {

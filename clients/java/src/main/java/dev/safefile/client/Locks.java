@@ -21,8 +21,8 @@ import java.util.function.Consumer;
 
 /** Client locks, which last over several calls. A single change needs none: the service locks what it changes. */
 public final class Locks {
-    /** How long the release of an abandoned lock may take. The lock would also expire. */
-    private static final Duration RELEASE_MAX = Duration.ofSeconds(5);
+    /** How long the release of a held or abandoned lock may take. The lock would also expire. */
+    static final Duration RELEASE_MAX = Duration.ofSeconds(10);
 
     private final SafefileClient client;
     /** The held locks that are not closed, by id. */
@@ -132,16 +132,34 @@ public final class Locks {
         return exclusive.isEmpty() ? 0 : exclusive.get(0).getFencingToken();
     }
 
+    /** Tells the work of each leader to end, and releases its lock in one attempt. */
+    void resign() {
+        List<HeldLock> leads =
+                open.values().stream().filter(held -> held.isLead).toList();
+        leads.forEach(HeldLock::clientClosed);
+        Deadline end = Deadline.in(RELEASE_MAX);
+        for (HeldLock held : leads) {
+            var request =
+                    ReleaseLockRequest.newBuilder().setLockId(held.lockId()).build();
+            despiteCancellation(
+                    () -> client.connection.once(LockServiceGrpc.getReleaseLockMethod(), request, end, null));
+        }
+    }
+
     void close() {
         open.values().forEach(HeldLock::clientClosed);
     }
 
     /** Releases a lock whose id no other code knows, even if the thread was interrupted or its context cancelled. */
     void abandon(String lockId) {
+        despiteCancellation(() -> release(lockId, options -> options.deadline(RELEASE_MAX)));
+    }
+
+    private static void despiteCancellation(Runnable release) {
         boolean interrupted = Thread.interrupted();
         Context before = Context.ROOT.attach();
         try {
-            release(lockId, options -> options.deadline(RELEASE_MAX));
+            release.run();
         } catch (RuntimeException unreleased) {
             // The lock expires by itself.
         } finally {

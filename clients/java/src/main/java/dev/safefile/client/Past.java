@@ -91,7 +91,7 @@ public final class Past {
                 .build();
         Contents contents = client.contents;
         Download download = contents.open(
-                () -> contents.download(path, HistoryServiceGrpc.getReadPastMethod(), sent, ContentPart::of));
+                given, () -> contents.download(path, HistoryServiceGrpc.getReadPastMethod(), sent, ContentPart::of));
         return contents.resumable(path, sent.getVolume(), download);
     }
 

@@ -113,7 +113,8 @@ abstract class Reads extends Calls {
 
     public Download download(String path, Consumer<ReadOptions> fill) {
         ReadOptions given = filled(new ReadOptions(), fill);
-        return contents.resumable(path, volume(given), contents.open(() -> contents.file(path, volume(given), given)));
+        return contents.resumable(
+                path, volume(given), contents.open(given, () -> contents.file(path, volume(given), given)));
     }
 
     /** The same as `download`, but all failures are IOExceptions; see {@link SafefileException#toIOException}. */
@@ -145,12 +146,14 @@ abstract class Reads extends Calls {
                 .setPath(path)
                 .setFollowReleases(given.followReleases)
                 .setRecursive(given.recursive);
-        return connection.watch(
-                FileOpsServiceGrpc.getWatchFilesMethod(),
-                token -> request.setResumeToken(token).build(),
-                event -> positionOf(event, given),
-                given.resumeToken,
-                options.idle);
+        return connection
+                .watch(
+                        FileOpsServiceGrpc.getWatchFilesMethod(),
+                        token -> request.setResumeToken(token).build(),
+                        event -> positionOf(event, given),
+                        given.resumeToken,
+                        options.idle)
+                .limitedBy(given);
     }
 
     private static String positionOf(WatchFilesResponse event, WatchOptions given) {
@@ -222,7 +225,7 @@ abstract class Reads extends Calls {
 
     public Download downloadRevision(String path, long revision, Consumer<ReadOptions> fill) {
         ReadOptions given = filled(new ReadOptions(), fill);
-        Download download = contents.open(() -> contents.revision(path, revision, volume(given), given));
+        Download download = contents.open(given, () -> contents.revision(path, revision, volume(given), given));
         return contents.resumable(path, volume(given), download);
     }
 }

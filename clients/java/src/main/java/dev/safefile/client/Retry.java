@@ -19,7 +19,7 @@ final class Retry {
             Status.Code.PERMISSION_DENIED,
             Status.Code.RESOURCE_EXHAUSTED);
 
-    private final RetryPolicy policy;
+    private RetryPolicy policy;
     private final DoubleSupplier random;
     private final Runnable reconnect;
     private int attempts = 1;
@@ -30,13 +30,16 @@ final class Retry {
     private boolean hasNewToken;
     private boolean persists;
     private boolean endless;
+    /** Set once an endless watch has begun. */
+    private TroubleReporter reporter;
+
     private Failover failover;
     /** How many failovers there had been when the last attempt began. */
     private long failovers;
 
     /** `reconnect` is called before a pause, so that the connection is tried again before the next attempt. */
     Retry(RetryPolicy policy, Runnable reconnect) {
-        this(policy, reconnect, ThreadLocalRandom.current()::nextDouble);
+        this(policy, reconnect, () -> ThreadLocalRandom.current().nextDouble());
     }
 
     Retry(RetryPolicy policy, Runnable reconnect, DoubleSupplier random) {
@@ -64,9 +67,23 @@ final class Retry {
         return this;
     }
 
+    /** Applies the options of a call. A deadline does not end a stream of content, but it limits the repeats. */
+    Retry limitedBy(AbstractCallOptions<?> given) {
+        if (given.isOnce) policy = policy.withAttemptsMax(1);
+        if (given.deadline != null && given.deadline.compareTo(policy.timeMax()) < 0) {
+            policy = new RetryPolicy(policy.attemptsMax(), given.deadline, policy.backoffMin(), policy.backoffMax());
+        }
+        return this;
+    }
+
     /** Pauses, and doubles the next pause. For a caller that decides by itself what is repeated, and how often. */
     void pauseAfter(SafefileException failure) {
-        pause(backoffNanos(), failure);
+        pauseAfter(failure, Duration.ZERO);
+    }
+
+    /** `delay` is added, which keeps the jitter when the server gives all callers the same one. */
+    void pauseAfter(SafefileException failure, Duration delay) {
+        pause(backoffNanos() + delay.toNanos(), failure);
         attempts++;
     }
 
@@ -82,7 +99,7 @@ final class Retry {
             onRefused.run();
             return;
         }
-        if (error.code() != Status.Code.UNAVAILABLE) throw error;
+        if (!repeats(error)) throw error;
         if (closed().isCancelled()) throw Failures.closed(error);
         // Failed replicas come last, so the first attempts each go to another one.
         boolean isUntried = failover != null && failover.count() > failovers && attempts < failover.replicaCount();
@@ -98,6 +115,10 @@ final class Retry {
         boolean tooMany = !persists && attempts >= policy.attemptsMax();
         if (tooMany || tooLong || pauseNanos >= deadline.leftNanos()) throw error;
         attempts++;
+        if (reporter != null) {
+            hasNewToken = false;
+            reporter.failed(error, false);
+        }
         reconnect.run();
         pause(pauseNanos, error);
         if (failover != null) failovers = failover.count();
@@ -110,6 +131,7 @@ final class Retry {
     void persist(boolean isEndless) {
         persists = policy.attemptsMax() > 1;
         endless = isEndless;
+        if (endless && reporter == null) reporter = new TroubleReporter("a watch", null);
     }
 
     /** Allows one more attempt, however many have failed. A policy of one attempt still means no repeats. */
@@ -123,6 +145,7 @@ final class Retry {
         attempts = 1;
         failedNanos = null;
         hasNewToken = false;
+        if (reporter != null) reporter.recovered();
     }
 
     /**
@@ -140,6 +163,12 @@ final class Retry {
     /** The last failure of an attempt that may have committed; null when there was none. */
     SafefileException unsettled() {
         return unsettled;
+    }
+
+    private boolean repeats(SafefileException error) {
+        if (error.code() == Status.Code.UNAVAILABLE) return true;
+        boolean isTokenLate = hasNewToken && "expired".equals(error.metadata().get("problem"));
+        return endless && (Failures.mayPass(error) || isTokenLate);
     }
 
     private long backoffNanos() {

@@ -150,7 +150,8 @@ public final class SafefileClient extends History implements AutoCloseable {
     /**
      * Waits for the exclusive lock of the path `name` as long as it takes, and runs `work` under it. When the lead is
      * lost, it waits for the work to end and stands again. When the work ends while it leads, it releases the lock, and
-     * returns or throws as the work did. An interrupt ends the work, and then this call with CANCELLED.
+     * returns or throws as the work did. But it stands again if the work has failed because the service is away. An
+     * interrupt ends the work, and then this call with CANCELLED, or with any other error of the work.
      */
     public <T, X extends Exception> T lead(String name, Leader<T, X> work) throws X {
         return lead(name, work, given -> {});
@@ -347,9 +348,14 @@ public final class SafefileClient extends History implements AutoCloseable {
         return connection.channel();
     }
 
-    /** Ends watches, reads, lock waits and renewals. Changes under way finish. Held locks are lost, and expire. */
+    /**
+     * Ends watches, reads, lock waits and renewals. Changes under way finish. Held locks are lost. Those of `lead` are
+     * released, and the others expire.
+     */
     @Override
     public void close() {
+        connection.isClosing = true;
+        locks.resign();
         connection.close();
         locks.close();
     }

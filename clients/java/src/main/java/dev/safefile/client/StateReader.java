@@ -34,7 +34,7 @@ record StateReader(Calls client, StateOptions given) {
         Deadline end = given.deadline == null ? Deadline.NEVER : Deadline.in(given.deadline);
         var options = io.grpc.CallOptions.DEFAULT;
         if (given.deadline != null) options = options.withDeadlineAfter(end.leftNanos(), TimeUnit.NANOSECONDS);
-        Retry retry = client.connection.retry();
+        Retry retry = client.connection.retry().limitedBy(given);
         while (true) {
             if (Failures.isCancelled()) throw Failures.cancelledBefore(null);
             var call =

@@ -1,8 +1,10 @@
 package dev.safefile.client;
 
+import dev.safefile.v1.FileType;
 import dev.safefile.v1.WatchFilesResponse;
 import io.grpc.Context;
 import io.grpc.Status;
+import java.text.Normalizer;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.Map;
@@ -11,7 +13,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * The state of a tree, and then each newer one that differs, until any thread closes it. A slow consumer skips states.
- * After the first state it outlasts gaps, failovers and outages. It can be iterated once.
+ * It waits for the service, and after the first state outlasts all trouble. It can be iterated once.
  */
 public final class TreeFollower implements Iterable<State>, AutoCloseable {
     /** How long waiting events are skipped before a read, so that steady changes cannot put it off. */
@@ -20,6 +22,7 @@ public final class TreeFollower implements Iterable<State>, AutoCloseable {
     private final Reads client;
     private final String tree;
     private final StateReader reader;
+    private final Loop loop;
     private final Context.CancellableContext context = Context.current().withCancellation();
     private final AtomicBoolean taken = new AtomicBoolean();
     private volatile boolean closed;
@@ -30,6 +33,8 @@ public final class TreeFollower implements Iterable<State>, AutoCloseable {
     TreeFollower(Reads client, String tree, StateOptions given) {
         this.client = client;
         this.tree = tree;
+        given.isOnce = true;
+        loop = new Loop(client.connection, new TroubleReporter("follow of \"" + tree + "\"", given.onTrouble));
         reader = new StateReader(client, given);
     }
 
@@ -64,8 +69,7 @@ public final class TreeFollower implements Iterable<State>, AutoCloseable {
     private boolean advance() {
         Context before = context.attach();
         try {
-            if (last == null) last = reader.tree(tree, State.EMPTY);
-            else awaitDifferent();
+            awaitDifferent();
             return true;
         } catch (SafefileException failure) {
             if (closed) return false;
@@ -77,42 +81,52 @@ public final class TreeFollower implements Iterable<State>, AutoCloseable {
     }
 
     private void awaitDifferent() {
-        Retry pauses = client.connection.retry();
         State yielded = last;
-        boolean isStale = false;
-        while (last.files().equals(yielded.files())) {
+        boolean isDue = last == null;
+        while (last == null || (yielded != null && last.files().equals(yielded.files()))) {
+            if (watch != null) loop.recovered();
             try {
-                if (!isStale) awaitTrigger();
-                isStale = true;
-                last = reader.tree(tree, last);
-                isStale = false;
-                pauses.reset();
+                if (!isDue) awaitTrigger();
+                isDue = true;
+                last = read();
+                isDue = false;
+                loop.isRunning = true;
             } catch (SafefileException failure) {
-                if (!Failures.isTransient(failure)) throw failure;
-                pauses.pauseAfter(failure);
+                if (watch != null) watch.close();
+                watch = null;
+                // A follower that gets no stream for its watch still reads after each pause.
+                isDue |= failure.code() == Status.Code.RESOURCE_EXHAUSTED;
+                loop.after(failure, false);
             }
         }
     }
 
-    /** Waits for the end of an operation or a gap. After an error, the next watch begins at the last read. */
+    private State read() {
+        State next = reader.tree(tree, last == null ? State.EMPTY : last);
+        var files = next.files();
+        State.Entry root = files.getOrDefault(tree, files.get(Normalizer.normalize(tree, Normalizer.Form.NFC)));
+        if (root != null && root.file().getType() == FileType.FILE_TYPE_SYMLINK)
+            throw State.noContent(tree, root.file());
+        return next;
+    }
+
+    /** Waits for the end of an operation or a gap. After an error, it waits for the first message of a new watch. */
     private void awaitTrigger() {
         if (watch == null) {
-            watch = client.watch(tree, options -> options.volume(reader.given().volume)
-                    .recursive(true)
-                    .followReleases(true)
-                    .resumeToken(last.resumeToken()));
+            watch = client.watch(tree, options -> {
+                options.isOnce = true;
+                options.volume(reader.given().volume)
+                        .recursive(true)
+                        .followReleases(true)
+                        .resumeToken(last.resumeToken());
+            });
         }
-        try {
-            while (true) {
-                WatchFilesResponse event = watch.take();
-                if (event == null) throw Failures.own(Status.Code.UNAVAILABLE, "The watch ended.", Map.of(), null);
-                if (event.hasGap() || (event.hasChange() && ChangeWatch.endsOperation(event.getChange()))) break;
-            }
-            watch.skipWaiting(Deadline.in(COALESCING_MAX));
-        } catch (SafefileException failure) {
-            watch.close();
-            watch = null;
-            throw failure;
+        while (true) {
+            WatchFilesResponse event = watch.take();
+            if (event == null) throw Failures.own(Status.Code.UNAVAILABLE, "The watch ended.", Map.of(), null);
+            if (loop.isFailing || event.hasGap()) break;
+            if (event.hasChange() && ChangeWatch.endsOperation(event.getChange())) break;
         }
+        watch.skipWaiting(Deadline.in(COALESCING_MAX));
     }
 }

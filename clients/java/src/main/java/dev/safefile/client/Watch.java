@@ -82,6 +82,11 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
         }
     }
 
+    Watch<E> limitedBy(WatchOptions given) {
+        retry.limitedBy(given);
+        return this;
+    }
+
     /** Skips the messages that have come already, but not beyond `end`. */
     void skipWaiting(Deadline end) {
         while (!closed
@@ -109,7 +114,9 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
             if (closed || (!now.stalled() && now.status().isOk())) break;
             if (now.stalled()) now.failOver();
             SafefileException failure = now.stalled() ? silent() : Failures.of(now.status(), now.trailers());
-            if (position == null) throw failure;
+            // A context that has ended, by its deadline or a lost lock, would end each new stream, too.
+            boolean hasEnded = context.isCancelled() && failure.code() != Status.Code.UNAVAILABLE;
+            if (position == null || hasEnded) throw failure;
             retry.after(failure);
             reopen();
         }

@@ -9,11 +9,13 @@ import dev.safefile.client.SafefileClient;
 import dev.safefile.client.SafefileException;
 import dev.safefile.client.State;
 import dev.safefile.client.StateOptions;
+import dev.safefile.client.Trouble;
 import io.grpc.Status;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
@@ -23,17 +25,14 @@ final class RecipeVerbs {
     private final Verbs verbs;
     private final Map<String, Iterator<State>> followers = new ConcurrentHashMap<>();
     private final Map<String, Thread> leads = new ConcurrentHashMap<>();
+    private final Map<String, String> troubles = new ConcurrentHashMap<>();
 
     RecipeVerbs(Verbs verbs) {
         this.verbs = verbs;
     }
 
     void add() {
-        verbs.add(
-                "readFiles",
-                args -> state(verbs.client(args).readFiles(args.texts("paths"), options(args))),
-                "paths",
-                "withoutContents");
+        verbs.add("readFiles", this::readFiles, "paths", "asText", "withoutContents");
         verbs.add(
                 "readTree",
                 args -> state(verbs.client(args).readTree(args.textOr("path", ""), options(args))),
@@ -41,7 +40,8 @@ final class RecipeVerbs {
                 "withoutContents");
         verbs.add("nextState", this::nextState, "path", "handle");
         verbs.add("changes", this::changes, "path", "recursive", "resumeToken", "count");
-        verbs.add("lead", this::lead, "path", "ttlMs", "owner", "handle", "target", "pauseMs", "appends");
+        verbs.add("lead", this::lead, "path", "ttlMs", "owner", "handle", "target", "pauseMs", "appends", "lastError");
+        verbs.add("troubles", this::troubles, "handle");
         verbs.add("resign", this::resign, "handle");
         verbs.add("leader", this::leader, "path");
     }
@@ -50,9 +50,31 @@ final class RecipeVerbs {
         return options -> ReadVerbs.fill(args, options.withoutContents(args.flag("withoutContents")));
     }
 
+    private JsonObject readFiles(Args args) {
+        State state = verbs.client(args).readFiles(args.texts("paths"), options(args));
+        if (!args.flag("asText")) return state(state);
+        JsonObject value = new JsonObject();
+        value.addProperty("text", state.text(args.texts("paths").get(0)).orElseThrow());
+        return value;
+    }
+
+    private Consumer<Optional<Trouble>> recorder(Args args) {
+        return trouble -> {
+            String word =
+                    trouble.map(it -> it.error().reason().orElse("unanswered")).orElse("over");
+            troubles.merge(args.text("handle"), word, (before, last) -> before + " " + last);
+        };
+    }
+
+    private JsonObject troubles(Args args) {
+        JsonObject value = new JsonObject();
+        value.addProperty("troubles", troubles.getOrDefault(args.text("handle"), ""));
+        return value;
+    }
+
     private JsonObject nextState(Args args) {
         var states = followers.computeIfAbsent(args.text("handle"), absent -> verbs.client(args)
-                .follow(args.textOr("path", ""), options(args))
+                .follow(args.textOr("path", ""), options(args).andThen(options -> options.onTrouble(recorder(args))))
                 .iterator());
         return state(states.next());
     }
@@ -99,9 +121,15 @@ final class RecipeVerbs {
         AtomicInteger terms = new AtomicInteger();
         Leader<Void, InterruptedException> work = held -> {
             terms.incrementAndGet();
-            for (long count = 0; count < args.numberOr("appends", Long.MAX_VALUE); count++) {
-                if (count > 0) Thread.sleep(args.numberOr("pauseMs", 0));
-                client.append(args.text("target"), (held.fencingToken() + "\n").getBytes(StandardCharsets.UTF_8));
+            try {
+                for (long count = 0; count < args.numberOr("appends", Long.MAX_VALUE); count++) {
+                    if (count > 0) Thread.sleep(args.numberOr("pauseMs", 0));
+                    client.append(args.text("target"), (held.fencingToken() + "\n").getBytes(StandardCharsets.UTF_8));
+                }
+            } finally {
+                args.ifText("lastError", message -> {
+                    throw new IllegalStateException(message);
+                });
             }
             return null;
         };
@@ -110,6 +138,7 @@ final class RecipeVerbs {
             client.lead(args.text("path"), work, options -> {
                 args.ifNumber("ttlMs", ms -> options.ttl(Duration.ofMillis(ms)));
                 args.ifText("owner", options::owner);
+                options.onTrouble(recorder(args));
             });
         } catch (SafefileException failure) {
             if (failure.code() != Status.Code.CANCELLED || leads.containsKey(args.text("handle"))) throw failure;
