@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/subtle"
 	"encoding/json"
@@ -17,9 +16,13 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	safefile "github.com/safefile/safefile/clients/go"
 )
+
+// A password may have been revoked while the gateway could not read its configuration. It accepts that risk so long.
+const staleMax = 5 * time.Minute
 
 // config is config/gateway.json, and the password of each user from config/keys/USER.
 type config struct {
@@ -31,12 +34,22 @@ type config struct {
 
 func parse(state *safefile.State) (*config, error) {
 	c := &config{keys: map[string][]byte{}}
-	if err := json.Unmarshal(state.Files["config/gateway.json"].Data, c); err != nil {
+	text, err := state.Text("config/gateway.json")
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(text), c); err != nil {
 		return nil, fmt.Errorf("config/gateway.json: %w", err)
 	}
-	for path, file := range state.Files {
+	for path := range state.Files {
 		if user, ok := strings.CutPrefix(path, "config/keys/"); ok {
-			c.keys[user] = bytes.TrimSpace(file.Data)
+			// One bad key must not keep the revocation of another from taking effect.
+			key, err := state.Text(path)
+			if err != nil {
+				fmt.Println("ignoring a key:", err)
+				continue
+			}
+			c.keys[user] = []byte(strings.TrimSpace(key))
 		}
 	}
 	upstream, err := url.Parse(c.Upstream)
@@ -47,12 +60,24 @@ func parse(state *safefile.State) (*config, error) {
 	return c, nil
 }
 
-type gateway struct{ config atomic.Pointer[config] }
+type gateway struct {
+	config atomic.Pointer[config]
+	// Nil while the configuration is current.
+	trouble atomic.Pointer[safefile.Trouble]
+}
+
+func (g *gateway) onTrouble(trouble *safefile.Trouble) {
+	if g.trouble.Store(trouble); trouble == nil {
+		fmt.Println("the configuration is current again")
+	} else {
+		fmt.Printf("the configuration may be stale since %s: %v\n", trouble.Since.Format(time.TimeOnly), trouble.Err)
+	}
+}
 
 // follow applies one state after another, and reports each. No state has half a transaction. After a mistake in the
 // files, the last good configuration stays.
 func (g *gateway) follow(ctx context.Context, client *safefile.Client, report func(error)) error {
-	for state, err := range client.Follow(ctx, "config") {
+	for state, err := range client.Follow(ctx, "config", safefile.OnTrouble(g.onTrouble)) {
 		if err != nil {
 			return err
 		}
@@ -67,9 +92,11 @@ func (g *gateway) follow(ctx context.Context, client *safefile.Client, report fu
 
 func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	user, password, _ := r.BasicAuth()
-	switch c := g.config.Load(); {
+	switch c, trouble := g.config.Load(), g.trouble.Load(); {
 	case c == nil:
 		http.Error(w, "The gateway has no configuration yet.", http.StatusServiceUnavailable)
+	case trouble != nil && time.Since(trouble.Since) > staleMax:
+		http.Error(w, "The gateway cannot read its configuration.", http.StatusServiceUnavailable)
 	case password == "" || subtle.ConstantTimeCompare(c.keys[user], []byte(password)) == 0:
 		w.Header().Set("WWW-Authenticate", `Basic realm="documents"`)
 		http.Error(w, "Wrong user or password.", http.StatusUnauthorized)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	safefile "github.com/safefile/safefile/clients/go"
 	"github.com/safefile/safefile/clients/go/safefiletest"
@@ -45,4 +46,11 @@ func TestTheGatewayFollowsItsConfiguration(t *testing.T) {
 	appoint("carol", "a mistake")
 	expect("bob", http.StatusOK)
 	expect("carol", http.StatusUnauthorized)
+
+	g.onTrouble(&safefile.Trouble{Since: time.Now(), Err: &safefile.Error{}})
+	expect("bob", http.StatusOK)
+	g.onTrouble(&safefile.Trouble{Since: time.Now().Add(-2 * staleMax), Err: &safefile.Error{}})
+	expect("bob", http.StatusServiceUnavailable)
+	g.onTrouble(nil)
+	expect("bob", http.StatusOK)
 }

@@ -30,13 +30,23 @@ class Worker:
         self.client = client
 
     def run(self, cancel: safefile.Cancellation | None = None) -> None:
-        """Waits for the lead, works, and stands again whenever the lead is lost."""
+        """Waits for the lead, works, and stands again whenever the lead is lost or the service is away."""
         log.info("standing by")
         self.client.lead(LEAD, self.work, cancel=cancel)
 
     def work(self, held: safefile.HeldLock) -> None:
         """The lead fences each write in here: a deposed worker cannot replace the totals of its successor."""
         log.info("leading")
+        while not held.cancellation.cancelled:
+            try:
+                self.keep_totals(held)
+            except safefile.SafefileError as error:
+                # A restore holds its tree, perhaps for longer than a write waits. The index may differ afterwards.
+                if error.reason != "LOCK_TIMEOUT":
+                    raise
+                log.info("beginning again: %s", error)
+
+    def keep_totals(self, held: safefile.HeldLock) -> None:
         # The first state has all that was left undone, so the worker keeps no progress of its own.
         for index in self.client.follow("index", cancel=held.cancellation):
             totals = {"documents": len(index.files), "words": 0}
