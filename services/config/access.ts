@@ -89,7 +89,12 @@ export const accessSettings = {
     Number.MAX_SAFE_INTEGER,
     "Bytes of content a second that one caller sends to and receives from one replica. 0 is no limit.",
   ),
-  callerStreamsMax: number(0, 0, 100_000, "Open transfers and watches of one caller at one replica. 0 is no limit."),
+  callerStreamsMax: number(
+    0,
+    0,
+    100_000,
+    "Open transfers of one caller at one replica. It may have as many watches besides. 0 is no limit.",
+  ),
   callerLocksMax: number(0, 0, 1_000_000, "Locks of one caller on the volume. 0 is no limit."),
 };
 

@@ -103,7 +103,7 @@ test("streams and locks count until they end", async (t) => {
   const { greedy, modest } = await start(t, { callerStreamsMax: 2, callerLocksMax: 2 });
   const [end] = [await watch(t, greedy), await watch(t, greedy)];
   assert.equal(await limitOf(watch(t, greedy)), "callerStreamsMax");
-  assert.equal(await limitOf(greedy.read("a")), "callerStreamsMax");
+  assert.equal(await limitOf(greedy.readTree("a")), undefined, "watches leave room for the reads that they prompt");
   await watch(t, modest);
   await end();
   await until(async () => !(await limitOf(watch(t, greedy))), WAIT_MS);

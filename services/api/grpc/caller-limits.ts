@@ -89,13 +89,15 @@ export class CallerLimits {
     const { traffic } = rowOf(method);
     const key = `${traffic === "upkeep" ? "locks" : "calls"} ${identity || `address ${host}`}`;
     const isCounted = this.streamsMax > 0 && method.methodKind !== "unary";
-    if (isCounted && this.streams.of(key) >= this.streamsMax)
-      throw new CallerLimitError({ what: "open streams", limit: this.streamsMax, setting: "callerStreamsMax" });
+    // Watches never end by themselves. In one count with other streams, they would shut out the reads that they prompt.
+    const what = traffic === "watch" ? "open watches" : "open streams";
+    if (isCounted && this.streams.of(`${what} ${key}`) >= this.streamsMax)
+      throw new CallerLimitError({ what, limit: this.streamsMax, setting: "callerStreamsMax" });
     this.calls?.take(key, 1);
     const isTransfer = traffic === "transfer" || traffic === "changes";
     const sizeBytes = this.bytes ? contentBytesOf(request()) : 0;
     if (isTransfer || sizeBytes > 0 || traffic === "diff") this.bytes?.take(key, sizeBytes);
-    const held = isCounted ? this.streams.add(key) : undefined;
+    const held = isCounted ? this.streams.add(`${what} ${key}`) : undefined;
     const calls = hasManyChanges(method) ? this.calls : undefined;
     // To end a transfer halfway would waste what it has sent, so it is slowed down instead.
     const pace = async (message: object, signal: AbortSignal): Promise<void> => {
