@@ -132,6 +132,10 @@ export class Rights {
     return true;
   }
 
+  mayLock(_path: string): boolean {
+    return true;
+  }
+
   mayPin(_path: string): boolean {
     return true;
   }
@@ -293,6 +297,10 @@ export class CallerRights extends Rights {
 
   override mayKnowSnapshots(tree: string): boolean {
     return this.mayReadIn(tree) || this.policies.decideTree(this.caller, "delete", tree).isAllowed;
+  }
+
+  override mayLock(path: string): boolean {
+    return this.policies.decide(this.caller, "lock", path).isAllowed;
   }
 
   override mayPin(path: string): boolean {

@@ -25,11 +25,15 @@ export const listLocks =
     const path = canonicalDirectory(request.path);
     const filter = `${request.clientLocksOnly ? 1 : 0} ${path}`;
     const after = positionIn(request.pageToken, filter);
-    const all = listing(seenRows(await listLeases(leases.quorum), rights)).filter(
+    // This form of the call asks who holds a path. A filtered answer would pass for "nobody", so it needs a right.
+    const granted = request.clientLocksOnly && path !== "" ? path : undefined;
+    if (granted && !rights.mayLock(path))
+      rights.admitNeeds([{ action: "read", path, field: "path", extent: "path" }], {});
+    const all = listing(seenRows(await listLeases(leases.quorum), rights, granted)).filter(
       ({ line }) =>
         includesLock(line, path, request.clientLocksOnly) && (!after || comparePositions(positionOf(line), after) > 0),
     );
-    const locks = await pageOf(all.slice(0, size), on, rights);
+    const locks = await pageOf(all.slice(0, size), (listed) => entryOf(listed, on, rights, granted));
     const last = all[locks.length - 1];
     return {
       locks,
@@ -39,11 +43,14 @@ export const listLocks =
   };
 
 /** Converts as many leading locks of `all` as fit into one response. */
-async function pageOf(all: readonly ListedLock[], on: ApiDependencies, rights: Rights): Promise<LockEntry[]> {
+async function pageOf(
+  all: readonly ListedLock[],
+  convert: (listed: ListedLock) => ReturnType<typeof entryOf>,
+): Promise<LockEntry[]> {
   const budget = new AnswerBudget();
   const locks: LockEntry[] = [];
   for (let at = 0; locks.length === at && at < all.length; at += RECORDS_PARALLEL) {
-    const some = await Promise.all(all.slice(at, at + RECORDS_PARALLEL).map((listed) => entryOf(listed, on, rights)));
+    const some = await Promise.all(all.slice(at, at + RECORDS_PARALLEL).map(convert));
     locks.push(...fitting(LockEntrySchema, some, budget));
   }
   return locks;
@@ -53,9 +60,10 @@ async function entryOf(
   { line, waiters, operation }: ListedLock,
   { volumeName, clientLocks }: ApiDependencies,
   rights: Rights,
+  granted: string | undefined,
 ) {
   const { id, owner } = line.entry;
-  const record = owner.isClientLock ? seenRecord(await clientLocks.records.recordOf(id), rights) : undefined;
+  const record = owner.isClientLock ? seenRecord(await clientLocks.records.recordOf(id), rights, granted) : undefined;
   return {
     lock: toLock(volumeName, line, record, { operation, waiters: waiters.length }),
     waiters: fitting(

@@ -11,6 +11,7 @@ import { readState } from "../states.js";
 const RULES = `
 permit (principal in Safefile::Group::"ops", action, resource);
 permit (principal in Safefile::Group::"web", action == Safefile::Action::"read", resource in Safefile::Path::"open");
+permit (principal in Safefile::Group::"web", action == Safefile::Action::"lock", resource in Safefile::Path::"votes");
 forbid (principal in Safefile::Group::"web", action, resource in Safefile::Path::"open/part/z");`;
 
 test("a caller that may only read", { timeout: 120_000 }, async (t) => {
@@ -94,5 +95,15 @@ test("a caller that may only read", { timeout: 120_000 }, async (t) => {
       locks.map(({ lock }) => lock?.owner?.name),
       ["worker-7"],
     );
+  });
+
+  await t.test("learns the leader of a path that it may only lock, and is denied without any right", async () => {
+    assert.equal(await web.leader("votes/a"), undefined);
+    await assert.rejects(web.leader("closed"), { reason: "PERMISSION_DENIED" });
+    await using held = await ops.locks.hold(["closed", "votes/a", "votes/a/b"]);
+    const { lockId, targets } = (await web.leader("votes/a")) ?? assert.fail("nobody leads");
+    assert.deepEqual([lockId, targets.map(({ target }) => target?.path)], [held.lockId, ["votes/a"]]);
+    await assert.rejects(web.leader("closed"), { reason: "PERMISSION_DENIED" });
+    assert.deepEqual(await Array.fromAsync(web.locks.list({ path: "votes" })), []);
   });
 });
