@@ -1,6 +1,8 @@
 import { type FilePath, isWithin, problemOfPath } from "../../model/paths/path.js";
 import { releaseOf, shownOf } from "../../model/paths/release.js";
 import { deploymentOf } from "../../read/query/link-above.js";
+import { overlaps } from "../../read/query/state/commit-pauses.js";
+import { routeTo } from "../../read/query/state/scope.js";
 import { isInside, type WatchScope } from "../../read/watch/scope.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -23,6 +25,10 @@ export const withReleases = (scope: WatchScope): WatchScope => ({
     return isWithin(scope.path, changed) || (shown?.from === "entry" && isInside(scope, shown.path as FilePath));
   },
 });
+
+/** Whether `tree` may hold files that a read of `path` shows: its own, or those of one of its releases. */
+export const mayServe = (tree: FilePath | "", path: FilePath | ""): boolean =>
+  overlaps(tree, path) || routeTo(path, true).some((link) => isWithin(tree, `${link}.releases`));
 
 /**
  * Translates the events of a watch that `withReleases` has widened. A switch to another release becomes a gap event,

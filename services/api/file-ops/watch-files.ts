@@ -1,10 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { WatchFilesResponseSchema } from "#gen/file_ops_service_pb.js";
+import type { FilePath } from "../../model/paths/path.js";
+import { NO_VIEW } from "../../read/query/state/states.js";
 import { fromResumeToken, toResumeToken } from "../../read/watch/token.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { asDeployed, withReleases } from "../deployed/watch.js";
+import { asDeployed, mayServe, withReleases } from "../deployed/watch.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import type { Rights } from "../grpc/rights.js";
@@ -17,19 +19,27 @@ export const watchFiles = (on: ApiDependencies): Handler<"watchFiles"> =>
     const path = canonicalDirectory(request.path);
     const from = request.resumeToken === "" ? undefined : fromResumeToken(request.resumeToken);
     if (request.resumeToken !== "" && !from) refuse("resume_token", "must come from an earlier event");
-    const scope = { path, recursive: request.recursive, isShown: (changed: string) => rights.mayRead(changed) };
     const followsReleases = request.followReleases;
+    // This is how every `follow` watches. Other watches get no gap after a capture, because many end at a gap.
+    const followsState = followsReleases && request.recursive && from?.view !== undefined;
+    const scope = {
+      path,
+      recursive: request.recursive,
+      isShown: (changed: string) => rights.mayRead(changed),
+      hasGapAfter: (tree: FilePath | "") => followsState && mayServe(tree, path) && rights.mayReadIn(tree),
+    };
     const events = watches.watch(followsReleases ? withReleases(scope) : scope, from, signal);
     // Check read access again just before sending, because the caller's rights may have changed while the event was
     // queued.
     for await (const event of followsReleases ? asDeployed(on, scope, events) : events)
       if (event.kind !== "change" || [event.revision.path, event.shownPath ?? []].flat().every(scope.isShown))
-        yield { ...(await messageOf(volumeName, event, rights)), followsReleases };
+        yield { ...(await messageOf(volumeName, event, rights, followsState)), followsReleases };
   };
 
-async function messageOf(volumeName: string, event: WatchEvent, rights: Rights) {
+async function messageOf(volumeName: string, event: WatchEvent, rights: Rights, followsState: boolean) {
   // The watch may have begun at the token of a read. Its own tokens name no state, so none may pass for one.
-  const resumeToken = toResumeToken({ ...event.position, view: undefined });
+  // They only say that a resumed watch still follows a state.
+  const resumeToken = toResumeToken({ ...event.position, view: followsState ? NO_VIEW : undefined });
   if (event.kind !== "change")
     return create(WatchFilesResponseSchema, { resumeToken, event: { case: event.kind, value: {} } });
   const { content, kind } = event.revision;

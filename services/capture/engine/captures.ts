@@ -59,7 +59,9 @@ export class Captures {
       const state = new WholeState(dependencies, request);
       const run = new CaptureRun(dependencies, comparison, state.request, notifier, () => this.running);
       const summary = await tracedStage("capture.store", () => run.run());
-      return { ...summary, ...(await tracedStage("capture.record", () => state.record(summary))) };
+      const recorded = await tracedStage("capture.record", () => state.record(summary));
+      await notifier.captured(request.tree);
+      return { ...summary, ...recorded };
     } catch (error) {
       await notifier.catchUp().catch(() => undefined);
       const isOwn = error instanceof VolumeFullError && error.cause === undefined;

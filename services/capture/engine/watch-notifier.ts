@@ -43,6 +43,12 @@ export class WatchNotifier {
     }
   }
 
+  /** Makes the followers of `tree` read it again. They need that even if the capture has stored nothing. */
+  async captured(tree: string): Promise<void> {
+    const { index, incarnation } = this.dependencies;
+    await index.pendingNotifications.notifyCaptured(tree, incarnation.nextOperation());
+  }
+
   /**
    * Sends a gap event if there are orphaned markers, and removes them. A marker is orphaned if its commit has failed or
    * its incarnation has ended. The recovery of a dead incarnation passes that incarnation as `dead`, because it is not

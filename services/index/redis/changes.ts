@@ -24,13 +24,32 @@ export interface ChangeHint {
   readonly operation: OperationId;
 }
 
+/**
+ * The end of a capture of `tree`. A change by another program that was undone before the capture has no revision, but a
+ * read of the live files may have seen it. So a state from before this entry cannot be updated from the log alone.
+ */
+export interface CaptureMarker {
+  readonly sequence: number;
+  readonly tree: FilePath | "";
+}
+
+/** The revision in the entry of a `CaptureMarker`. No change has it, so replicas before 0.7 skip the entry. */
+export const MARKER_REVISION = "0";
+
 export interface ChangesPage {
   /** The position after the last of these changes. */
   readonly position: FeedPosition;
   readonly hints: readonly ChangeHint[];
+  readonly captures: readonly CaptureMarker[];
   /** Whether the log has lost changes before the first of these. */
   readonly missed: boolean;
 }
+
+export type LogEntry = ChangeHint | CaptureMarker;
+
+/** The changes and captures of a page, in the order of the log. */
+export const entriesOf = ({ hints, captures }: ChangesPage): readonly LogEntry[] =>
+  captures.length === 0 ? hints : [...hints, ...captures].sort((left, right) => left.sequence - right.sequence);
 
 export const sameLog = (left: FeedPosition, right: FeedPosition): boolean =>
   left.generation === right.generation && left.run === right.run;
@@ -92,6 +111,7 @@ export class ChangesReader {
     return {
       position: { ...from, sequence: first ? sequenceOf(replies.at(-1)?.[0]) : from.sequence },
       hints: replies.flatMap(hintOf),
+      captures: replies.flatMap(markerOf),
       missed: first !== undefined && sequenceOf(first[0]) !== from.sequence + 1,
     };
   }
@@ -163,4 +183,9 @@ function hintOf([id, fields]: Reply): ChangeHint[] {
   const [, path = "", , revision = "", , operation = ""] = fields;
   if (problemOfPath(path) !== undefined || !/^[1-9][0-9]{0,15}$/.test(revision) || !isOperationId(operation)) return [];
   return [{ sequence: sequenceOf(id), path: path as FilePath, revision: Number(revision), operation }];
+}
+
+function markerOf([id, [, tree = "", , revision]]: Reply): CaptureMarker[] {
+  if (revision !== MARKER_REVISION || (tree !== "" && problemOfPath(tree) !== undefined)) return [];
+  return [{ sequence: sequenceOf(id), tree: tree as FilePath | "" }];
 }

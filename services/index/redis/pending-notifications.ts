@@ -1,4 +1,5 @@
 import type { OperationRecord } from "../../model/record.js";
+import { MARKER_REVISION } from "./changes.js";
 import type { IndexConnection } from "./connection.js";
 import { script } from "./scripts.js";
 
@@ -60,6 +61,11 @@ export class PendingNotifications {
   async notify({ operation, large, changes }: OperationRecord): Promise<void> {
     const pairs = changes.flatMap(({ path, revision }) => [path, revision]);
     await this.connection.carryOut(NOTIFY, this.changesKeptMax, operation, large?.part ?? 0, ...pairs);
+  }
+
+  /** Logs a `CaptureMarker`. `id` must be unique. */
+  async notifyCaptured(tree: string, id: string): Promise<void> {
+    await this.connection.carryOut(NOTIFY, this.changesKeptMax, id, 0, tree, MARKER_REVISION);
   }
 
   async notifyGap(): Promise<void> {

@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  type ChangeHint,
   type ChangesPage,
   type ChangesTail,
+  entriesOf,
   type FeedPosition,
+  type LogEntry,
   sameLog,
 } from "../../index/redis/changes.js";
 import type { Emitter } from "../../model/async/emitter.js";
@@ -12,7 +13,7 @@ import { waitFor } from "../../model/async/waiting.js";
 /** Receives changes from the feed. Its methods must not block, since the feed serves all watches of the replica. */
 export interface FeedListener {
   /** Receives new changes. With them, the listener has received everything up to `position`. */
-  hear(hints: readonly ChangeHint[], position: FeedPosition): void;
+  hear(hints: readonly LogEntry[], position: FeedPosition): void;
   /** Reports a gap: changes up to `position` may be missing. The feed continues after it. */
   miss(position: FeedPosition): void;
 }
@@ -105,7 +106,9 @@ export class Feed {
     else await this.begin(tail);
   }
 
-  private notify({ hints, position, missed }: ChangesPage): void {
+  private notify(page: ChangesPage): void {
+    const { position, missed } = page;
+    const hints = entriesOf(page);
     this.answering = true;
     this.position = position;
     for (const listener of this.listeners) {

@@ -1,7 +1,7 @@
-import type { ChangeHint, FeedPosition } from "../../index/redis/changes.js";
+import type { FeedPosition, LogEntry } from "../../index/redis/changes.js";
 import { waitFor } from "../../model/async/waiting.js";
 import type { FeedListener } from "./feed.js";
-import { isInScope, type WatchScope } from "./scope.js";
+import { isWanted, type WatchScope } from "./scope.js";
 
 /**
  * A range of changes that did not fit in a watch's queue. The watch reads them later from the change log in Redis,
@@ -12,7 +12,7 @@ export interface Overflow {
   until: number;
 }
 
-export type InboxItem = { readonly hint: ChangeHint } | { readonly gap: FeedPosition } | Overflow;
+export type InboxItem = { readonly hint: LogEntry } | { readonly gap: FeedPosition } | Overflow;
 
 /**
  * The bounded queue of one watch. Once it is full, it stores only the range of log positions that a slow caller has yet
@@ -30,10 +30,10 @@ export class Inbox implements FeedListener {
     private readonly share = (): number => Infinity,
   ) {}
 
-  hear(hints: readonly ChangeHint[], position: FeedPosition): void {
+  hear(hints: readonly LogEntry[], position: FeedPosition): void {
     this.heard = position;
     for (const hint of hints) {
-      if (!isInScope(this.scope, hint.path)) continue;
+      if (!isWanted(this.scope, hint)) continue;
       const last = this.waiting.at(-1);
       if (last && "until" in last) last.until = hint.sequence;
       else if (this.waiting.length < Math.min(this.arrivalsMax, this.share())) this.waiting.push({ hint });

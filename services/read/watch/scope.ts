@@ -1,3 +1,4 @@
+import type { LogEntry } from "../../index/redis/changes.js";
 import { type FilePath, isWithin, parentOf } from "../../model/paths/path.js";
 
 /** What a watch covers: a path and its direct entries, or with `recursive` everything below it. "" is the root. */
@@ -11,6 +12,8 @@ export interface WatchScope {
   readonly isShown?: (path: FilePath) => boolean;
   /** Paths outside of the scope whose changes are wanted, too. */
   readonly isRelated?: (path: FilePath) => boolean;
+  /** Whether the end of a capture of this tree becomes a gap event. */
+  readonly hasGapAfter?: (captured: FilePath | "") => boolean;
 }
 
 export const isInside = ({ path, recursive }: WatchScope, changed: FilePath): boolean =>
@@ -18,3 +21,6 @@ export const isInside = ({ path, recursive }: WatchScope, changed: FilePath): bo
 
 export const isInScope = (scope: WatchScope, changed: FilePath): boolean =>
   (isInside(scope, changed) || scope.isRelated?.(changed) === true) && (scope.isShown?.(changed) ?? true);
+
+export const isWanted = (scope: WatchScope, entry: LogEntry): boolean =>
+  "tree" in entry ? scope.hasGapAfter?.(entry.tree) === true : isInScope(scope, entry.path);

@@ -1,6 +1,12 @@
 import { LRUCache } from "lru-cache";
 import { IndexUnavailableError } from "../../errors/index.js";
-import { type ChangesReader, type FeedPosition, sameLog } from "../../index/redis/changes.js";
+import {
+  type CaptureMarker,
+  type ChangesReader,
+  entriesOf,
+  type FeedPosition,
+  sameLog,
+} from "../../index/redis/changes.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { type Head, isDamage } from "../../storage/protocol/heads.js";
@@ -9,7 +15,7 @@ import type { ChangeChains } from "./chains.js";
 import type { Feed } from "./feed.js";
 import { Inbox, type Overflow } from "./inbox.js";
 import { type Change, OperationEnds } from "./operation-ends.js";
-import { isInScope, type WatchScope } from "./scope.js";
+import { isWanted, type WatchScope } from "./scope.js";
 
 /** For at most this many paths a watch remembers the revision that it has sent last. */
 const PATHS_MAX = 10_000;
@@ -151,14 +157,15 @@ export class Watcher {
     while (position.sequence < until && !signal.aborted) {
       const page = await this.changes.after(position, PAGE_MAX);
       if (!page) return undefined;
+      const hints = entriesOf(page);
       if (page.missed)
         yield this.gap({
           ...position,
-          sequence: Math.min(until, (page.hints[0]?.sequence ?? page.position.sequence + 1) - 1),
+          sequence: Math.min(until, (hints[0]?.sequence ?? page.position.sequence + 1) - 1),
         });
-      for (const hint of page.hints) {
+      for (const hint of hints) {
         if (hint.sequence > until) return { ...position, sequence: until };
-        if (isInScope(this.scope, hint.path)) yield* this.deliver(hint, { ...position, sequence: hint.sequence });
+        if (isWanted(this.scope, hint)) yield* this.deliver(hint, { ...position, sequence: hint.sequence });
       }
       if (page.position.sequence === position.sequence) return position;
       position = page.position;
@@ -201,7 +208,8 @@ export class Watcher {
   }
 
   /** Reads the announced change from the volume and sends it, after revisions of its path that were not sent yet. */
-  private async *deliver(hint: Change, position: FeedPosition): AsyncGenerator<WatchEvent> {
+  private async *deliver(hint: Change | CaptureMarker, position: FeedPosition): AsyncGenerator<WatchEvent> {
+    if ("tree" in hint) return yield this.gap(position);
     const { path } = hint;
     const sent = this.sent.get(path);
     const isBehind = sent !== undefined && hint.revision <= sent.revision;

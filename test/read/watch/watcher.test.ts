@@ -61,7 +61,7 @@ class Log {
     if (from.generation !== this.position.generation || from.run !== this.position.run) return undefined;
     const hints = this.hints.filter(({ sequence }) => sequence > from.sequence).slice(0, count);
     const missed = hints.length > 0 && hints[0]?.sequence !== from.sequence + 1;
-    return { hints, position: { ...from, sequence: hints.at(-1)?.sequence ?? from.sequence }, missed };
+    return { hints, captures: [], position: { ...from, sequence: hints.at(-1)?.sequence ?? from.sequence }, missed };
   }
 
   close(): void {}

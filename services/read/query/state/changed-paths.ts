@@ -11,7 +11,7 @@ const CHANGES_MAX = 100_000;
 
 /**
  * The paths of a tree that may have changed since the log of changes ended at `since`, with their directories. Returns
- * undefined if that is not certain.
+ * undefined if that is not certain, or if a capture has ended meanwhile (see `CaptureMarker`).
  *
  * A commit reaches the log late. Until then its record lies past its journal's watermark, or its claim is in the
  * manifest. Those are read before the log, so that no change can move from one to the other unseen.
@@ -56,6 +56,7 @@ async function* changesAfter(
   for (let at = since; at.sequence < end.sequence; ) {
     const page = await log.after(at, PAGE_MAX);
     if (!page || page.missed || page.position.sequence === at.sequence) return yield undefined;
+    if (scope.meets(page.captures.map(({ tree }) => tree))) return yield undefined;
     yield page.hints.map(({ path }) => path);
     at = page.position;
   }

@@ -23,6 +23,9 @@ const CATCH_UP_MS = 100;
 /** The position of a read without Redis. It lies in no log, so a watch from it begins with a gap. */
 const NO_POSITION: FeedPosition = { generation: "none", run: "", sequence: 0 };
 
+/** The view of a position that stems from the read of a tree, but cannot be the base of a delta. */
+export const NO_VIEW = "none";
+
 /** Where the log of changes ended before a read, and the read's `StateScope.view`. */
 export interface StatePosition extends FeedPosition {
   readonly view?: string | undefined;
@@ -58,7 +61,8 @@ export class States {
       if (state instanceof StateScope) {
         scope = state;
         if (attempt >= UNPAUSED_MAX) paused.use(this.on.pauses.begin(request.paths, PAUSE_MS_MAX));
-      } else if (state && scope.view === view) return { ...state, position: { ...position, view } };
+      } else if (state && scope.view === view)
+        return { ...state, position: { ...position, view: request.isTree ? (view ?? NO_VIEW) : undefined } };
       else await pause(RETRY_MS * attempt, call.signal);
     }
     throw new OverloadedError({ what: "attempts to read paths that keep changing", limit: ATTEMPTS_MAX });

@@ -1,0 +1,3 @@
+import { testFollowers } from "./followers.js";
+
+testFollowers(5);
