@@ -58,24 +58,32 @@ export class Callers {
 
   /**
    * Authenticates a call. `beforeVerifying` runs before the costly signature check of a token that is not cached. A
-   * rate limiter can throw from that callback to prevent the check.
+   * rate limiter can throw from that callback to prevent the check. The credentials must not have expired at `asOfMs`.
    */
   callerOf(
     { authorization, forwarded, connection }: Credentials,
     beforeVerifying?: () => void,
+    asOfMs = Date.now(),
   ): Caller | Promise<Caller> {
     const identities = this.identities();
     const isNeeded = this.front === "xfcc" || (this.front === "none" && connection.isTls);
     // A token takes precedence. If it is invalid, do not fall back to the certificate, which may have more rights.
     if (authorization !== undefined && (identities || isNeeded))
-      return callerOfToken(authorization, identities, beforeVerifying);
+      return callerOfToken(authorization, identities, beforeVerifying, asOfMs);
     if (this.front === "xfcc") return withGroups(callerOfForwarded(forwarded), identities);
     const { certificate, distrust } = connection;
     if (!isNeeded) return NO_NAME;
-    if (distrust !== undefined) throw distrusted(distrust);
+    if (distrust !== undefined) {
+      // A client presents a renewed certificate only on a new connection.
+      connection.close();
+      throw distrusted(distrust);
+    }
     if (!certificate) throw missing();
-    // The certificate may have expired since the handshake.
-    if (Date.parse(certificate.valid_to) <= Date.now()) throw distrusted("CERT_HAS_EXPIRED");
+    if (Date.parse(certificate.valid_to) <= asOfMs) {
+      // The certificate has expired since the handshake. Clients repeat the call after this error, with their present one.
+      connection.close();
+      throw new CredentialsEndedError("expired");
+    }
     if (this.authorities?.stillTrust(certificate.raw, connection.acceptedMs) === false) {
       // A CA was removed after this connection's handshake, and the certificate may have depended on that CA. Close the
       // connection, so that the client reconnects and TLS verifies the certificate against the remaining CAs.
@@ -104,10 +112,11 @@ const withGroups = (caller: Caller, identities: Identities | undefined): Caller 
 function callerOfToken(
   authorization: string,
   identities: Identities | undefined,
-  beforeVerifying?: () => void,
+  beforeVerifying: (() => void) | undefined,
+  asOfMs: number,
 ): Caller | Promise<Caller> {
   const token = BEARER.exec(authorization)?.[1];
-  if (token !== undefined && identities) return identities.callerOf(token, beforeVerifying);
+  if (token !== undefined && identities) return identities.callerOf(token, beforeVerifying, asOfMs);
   throw new UnauthenticatedError({
     problem: identities ? "malformed" : "unknown",
     what: identities ? "The header authorization is not `Bearer` and a token" : "This server takes no tokens",

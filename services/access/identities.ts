@@ -54,19 +54,19 @@ export class Identities {
     return new Identities(content, issuers);
   }
 
-  /** The caller that a token names. Throws UnauthenticatedError, or CredentialsUncheckedError. */
-  callerOf(token: string, beforeVerifying?: () => void): Caller | Promise<Caller> {
+  /** The caller of a token that had not expired at `asOfMs`. Throws UnauthenticatedError, or CredentialsUncheckedError. */
+  callerOf(token: string, beforeVerifying?: () => void, asOfMs = Date.now()): Caller | Promise<Caller> {
     const sha256 = hash("sha256", token);
     const listed = this.tokens.get(sha256);
     if (listed) {
       const { name, expires } = listed.entry;
-      if (expires !== undefined && expires <= Date.now()) throw expired(`The token ${name}`);
+      if (expires !== undefined && expires <= asOfMs) throw expired(`The token ${name}`);
       return listed.caller;
     }
     const known = this.verified.get(sha256);
-    if (known && known.untilMs > Date.now()) return known.caller;
+    if (known && known.untilMs > asOfMs) return known.caller;
     beforeVerifying?.();
-    return this.verify(token, sha256);
+    return this.verify(token, sha256, asOfMs);
   }
 
   /**
@@ -92,8 +92,8 @@ export class Identities {
     return more ? { identity: caller.identity, groups: [...new Set([...caller.groups, ...more])] } : caller;
   }
 
-  private async verify(token: string, sha256: string): Promise<Caller> {
-    const { caller, untilMs } = await this.issuerOf(token).callerOf(token);
+  private async verify(token: string, sha256: string, asOfMs: number): Promise<Caller> {
+    const { caller, untilMs } = await this.issuerOf(token).callerOf(token, asOfMs);
     const named = { caller: this.withGroups(caller), untilMs };
     this.verified.set(sha256, named);
     return named.caller;

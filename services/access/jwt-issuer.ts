@@ -30,14 +30,14 @@ export class Issuer {
    * Verifies a token. Throws UnauthenticatedError if it is invalid, and CredentialsUncheckedError if the issuer's keys
    * cannot be fetched.
    */
-  async callerOf(token: string): Promise<VerifiedToken> {
+  async callerOf(token: string, asOfMs: number): Promise<VerifiedToken> {
     const { name } = this.entry;
-    const payload = await this.verify(token).catch((error: unknown) => {
+    const payload = await this.verify(token, asOfMs).catch((error: unknown) => {
       throw refusalOf(name, error);
     });
     const { sub, exp = 0 } = payload;
     const untilMs = (exp + LATE_S) * 1000;
-    if (untilMs <= Date.now()) throw refused(name, "expired", "has expired");
+    if (untilMs <= asOfMs) throw refused(name, "expired", "has expired");
     if (typeof sub !== "string" || !isInOneSpelling(sub))
       throw malformed(name, "has a subject (sub) that can be read in several ways");
     const found = groupsOf(payload, this.entry);
@@ -45,9 +45,10 @@ export class Issuer {
     return { caller: { identity: `jwt:${name}/${sub}`, groups: found.groups }, untilMs };
   }
 
-  private async verify(token: string): Promise<JWTPayload> {
+  private async verify(token: string, asOfMs: number): Promise<JWTPayload> {
     const { issuer, audience, algorithms } = this.entry;
-    const options = { issuer, audience, algorithms, requiredClaims: ["exp", "sub"], clockTolerance: EARLY_S };
+    const clock = { currentDate: new Date(asOfMs), clockTolerance: EARLY_S };
+    const options = { issuer, audience, algorithms, requiredClaims: ["exp", "sub"], ...clock };
     try {
       return (await jwtVerify(token, this.keys, options)).payload;
     } catch (error) {

@@ -8,7 +8,9 @@ import type { DependencyReport } from "../model/dependency-report.js";
 
 /** Cached keys expire after this time, so that a key which the issuer has withdrawn is no longer accepted. */
 const FRESH_MS = 600_000;
-/** A token with an unknown key triggers a new download, but only if the last download is at least this old. */
+/** Keys of this age are downloaded again in the background. An outage of the rest of `FRESH_MS` then refuses no call. */
+const REFRESH_MS = 60_000;
+/** A token with an unknown key triggers a new download, but only if no token has done so for this long. */
 const COOLDOWN_MS = 30_000;
 /** How long to wait after a failed download. The pause doubles with each further failure, up to `COOLDOWN_MS`. */
 const RETRY_MS = 1_000;
@@ -58,12 +60,12 @@ export class KeyServers {
   }
 
   /**
-   * Retries the downloads that have failed. A failure is reported until a download succeeds, and otherwise only a call
-   * with that issuer's token would start one. Also forgets the servers whose URLs are not in `inUse`.
+   * Refreshes keys before they expire, and retries the downloads that have failed. A failure is reported until a
+   * download succeeds. Also forgets the servers whose URLs are not in `inUse`.
    */
   async poll(inUse: readonly string[]): Promise<void> {
     for (const [url, server] of this.known) {
-      if (inUse.includes(url)) await server.retry();
+      if (inUse.includes(url)) await server.refresh();
       else if (this.known.delete(url)) server.forget();
     }
   }
@@ -74,6 +76,8 @@ class KeyServer {
   private readonly reading = new SingleFlight<JWTVerifyGetKey>();
   private failures = 0;
   private pausedUntilMs = 0;
+  /** When a token last caused a download. A refresh starts no cooldown, or new keys would be refused half the time. */
+  private demandedMs = 0;
   /** Names the server in incidents. It omits the URL's path, which may hold a secret. */
   private readonly what: string;
 
@@ -93,14 +97,18 @@ class KeyServer {
         if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
         // The issuer may have added the key since the last download, so download again. During the cooldown, ask the
         // client to retry later instead.
-        if (Date.now() - keys.readMs < COOLDOWN_MS) throw this.unchecked(COOLDOWN_MS, error);
+        if (Date.now() - this.demandedMs < COOLDOWN_MS) throw this.unchecked(COOLDOWN_MS, error);
       }
     }
-    return await (await this.read())(...token);
+    const find = await this.read();
+    this.demandedMs = Date.now();
+    return await find(...token);
   }
 
-  async retry(): Promise<void> {
-    if (this.failures > 0) await this.read().catch(() => undefined);
+  async refresh(): Promise<void> {
+    const isDue = this.failures > 0 || (this.keys && Date.now() - this.keys.readMs >= REFRESH_MS);
+    // `fetch` reports a failure.
+    if (isDue) await this.read().catch(() => undefined);
   }
 
   forget(): void {
@@ -122,7 +130,8 @@ class KeyServer {
     } catch (error) {
       const pauseMs = Math.min(COOLDOWN_MS, RETRY_MS * 2 ** this.failures++);
       this.pausedUntilMs = Date.now() + pauseMs;
-      const message = `The ${this.what} cannot be read, so its tokens cannot be checked: the address ${causeOf(error)}.`;
+      const from = this.keys ? ` after ${new Date(this.keys.readMs + FRESH_MS).toISOString()}` : "";
+      const message = `The ${this.what} cannot be read, so its tokens cannot be checked${from}: the address ${causeOf(error)}.`;
       this.report.failed(this.what, message);
       throw this.unchecked(pauseMs, error);
     }

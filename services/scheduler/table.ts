@@ -76,7 +76,7 @@ export const PERIODIC = {
     pace: "clock",
   },
   "the check of certificates, issuers and exports": {
-    does: "reports those that fail or end soon",
+    does: "reports those that fail or end soon, and refreshes the keys of issuers",
     every: ["reportMs"],
     from: "built",
     until: "exit",

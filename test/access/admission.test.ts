@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { Callers, type Credentials } from "../../services/access/callers.js";
 import { Identities } from "../../services/access/identities.js";
 import { KeyServers } from "../../services/access/key-servers.js";
-import { Admission } from "../../services/api/grpc/admission.js";
+import { RPC_TABLE } from "../../services/access/rpc-table.js";
+import { Admission, identifying } from "../../services/api/grpc/admission.js";
 import { Rights } from "../../services/api/grpc/rights.js";
 import type { SafeOperationError } from "../../services/errors/index.js";
 import { DependencyLog } from "../support/dependency-log.js";
@@ -42,4 +44,29 @@ for (const [kind, token] of Object.entries(TOKENS))
       [["UNAVAILABLE", "expired"]],
     );
     assert.throws(() => admission.hold(new Rights(), assert.fail as never), /have expired/);
+  });
+
+for (const [kind, token] of Object.entries(TOKENS))
+  test(`an export outlasts its ${kind} token, until that is revoked or a day has passed`, async (t) => {
+    const load = (files: typeof FILES) =>
+      Identities.read(
+        "/identities",
+        async (_, file) => Buffer.from(JSON.stringify(files[file])),
+        new KeyServers(new DependencyLog()),
+      );
+    let identities = await load(FILES);
+    const callers = new Callers("none", () => identities, undefined);
+    const credentials = { authorization: `Bearer ${token}`, connection: { isTls: true } } as Credentials;
+    const beganMs = Date.now();
+    const check = async (row: object = RPC_TABLE.ExportTree) => await identifying(callers, credentials, row, beganMs)();
+    t.mock.timers.enable({ apis: ["Date"], now: endMs + 3_600_000 });
+    for (const row of [RPC_TABLE.ExportTree, RPC_TABLE.ImportTree, RPC_TABLE.UploadFile]) await check(row);
+    for (const row of [RPC_TABLE.WriteFiles, RPC_TABLE.WatchFiles]) await assert.rejects(check(row), /has expired/);
+    await assert.rejects(async () => await callers.callerOf(credentials), /has expired/, "it begins no new call");
+
+    identities = await load({ "/identities": { ...FILES["/identities"], tokens: [] }, "/keys": { keys: [] } });
+    await assert.rejects(check(), /does not know the token|not signed by a key/);
+    identities = await load(FILES);
+    t.mock.timers.tick(86_400_000);
+    await assert.rejects(check(), /has expired/);
   });

@@ -56,7 +56,7 @@ async function start(t: TestContext, ...authorities: string[]) {
   const closed = t.mock.fn();
   /** Opens a connection, and returns what names the caller of a call on it. */
   const clientOf = async (authority: Authority, ...further: string[]) => {
-    const { cert, key } = authority.issue({ subject: "/CN=alice" });
+    const { cert, key } = authority.issue({ subject: "/CN=alice", days: 1 });
     const shown = { cert: joined(cert, ...further), key: joined(key) };
     const client = connect({ host: "127.0.0.1", port, ca: joined(root.ca), ...shown }).on("error", ignore);
     t.after(() => client.destroy());
@@ -90,6 +90,22 @@ test("an open connection names its caller only as long as its authority is certa
   for (const each of [used, unused, indirect]) await assert.rejects(each, { status: "UNAVAILABLE" });
   assert.equal(closed.mock.callCount(), 3);
   assert.equal(await (await clientOf(issuing, issuing.ca))(), "cn:alice");
+});
+
+test("a connection is closed before its certificate expires, and when that is refused", async (t) => {
+  const { clientOf, closed } = await start(t, issuing.ca);
+  await assert.rejects(await clientOf(sibling), { status: "UNAUTHENTICATED" });
+  assert.equal(closed.mock.callCount(), 1);
+  const call = await clientOf(issuing);
+  t.mock.timers.enable({ apis: ["Date", "setTimeout"], now: Date.now() });
+  await call();
+  t.mock.timers.tick(86_000_000);
+  assert.equal(closed.mock.callCount(), 1);
+  for (let seconds = 0; seconds < 400 && closed.mock.callCount() === 1; seconds++) t.mock.timers.tick(1_000);
+  assert.equal(await call(), "cn:alice");
+  t.mock.timers.tick(5_000);
+  await assert.rejects(call, { status: "UNAVAILABLE", message: /have expired/ });
+  assert.equal(closed.mock.callCount(), 3);
 });
 
 test("an expired certificate does not replace the one in use", async (t) => {

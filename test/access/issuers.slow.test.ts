@@ -144,6 +144,7 @@ test("keys at an address: a new one is found, and a server that is away makes cl
   assert.deepEqual(log.messages, []);
   assert.equal((await callerOf()).identity, "jwt:corp/42");
 
+  await assert.rejects(callerOf({}, later), /not signed by a key of that issuer/);
   issuer.body = { keys: [own.jwk, later.jwk] };
   await assert.rejects(
     callerOf({}, later),
@@ -155,6 +156,29 @@ test("keys at an address: a new one is found, and a server that is away makes cl
   issuer.body = { keys: [later.jwk] };
   t.mock.timers.tick(600_000);
   await assert.rejects(callerOf(), /not signed by a key of that issuer/);
+});
+
+test("keys are refreshed before they expire, and serve through a bounded outage", async (t) => {
+  const { issuer, fields } = await startIssuer(t);
+  const { callerOf, log, look } = await open(fields);
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const pass = (ms: number) => {
+    t.mock.timers.tick(ms);
+    return look();
+  };
+  await callerOf();
+  await pass(1_000);
+  assert.equal(issuer.requests, 1);
+  await pass(60_000);
+  issuer.body = { keys: [own.jwk, later.jwk] };
+  assert.equal((await callerOf({}, later)).identity, "jwt:corp/42", "a new key counts right after a refresh");
+  await pass(590_000);
+  issuer.status = 503;
+  await pass(540_000);
+  assert.equal((await callerOf()).identity, "jwt:corp/42");
+  assert.match(log.messages.join(), /cannot be checked after 20.+ HTTP status 503/);
+  await pass(60_000);
+  await assert.rejects(callerOf(), UNCHECKED);
 });
 
 test("each reason why keys cannot be read is told, with what to do", async (t) => {

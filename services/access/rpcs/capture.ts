@@ -69,6 +69,7 @@ export const CAPTURE_RPCS = {
     servedWhile: "healthy",
     task: "survey of a tree",
     deployed: "release",
+    outlastsExpiry: true,
   },
   SetCaptureSchedule: {
     // A schedule starts captures periodically, and continues even if its creator's rights are revoked. So only

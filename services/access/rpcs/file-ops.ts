@@ -99,6 +99,7 @@ export const FILE_OPS_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "link",
+    outlastsExpiry: true,
   },
   AppendFile: {
     needs: at("write"),

@@ -67,6 +67,7 @@ export const HISTORY_RPCS = {
     servedWhile: "recovering",
     task: "survey of a tree",
     deployed: "follow",
+    outlastsExpiry: true,
   },
   GetUsage: {
     needs: at("read"),
@@ -78,5 +79,6 @@ export const HISTORY_RPCS = {
     servedWhile: "recovering",
     task: "survey of a tree",
     deployed: "release",
+    outlastsExpiry: true,
   },
 } as const satisfies Record<string, RpcRow>;

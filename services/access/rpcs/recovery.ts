@@ -150,6 +150,7 @@ export const RECOVERY_RPCS = {
     servedWhile: "healthy",
     task: "verify",
     deployed: "releases",
+    outlastsExpiry: true,
   },
   ApplyRetention: {
     needs: administer,
@@ -210,6 +211,7 @@ export const RECOVERY_RPCS = {
     servedWhile: "healthy",
     task: "verify",
     deployed: "none",
+    outlastsExpiry: true,
   },
   PruneMirror: {
     needs: administer,
@@ -254,6 +256,7 @@ export const RECOVERY_RPCS = {
     servedWhile: "healthy",
     task: "transfer of a tree",
     deployed: "follow",
+    outlastsExpiry: true,
   },
   ImportTree: {
     needs: importTree,
@@ -265,6 +268,7 @@ export const RECOVERY_RPCS = {
     servedWhile: "healthy",
     task: "transfer of a tree",
     deployed: "link",
+    outlastsExpiry: true,
   },
   RebuildIndex: {
     needs: administer,

@@ -88,6 +88,11 @@ export interface RpcRow<Request = never, Quota = string, Task = string> {
   /** The scheduler's task that a long call runs as. */
   readonly task: Task | undefined;
   readonly deployed: DeployedUse;
+  /**
+   * Set for a stream that cannot resume, or only by repeating work in proportion to its size. It might never finish
+   * within the life of a short token, so it goes on after its credentials expire. A revocation still ends it.
+   */
+  readonly outlastsExpiry?: true;
   /** Set to take the direct path, which does not check the size of a response. It changes only the speed. */
   readonly isDirect?: true;
   /** Set if its calls stay out of the report, so that reading the report does not change it. */

@@ -13,6 +13,7 @@ export const TREE_RPCS = {
     servedWhile: "healthy",
     task: "transfer of a tree",
     deployed: "link",
+    outlastsExpiry: true,
   },
   StartTreeJob: {
     needs: treeJob,

@@ -1,10 +1,26 @@
 import type { Caller } from "../../access/caller.js";
+import type { Callers, Credentials } from "../../access/callers.js";
 import type { Policies } from "../../access/policy-set.js";
+import type { RpcRow } from "../../access/rpc-table.js";
 import { CredentialsEndedError, SafeOperationError } from "../../errors/index.js";
 import type { Rights } from "./rights.js";
 
 /** Ends a call, or one of its changes, for a reason. */
 type Stop = (reason: unknown) => void;
+
+/** How long a call may outlast its credentials. Nothing revokes a single JWT, so a stolen one must end some time. */
+const OUTLASTING_MS_MAX = 86_400_000;
+
+/** Returns the function that authenticates a running call again. `beganMs` is a time before its first check. */
+export function identifying(
+  callers: Callers,
+  credentials: Credentials,
+  { outlastsExpiry }: Pick<RpcRow, "outlastsExpiry">,
+  beganMs: number,
+) {
+  const graceMs = outlastsExpiry ? OUTLASTING_MS_MAX : 0;
+  return () => callers.callerOf(credentials, undefined, Math.max(beganMs, Date.now() - graceMs));
+}
 
 /**
  * Reauthorizes a call while it runs. A call has one or more *parts*, each with its own rights: the call itself, and

@@ -17,7 +17,7 @@ import { type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
 import type { Scheduler } from "../../scheduler/scheduler.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { cancellingLeaseWaits } from "../../volume/kernel-lease.js";
-import { Admission } from "./admission.js";
+import { Admission, identifying } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
 import { traceIdsIn } from "./call-ids.js";
@@ -194,6 +194,7 @@ export class Calls {
     try {
       const host = this.callerLimits.isSet ? peerOf(call.wire).host : "";
       const credentials = callers && credentialsOf(call.wire);
+      const beganMs = Date.now();
       if (credentials) call.caller = await this.callerLimits.identify(callers, credentials, host);
       this.admit(call, host);
       const decoding = decode(call);
@@ -202,7 +203,7 @@ export class Calls {
       if (!handler) throw new NotImplementedError({ what: `${method.parent.typeName}/${method.name}` });
       this.authorize(call);
       call.holdings?.take(call.rights);
-      this.keepAuthorized(call, credentials && (() => callers.callerOf(credentials)));
+      this.keepAuthorized(call, credentials && identifying(callers, credentials, rowOf(method), beganMs));
       // The rate limiter may delay the call to spread out a burst. That wait comes after `keepAuthorized`, so that it
       // is cancelled if the caller's rights are revoked.
       if (call.allowance?.waitMs) await turnOf(call, call.allowance.waitMs);

@@ -5,6 +5,11 @@ import { FORWARDED_HEADER } from "../../access/forwarded.js";
 import { CallEndedError } from "../../errors/index.js";
 import type { Session, Wire } from "./wire.js";
 
+/** How long before the expiry of its client's certificate a connection is closed. */
+const EXPIRY_MARGIN_MS = 5_000;
+/** Node fires a longer timer at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
 /** A cache of the connection details of each HTTP/2 session. Reading a certificate takes Node 60 µs. */
 const known = new WeakMap<Session, Connection>();
 
@@ -72,5 +77,14 @@ function read(session: Session): Connection {
   const certificate = plain.isTls ? socket.getPeerCertificate() : undefined;
   // If the client sent no certificate, `getPeerCertificate` returns an empty object.
   if (!certificate?.raw) return plain;
+  closeBefore(session, Date.parse(certificate.valid_to));
   return socket.authorized ? { ...plain, certificate } : { ...plain, distrust: String(socket.authorizationError) };
+}
+
+/** Makes the client present its renewed certificate before any call is refused: not every call can be repeated. */
+function closeBefore(session: Session, expiryMs: number): void {
+  const inMs = expiryMs - EXPIRY_MARGIN_MS - Date.now();
+  if (!(inMs > 0 && inMs <= TIMER_MS_MAX)) return;
+  const timer = setTimeout(() => session.close(), inMs).unref();
+  session.socket.once("close", () => clearTimeout(timer));
 }
