@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -22,6 +23,8 @@ type attempt struct {
 	ended  bool
 	stream grpc.ClientStreamingClient[safefilev1.UploadFileRequest, safefilev1.UploadFileResponse]
 	idle   idleTimer
+	// A replica copies the kept bytes before it reads on, so each wait of a resumed attempt may take this much longer.
+	copyMax time.Duration
 }
 
 // errAnswered ends the sending, because the server has answered or the stream is broken. The answer tells which.
@@ -33,6 +36,9 @@ func (a *attempt) run(ctx context.Context, start int64) (*safefilev1.MutationRes
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.idle.cancel = cancel
+	if start < sizeUnknown {
+		a.copyMax = time.Duration(start) * copyPerByte
+	}
 	result, err := a.exchange(ctx, start)
 	var ofSource *sourceError
 	switch {
@@ -76,7 +82,7 @@ func (a *attempt) exchange(ctx context.Context, start int64) (*safefilev1.Mutati
 	case !errors.Is(err, errAnswered):
 		return nil, err
 	}
-	err = a.idle.during(a.answerMax, awaitAnswer)
+	err = a.idle.during(a.withCopy(a.answerMax), awaitAnswer)
 	if err != nil {
 		return nil, err
 	}
@@ -90,6 +96,9 @@ func (a *attempt) exchange(ctx context.Context, start int64) (*safefilev1.Mutati
 	}
 	return result, a.compare(result)
 }
+
+// withCopy adds copyMax to a limit, unless the sum overflows.
+func (a *attempt) withCopy(limit time.Duration) time.Duration { return max(limit, limit+a.copyMax) }
 
 // receiveMeanwhile receives the answer of a stream beside the sending, so that a sender that waits for its source
 // notices a broken stream. The context ends with the answer, and the function waits for it.
@@ -189,7 +198,7 @@ func (a *attempt) writeChunk(chunk *safefilev1.ContentChunk) error {
 
 // write returns when the connection has room for another message, or the server has answered.
 func (a *attempt) write(message proto.Message) error {
-	err := a.idle.during(a.conn.idle, func() error { return a.stream.SendMsg(message) })
+	err := a.idle.during(a.withCopy(a.conn.idle), func() error { return a.stream.SendMsg(message) })
 	if errors.Is(err, io.EOF) {
 		return errAnswered
 	}

@@ -39,7 +39,7 @@ func (u *upload) runOneShot(ctx context.Context, reader io.Reader) (*safefilev1.
 				"from %d on, and the source cannot be read again. Upload it anew.", u.path, held, start))
 			return nil, retry.note(lost.settle(u.requestID, true, NotCommitted))
 		}
-		if window.confirmed > start || window.end > end && time.Since(began) > recoveredAfter {
+		if window.confirmed > start || window.end > end && time.Since(began) > recoveredAfter || wasDrained(failure, began) {
 			retry.reset()
 		}
 		if err := retry.after(ctx, failure, u.requestID); err != nil {

@@ -22,6 +22,10 @@ const (
 	offsetsWithoutProgressMax = 3
 	// Stands for an unknown size: the largest integer that all languages hold exactly. No content is that long.
 	sizeUnknown = 1<<53 - 1
+	// The slowest copy of kept bytes that a resumed attempt allows for: 1 MB a second.
+	copyPerByte = time.Microsecond
+	// A replica that ends an attempt sooner may have refused it.
+	workedAfter = 5 * time.Second
 )
 
 // Upload creates or replaces a file of any size. The reader is read no faster than the server takes its bytes, from its
@@ -133,7 +137,7 @@ func (u *upload) run(ctx context.Context) (*safefilev1.MutationResult, error) {
 	retry := u.conn.newRetry()
 	fruitless := 0
 	for {
-		attempt := attempt{upload: u}
+		attempt, began := attempt{upload: u}, time.Now()
 		result, err := attempt.run(ctx, start)
 		if err == nil {
 			return result, nil
@@ -161,6 +165,9 @@ func (u *upload) run(ctx context.Context) (*safefilev1.MutationResult, error) {
 			}
 			continue
 		}
+		if wasDrained(failure, began) {
+			retry.reset()
+		}
 		if err := retry.after(ctx, failure, u.requestID); err != nil {
 			return nil, err
 		}
@@ -168,6 +175,12 @@ func (u *upload) run(ctx context.Context) (*safefilev1.MutationResult, error) {
 		// offset. An attempt that never reached the service leaves the guess as it was.
 		start = max(start, attempt.sent)
 	}
+}
+
+// wasDrained reports whether a replica worked on the attempt until it shut down. Its copy of the kept bytes shows no
+// other progress.
+func wasDrained(failure *Error, began time.Time) bool {
+	return failure.Reason == "REPLICA_DRAINING" && time.Since(began) >= workedAfter
 }
 
 // offsetIn returns how much of the upload the service holds, when the error names it.

@@ -52,8 +52,9 @@ def upload(
     feed = source if state.window is None else Replay(_chunks(source.pieces(0)), state.window, probe)
     while True:
         attempt = state.attempt()
+        more = attempt.copy_seconds
         try:
-            return send(method, feed, attempt, cancel, idle_timeout, answer_timeout)
+            return send(method, feed, attempt, cancel, idle_timeout + more, answer_timeout + more)
         except SafefileError as failure:
             pause = state.pause_after(failure, attempt)
             if pause > 0 and not wait(pause, cancel):

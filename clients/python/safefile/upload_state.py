@@ -22,6 +22,10 @@ from safefile.v1.file_ops_service_pb2 import UploadFileRequest, UploadFileRespon
 _OFFSETS_WITHOUT_PROGRESS_MAX = 3
 # A stream that has taken chunks for so long was working.
 _PROGRESS_SECONDS = 1.0
+# A replica copies the kept bytes before it reads on. A resumed attempt allows for a copy at this rate.
+_COPY_BYTES_PER_SECOND = 1_000_000
+# A replica that ends an attempt sooner may have refused it.
+_WORKED_SECONDS = 5.0
 
 
 class UploadState:
@@ -79,6 +83,8 @@ class UploadState:
 
     def pause_after(self, failure: SafefileError, attempt: UploadAttempt) -> float:
         """Returns how many seconds to wait before the next attempt. Raises the error to report when there is none."""
+        if attempt.was_drained(failure):
+            self._retry.reset()
         if self.window is not None:
             return self._replay_after(failure, attempt, self.window)
         named = _offset_in(failure)
@@ -151,6 +157,12 @@ class UploadAttempt(Attempt[UploadFileRequest, UploadFileResponse, MutationResul
         """How long after its beginning the stream last took a chunk."""
         self.sent_bytes = start
         """How far the source was handed to the connection, or was already held by the service."""
+        self.copy_seconds = start / _COPY_BYTES_PER_SECOND if start < OFFSET_MAX else 0.0
+        """How much longer each wait for the service may take."""
+
+    def was_drained(self, failure: SafefileError) -> bool:
+        """Whether a replica worked on this until it shut down. Its copy of the kept bytes shows no other progress."""
+        return failure.reason == "REPLICA_DRAINING" and time.monotonic() - self._opened >= _WORKED_SECONDS
 
     def header(self) -> UploadFileRequest:
         if not self.reads and self._content.hashed_bytes < self._start:

@@ -29,6 +29,10 @@ pub(crate) const CHUNKS_IN_FLIGHT_MAX: usize = 4;
 const OFFSETS_WITHOUT_PROGRESS_MAX: u32 = 3;
 /// An attempt that has read new bytes and lasted this long counts as progress. A slow source gets no confirmations.
 const STEADY_AFTER: Duration = Duration::from_secs(10);
+/// A replica that ends an attempt sooner may have refused it.
+const WORKED_AFTER: Duration = Duration::from_secs(5);
+/// A replica copies the kept bytes before it reads on. A resumed attempt allows for a copy at this rate.
+const COPY_BYTES_PER_MS: u64 = 1_000;
 /// No content is longer. A first chunk at this offset makes the service say how much it holds.
 pub(crate) const OFFSET_UNKNOWN: u64 = (1 << 53) - 1;
 
@@ -65,6 +69,7 @@ pub(crate) async fn upload(
         window: ReplayWindow::default(),
         is_ended: false,
         sent_bytes: 0,
+        copy_max: Duration::ZERO,
     };
     let mut retry = caller.retry();
     let mut held = Held::default();
@@ -88,7 +93,10 @@ pub(crate) async fn upload(
         if let Some(named) = offset_in(&failure).filter(|named| *named < kept.start) {
             return Err(retry.settle(upload.forgotten(named, kept.start)));
         }
-        if kept.confirmed > confirmed || (kept.end > end && begun_at.elapsed() >= STEADY_AFTER) {
+        // A replica that shuts down while it copies the kept bytes has shown no other progress.
+        let is_draining = failure.service().is_some_and(|error| error.reason.as_deref() == Some("REPLICA_DRAINING"));
+        let was_drained = is_draining && begun_at.elapsed() >= WORKED_AFTER;
+        if was_drained || kept.confirmed > confirmed || (kept.end > end && begun_at.elapsed() >= STEADY_AFTER) {
             retry.reset();
         }
         // The source could not be read again. The earlier attempt may have committed, so its outcome stays open.
@@ -171,6 +179,8 @@ struct Upload<'a> {
     is_ended: bool,
     /// In this attempt: how far the source was handed to the connection.
     sent_bytes: u64,
+    /// In this attempt: how much longer each wait for the service may take.
+    copy_max: Duration,
 }
 
 impl Upload<'_> {
@@ -178,6 +188,8 @@ impl Upload<'_> {
     /// end of the requests would ask a replica of version 0.2 to commit a part.
     async fn attempt(&mut self, source: &mut Source, start: u64) -> Result<v1::MutationResult> {
         (self.is_ended, self.sent_bytes) = (false, 0);
+        let kept_bytes = if start < OFFSET_UNKNOWN { start.max(self.window.kept().start) } else { 0 };
+        self.copy_max = Duration::from_millis(kept_bytes / COPY_BYTES_PER_MS);
         let (sender, frames) = mpsc::channel(CHUNKS_IN_FLIGHT_MAX);
         let mut request = Request::new(Frames(frames));
         trace_context::inject(request.metadata_mut());
@@ -197,7 +209,7 @@ impl Upload<'_> {
         };
         let answer = match early {
             Some(answer) => answer,
-            None => timeout(self.answer_max, answer).await.map_err(|_| self.overdue())?,
+            None => timeout(self.answer_max.saturating_add(self.copy_max), answer).await.map_err(|_| self.overdue())?,
         };
         let response = answer.map_err(|status| failed(status, Some(self.request_id), self.unanswered()))?;
         let result = crate::change::result(response.into_inner().result, self.request_id)?;
@@ -294,7 +306,7 @@ impl Upload<'_> {
     /// Waits until the connection has room.
     async fn room<T, E>(&self, taken: impl Future<Output = Result<T, E>>) -> Result<T> {
         let idle_max = self.caller.options.idle_max;
-        match timeout(idle_max, taken).await {
+        match timeout(idle_max.saturating_add(self.copy_max), taken).await {
             Ok(Ok(room)) => return Ok(room),
             // The stream has ended. Its answer will come soon and end this wait.
             Ok(Err(_)) => sleep(idle_max).await,

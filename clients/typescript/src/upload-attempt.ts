@@ -37,6 +37,11 @@ export interface UploadSettings {
 /** How many chunks may wait for the connection. With the flow-control window of HTTP/2 this bounds the memory. */
 const CHUNKS_IN_FLIGHT_MAX = 4;
 
+/** A replica copies the kept bytes before it reads on. A resumed attempt allows for a copy at this rate. */
+const COPY_BYTES_PER_MS = 1_000;
+/** Two weeks. Timers overflow at 24 days. */
+const COPY_MS_MAX = 14 * 86_400_000;
+
 /**
  * An offset beyond the end of any file, used as a probe. The service rejects a first chunk at this offset, and its
  * error says how many bytes it holds. The probe can never commit the upload.
@@ -81,6 +86,7 @@ export class UploadAttempt {
   readonly #idle: IdleTimer;
   /** A pool of buffers for encoding chunks. Reusing them saves garbage collection. */
   readonly #spare: Buffer[] = [];
+  #copyMs = 0;
   #inFlight = 0;
   #wake: () => void = () => undefined;
   #answered = false;
@@ -110,13 +116,14 @@ export class UploadAttempt {
   /** Sends the source from `start` on, and returns the answer. Without a source it sends only the end, at `start`. */
   async run(source: Rest | undefined, start: number): Promise<MutationResult> {
     const { signal } = this.options;
+    if (start < BEHIND_ALL) this.#copyMs = Math.min(COPY_MS_MAX, start / COPY_BYTES_PER_MS);
     const abort = () => this.#call.cancel();
     signal?.addEventListener("abort", abort, { once: true });
     try {
       if (signal?.aborted) abort();
       await this.#send(source, start);
       this.#call.end();
-      const { result } = await this.#idle.during(this.#response, this.settings.answerMsMax);
+      const { result } = await this.#idle.during(this.#response, this.settings.answerMsMax + this.#copyMs);
       if (result === undefined) throw this.#error(Code.INTERNAL, "The server's answer holds no result.", "UNKNOWN");
       if (this.#ended) this.#compare(result);
       return result;
@@ -203,7 +210,7 @@ export class UploadAttempt {
     while (this.#inFlight >= CHUNKS_IN_FLIGHT_MAX && !this.#answered) {
       const { promise, resolve } = deferred<void>();
       this.#wake = resolve;
-      await this.#idle.during(promise);
+      await this.#idle.during(promise, this.settings.idleMsMax + this.#copyMs);
     }
   }
 

@@ -7,7 +7,7 @@ import type { MutationResult } from "./gen/safefile/v1/common_pb.js";
 import type { ModifiedTime } from "./modified-time.js";
 import { refusal } from "./refusal.js";
 import { REPLAY_BYTES, ReplayWindow } from "./replay-window.js";
-import { SafefileError } from "./safefile-error.js";
+import { isReason, SafefileError } from "./safefile-error.js";
 import { BEHIND_ALL, SentContent, UploadAttempt, type UploadSettings } from "./upload-attempt.js";
 
 export interface UploadOptions extends ChangeOptions {
@@ -51,6 +51,10 @@ const OFFSETS_WITHOUT_PROGRESS_MAX = 3;
 /** A stream that was fed for this long has made progress, although a slow source gets no confirmation. */
 const PROGRESS_MS = 5_000;
 
+/** Whether a replica worked on the attempt until it shut down. Its copy of the kept bytes shows no other progress. */
+const wasDrained = (failure: unknown, startMs: number): boolean =>
+  isReason(failure, "REPLICA_DRAINING") && performance.now() - startMs >= PROGRESS_MS;
+
 /**
  * Uploads the source. When the service is UNAVAILABLE or the connection breaks, the upload resumes at the last byte
  * that the service holds.
@@ -83,6 +87,7 @@ export async function upload(
       options,
       content,
     );
+    const startMs = performance.now();
     try {
       const isAtEnd = offset === BEHIND_ALL || (offset > 0 && offset === settings.sizeBytes);
       const result = await attempt.run(
@@ -109,6 +114,7 @@ export async function upload(
         if (named > 0) options.onResumed?.(named);
         continue;
       }
+      if (wasDrained(failure, startMs)) retry.reset();
       await retry.after(failure, options.signal);
       // Assume that the service has received all that was sent. If it holds less, it rejects the next attempt and
       // reports the right offset. An attempt that never reached the service leaves the offset unchanged.
@@ -155,7 +161,7 @@ async function uploadOneShot(
         throw retry.note(new SafefileError(Code.UNAVAILABLE, message, facts));
       }
       const wasFed = window.reads > reads && performance.now() - startMs >= PROGRESS_MS;
-      if (wasFed || window.startOffset > offset) retry.reset();
+      if (wasFed || window.startOffset > offset || wasDrained(failure, startMs)) retry.reset();
       await retry.after(failure, options.signal);
       if (window.startOffset > 0) options.onResumed?.(window.startOffset);
     }

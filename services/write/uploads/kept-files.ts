@@ -38,6 +38,8 @@ export interface TrustedUpload {
 
 /** How long the replica that saw a one-shot upload break keeps it. Its client resumes at once, or never. */
 const BROKEN_KEEP_MS = 120_000;
+/** How long an upload counts as in use after a `touch`. It allows for the attribute caches of network volumes. */
+const IN_USE_MS = 100_000;
 
 /**
  * Manages the files of resumable uploads. Several streams may write the same upload at once, on different replicas.
@@ -85,8 +87,14 @@ export class KeptFiles {
   /** Removes a broken one-shot upload soon. Beyond half of `uploadsKeptMax`, the oldest goes at once. */
   async expire(name: KeptName): Promise<void> {
     // If the removal fails, `removeOlder` tries again.
-    this.broken.set(name, setTimeout(() => this.remove(name).catch(() => undefined), BROKEN_KEEP_MS).unref());
+    this.broken.set(name, setTimeout(() => this.removeUnused(name).catch(() => undefined), BROKEN_KEEP_MS).unref());
     await this.removeBroken(this.shares.share);
+  }
+
+  /** A stream that is copying the upload keeps touching it. That stream removes it then, or else `removeOlder` does. */
+  private async removeUnused(name: KeptName): Promise<void> {
+    this.broken.delete(name);
+    if (((await this.changedMs(stateLeaf(name))) ?? 0) < Date.now() - IN_USE_MS) await this.remove(name);
   }
 
   /** Removes the one-shot uploads that broke at this replica, except for the newest `keptCount`. */

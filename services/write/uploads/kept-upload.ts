@@ -97,6 +97,9 @@ export class KeptUpload implements AsyncDisposable {
       const source = await this.files.openRead(held.name);
       if (!source) continue; // another stream took it over, or committed it, since it was listed
       await using old = source;
+      // The copy may take longer than a broken upload is kept. Until it is whole, only the old file has the bytes.
+      using _touching = this.keepInUse(held.name);
+      if (this.facts.isOneShot) await succeeded(this.files.touch(held.name), ["ENOENT", "ESTALE"]);
       await this.claim((handle) => this.copy(old, handle, held, signal));
       return;
     }
@@ -112,7 +115,7 @@ export class KeptUpload implements AsyncDisposable {
     const name = await this.files.next(key, operation, permit, isOneShot);
     const handle = await this.files.create(name);
     this.file = { name, handle };
-    if (isOneShot) this.touching = setInterval(() => this.files.touch(name).catch(() => undefined), TOUCH_MS).unref();
+    if (isOneShot) this.touching = this.keepInUse(name);
     try {
       await fill(handle);
       await this.remember(name, this.syncedBytes);
@@ -121,6 +124,10 @@ export class KeptUpload implements AsyncDisposable {
       this.worthKeeping = false;
       throw error;
     }
+  }
+
+  private keepInUse(name: KeptName): NodeJS.Timeout {
+    return setInterval(() => this.files.touch(name).catch(() => undefined), TOUCH_MS).unref();
   }
 
   private async copy(

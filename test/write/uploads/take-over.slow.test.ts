@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { readdir, readFile } from "node:fs/promises";
+import { readdir, readFile, utimes } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { OWN_WORK } from "../../../services/access/shares.js";
@@ -39,10 +39,10 @@ function seenBy(real: Volume, before: (call: string) => Promise<void>): Volume {
   });
 }
 
-function stream(volume: Volume, incarnation = INCARNATIONS[0]!): KeptUpload {
+function stream(volume: Volume, incarnation = INCARNATIONS[0]!, isOneShot = false): KeptUpload {
   sequence += 1;
   const operation = operationId(incarnation as never, sequence);
-  const facts = { permit: OWN_WORK, key: KEY, operation, path: "a.bin", uploadId: "mine" };
+  const facts = { permit: OWN_WORK, key: KEY, operation, path: "a.bin", uploadId: "mine", isOneShot };
   return new KeptUpload(new KeptFiles(volume, 100), facts, LIMITS);
 }
 
@@ -73,7 +73,7 @@ async function start(t: TestContext) {
   await openFormat(volume);
   const names = async () => (await readdir(path.join(root, ".safefile/uploads"))).sort();
   const committed = async (as: string) => readFile(path.join(root, `.safefile/found-${as}`));
-  return { volume, names, committed };
+  return { volume, root, names, committed };
 }
 
 test("I7: a process that dies at any step of taking over an upload leaves the stored bytes for the next process", async (t) => {
@@ -112,6 +112,23 @@ test("I7: a process that dies at any step of taking over an upload leaves the st
     assert.deepEqual(await names(), [], `after ${calls} calls something is left`);
   }
   assert.ok(calls > 8, `only ${calls} calls were there to die at`);
+});
+
+test("a one-shot upload is not cleaned away while a stream takes it over", async (t) => {
+  const { volume, names, root } = await start(t);
+  const files = new KeptFiles(volume, 100);
+  {
+    await using first = stream(volume, INCARNATIONS[0], true);
+    await carryOn(first, HALF);
+  }
+  for (const name of await names()) await utimes(path.join(root, ".safefile/uploads", name), 1, 1);
+  const stopped = seenBy(volume, async (call) => {
+    if (call !== "create") return;
+    await files.removeOlder(0, Date.now() - 300_000);
+    throw new Error("stopped");
+  });
+  await assert.rejects(stream(stopped, INCARNATIONS[1], true).takeOver(NEVER), /stopped/);
+  assert.equal((await files.best(KEY))?.trustedBytes, HALF);
 });
 
 const ROUNDS = 60;

@@ -62,6 +62,7 @@ async fn a_stream_that_is_over_took_no_header() {
         window: Default::default(),
         is_ended: false,
         sent_bytes: 0,
+        copy_max: Duration::ZERO,
     };
     let (sender, frames) = mpsc::channel(CHUNKS_IN_FLIGHT_MAX);
     let mut source = Source::reader(&b"abc"[..]);

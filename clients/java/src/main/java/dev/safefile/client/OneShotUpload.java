@@ -82,6 +82,7 @@ final class OneShotUpload {
                 step.run();
                 return;
             } catch (SafefileException failure) {
+                if (attempt != null && attempt.wasDrained(failure)) retry.reset();
                 cancel();
                 pauseAfter(failure);
             }
@@ -94,7 +95,7 @@ final class OneShotUpload {
         Deadline steady = Deadline.in(STEADY_AFTER);
         hasProgressed = () -> window.confirmed > confirmed || (window.end > end && steady.leftNanos() == 0);
         attempt = new UploadAttempt(upload, content);
-        attempt.begin();
+        attempt.begin(window.start);
         long offset = window.start;
         if (offset > 0) upload.onResumed().accept(offset);
         for (ByteString chunk : window.chunks) {

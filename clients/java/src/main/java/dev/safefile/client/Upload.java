@@ -55,6 +55,7 @@ record Upload(
                     if (offset > 0) onResumed.accept(offset);
                     continue;
                 }
+                if (attempt.wasDrained(failure)) retry.reset();
                 retry.after(failure);
                 // This offset is a guess. If the service holds less than was handed to the connection, it names its
                 // own.

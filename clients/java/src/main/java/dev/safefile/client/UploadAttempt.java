@@ -2,6 +2,7 @@ package dev.safefile.client;
 
 import com.google.protobuf.ByteString;
 import dev.safefile.v1.ContentChunk;
+import dev.safefile.v1.ErrorReason;
 import dev.safefile.v1.FileOpsServiceGrpc;
 import dev.safefile.v1.MutationResult;
 import dev.safefile.v1.Revision;
@@ -12,20 +13,27 @@ import io.grpc.Status;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
+import java.time.Duration;
 import java.util.Map;
 
 /** One stream of an upload. */
 final class UploadAttempt {
     /** How many chunks may wait for the connection. With the flow-control window of HTTP/2 this bounds the memory. */
     private static final int CHUNKS_IN_FLIGHT_MAX = 4;
+    /** A replica copies the kept bytes before it reads on. A resumed attempt allows for a copy at this rate. */
+    private static final long COPY_BYTES_PER_MS = 1_000;
+    /** A replica that ends an attempt sooner may have refused it. */
+    private static final Duration WORKED_AFTER = Duration.ofSeconds(5);
 
     private final Upload upload;
     private final SentContent content;
+    private final Deadline worked = Deadline.in(WORKED_AFTER);
     private MessageCall<UploadFileRequest, UploadFileResponse> call;
 
     private boolean ended;
     private boolean resultSeen;
     private long sentBytes;
+    private long copyMs;
 
     UploadAttempt(Upload upload, SentContent content) {
         this.upload = upload;
@@ -42,11 +50,16 @@ final class UploadAttempt {
         return sentBytes;
     }
 
+    /** Whether a replica worked on this until it shut down. Its copy of the kept bytes shows no other progress. */
+    boolean wasDrained(SafefileException failure) {
+        return failure.is(ErrorReason.ERROR_REASON_REPLICA_DRAINING) && worked.leftNanos() == 0;
+    }
+
     /** Sends the source from `start` on, and returns the answer. */
     MutationResult run(long start) throws IOException {
         sentBytes = start;
         try {
-            begin();
+            begin(start);
             return finish(content(start));
         } catch (IOException failure) {
             throw upload.unlessCancelled(failure);
@@ -57,8 +70,9 @@ final class UploadAttempt {
         }
     }
 
-    /** Starts the call and sends the header. */
-    void begin() {
+    /** Starts the call and sends the header. The content will follow from `start` on. */
+    void begin(long start) {
+        if (start < Upload.OFFSET_MAX) copyMs = start / COPY_BYTES_PER_MS;
         if (Failures.isCancelled()) throw Failures.cancelledBefore(upload.requestId());
         CallOptions options = CallOptions.DEFAULT.withOnReadyThreshold(CHUNKS_IN_FLIGHT_MAX * upload.chunkBytes());
         call = upload.connection().messages(FileOpsServiceGrpc.getUploadFileMethod(), options, 2);
@@ -133,7 +147,7 @@ final class UploadAttempt {
 
     /** Sends a message once there is room. Returns false when the server has answered. */
     private boolean send(UploadFileRequest message) {
-        call.awaitReady(upload.idleMax());
+        call.awaitReady(upload.idleMax().plusMillis(copyMs));
         if (call.stalled() || !call.status().isOk()) throw failure();
         if (call.isAnswered()) return false;
         call.send(message);
@@ -141,7 +155,7 @@ final class UploadAttempt {
     }
 
     private MutationResult answer() {
-        UploadFileResponse answer = call.next(upload.answerMax());
+        UploadFileResponse answer = call.next(upload.answerMax().plusMillis(copyMs));
         if (answer == null) throw failure();
         if (!answer.hasResult()) {
             throw error(Status.Code.INTERNAL, "The server's answer holds no result.", Outcome.UNKNOWN);
