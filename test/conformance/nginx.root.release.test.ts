@@ -69,12 +69,12 @@ describe("behind nginx", { skip: !ALL_REQUIRED && whyNoNginx, timeout: SUITE_MS_
       after(() => driver?.end());
 
       /** Opens a client. Returns a function that makes a call and compares its answer. */
-      const open = async (client: string, address: string) => {
+      const open = async (client: string, address: string, retry = {}) => {
         const call = async (verb: string, args: object, expected: object = { value: {}, error: { $absent: true } }) => {
           const answer = await driver.tell({ verb, client, args });
           assert.deepEqual(differences(expected, answer), [], JSON.stringify(answer).slice(0, 1_000));
         };
-        await call("open", { addresses: [address], ...files, serverName: "localhost" });
+        await call("open", { addresses: [address], ...files, serverName: "localhost", retry });
         return call;
       };
 
@@ -82,6 +82,7 @@ describe("behind nginx", { skip: !ALL_REQUIRED && whyNoNginx, timeout: SUITE_MS_
         const call = await open(
           "default",
           await startNginx(Cleanup.of(t), DEFAULT_SETTINGS, authority, [service.a, service.b]),
+          { attemptsMax: 5 },
         );
         const message = { $matches: "client_max_body_size" };
         const error = { code: "RESOURCE_EXHAUSTED", outcome: "NOT_COMMITTED", message };

@@ -13,6 +13,7 @@ from safefile.cancellation import Cancellation, following
 from safefile.connection import Connection, Incoming, metadata
 from safefile.content import Part
 from safefile.download import Download
+from safefile.errors import SafefileError, cancelled
 from safefile.follow import Watch
 from safefile.import_attempt import ImportAttempt
 from safefile.keywords import checks_keywords
@@ -370,10 +371,13 @@ class History:
         return self._connection.repeated(lambda: Download.opened(self._connection, start, path, cancel), cancel, retry)
 
     def _whole(self, start: Callable[[], Download], bytes_max: int, options: CallOptions) -> tuple[bytes, Download]:
-        def attempt() -> tuple[bytes, Download]:
-            # A read into memory begins again instead, which also works for a file that has changed.
-            download = start().resuming_by(None)
-            return download.whole(bytes_max), download
-
         retry = self._connection.retry().within(options.get("timeout"))
-        return self._connection.repeated(attempt, options.get("cancel"), retry)
+        while True:
+            # `start` has made its own repeats when it fails. A broken read does not resume, but begins again, which
+            # also works for a file that has changed.
+            download = start().resuming_by(None)
+            try:
+                return download.whole(bytes_max), download
+            except SafefileError as failure:
+                if not self._connection.wait(retry.pause_after(failure), options.get("cancel")):
+                    raise cancelled(None, None) from failure

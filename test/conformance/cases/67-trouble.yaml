@@ -109,3 +109,13 @@
     - { do: leader, client: other, with: { path: boss }, expect: { lock: { $absent: true } } }
   plants:
     - { on: ReleaseLock, refuse: { code: INTERNAL } }
+
+- name: trouble-attempts
+  shows: a number of attempts that the caller sets holds for a read, too
+  settings: { retry: { attemptsMax: 2, backoffMsMin: 5 } }
+  steps:
+    - { fault: { on: ReadFile, refuse: { code: UNAVAILABLE, reason: RECOVERY_STATE } } }
+    - { do: read, with: { path: a }, error: { reason: RECOVERY_STATE } }
+    - { wire: { on: ReadFile, calls: 2 } }
+  plants:
+    - { on: ReadFile, refuse: { code: INTERNAL } }

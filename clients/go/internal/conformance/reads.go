@@ -113,7 +113,7 @@ func read(c *call) (any, error) {
 	if args.BytesMax != nil {
 		with.add(safefile.MaxBytes(int64(*args.BytesMax)))
 	}
-	ctx, cancel := args.streamContext(c.ctx)
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	data, file, err := c.client.Read(ctx, args.Path, with.list...)
 	if err != nil {

@@ -16,6 +16,7 @@ from safefile.aio.source import AsyncSource, UploadSource
 from safefile.aio.upload import send
 from safefile.cancellation import Cancellation, following
 from safefile.content import Part
+from safefile.errors import SafefileError, cancelled
 from safefile.import_attempt import ImportAttempt
 from safefile.keywords import checks_keywords
 from safefile.options import (
@@ -377,10 +378,13 @@ class History:
     async def _whole(
         self, start: Callable[[], Awaitable[Download]], bytes_max: int, options: CallOptions
     ) -> tuple[bytes, Download]:
-        async def attempt() -> tuple[bytes, Download]:
-            # A read into memory begins again instead, which also works for a file that has changed.
-            download = (await start()).resuming_by(None)
-            return await download.whole(bytes_max), download
-
         retry = self._connection.retry().within(options.get("timeout"))
-        return await self._connection.repeated(attempt, options.get("cancel"), retry)
+        while True:
+            # `start` has made its own repeats when it fails. A broken read does not resume, but begins again, which
+            # also works for a file that has changed.
+            download = (await start()).resuming_by(None)
+            try:
+                return await download.whole(bytes_max), download
+            except SafefileError as failure:
+                if not await self._connection.wait(retry.pause_after(failure), options.get("cancel")):
+                    raise cancelled(None, None) from failure
