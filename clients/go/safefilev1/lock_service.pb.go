@@ -1099,7 +1099,8 @@ type ListLocksRequest struct {
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// Lists only locks that cover this path, or paths below it. Empty means all.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// Lists only locks of LockService, not the leases of operations.
+	// Lists only locks of LockService, not the leases of operations. With a `path`, this needs the right to read or to
+	// lock that path, so that an empty answer means that nobody holds it.
 	ClientLocksOnly bool `protobuf:"varint,3,opt,name=client_locks_only,json=clientLocksOnly,proto3" json:"client_locks_only,omitempty"`
 	// The most locks to return, up to 1,000; more is treated as 1,000. Zero means 100. Negative is
 	// INVALID_ARGUMENT. A page may be shorter without being the last: it ends before it has 4 MiB.

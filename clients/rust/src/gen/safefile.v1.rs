@@ -3330,6 +3330,9 @@ pub struct WatchFilesRequest {
     pub resume_token: ::prost::alloc::string::String,
     /// At or below a deployed path, also sends the changes of the served release, and a gap at each switch. Those changes
     /// have the watched path, and no revision number. Without this, a watch sees only the changes of the link.
+    ///
+    /// With `recursive`, a watch that began at the token of ReadFiles for a tree also gets a gap after each capture of that
+    /// tree: the state may have a change by another program that was undone, and so never became a revision.
     #[prost(bool, tag="5")]
     pub follow_releases: bool,
 }
@@ -4062,7 +4065,8 @@ pub struct ListLocksRequest {
     /// Lists only locks that cover this path, or paths below it. Empty means all.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
-    /// Lists only locks of LockService, not the leases of operations.
+    /// Lists only locks of LockService, not the leases of operations. With a `path`, this needs the right to read or to
+    /// lock that path, so that an empty answer means that nobody holds it.
     #[prost(bool, tag="3")]
     pub client_locks_only: bool,
     /// The most locks to return, up to 1,000; more is treated as 1,000. Zero means 100. Negative is

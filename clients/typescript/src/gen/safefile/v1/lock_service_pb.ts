@@ -560,7 +560,8 @@ export type ListLocksRequest = Message<"safefile.v1.ListLocksRequest"> & {
   path: string;
 
   /**
-   * Lists only locks of LockService, not the leases of operations.
+   * Lists only locks of LockService, not the leases of operations. With a `path`, this needs the right to read or to
+   * lock that path, so that an empty answer means that nobody holds it.
    *
    * @generated from field: bool client_locks_only = 3;
    */
