@@ -80,7 +80,7 @@ export class Callers {
     }
     if (!certificate) throw missing();
     if (Date.parse(certificate.valid_to) <= asOfMs) {
-      // The certificate has expired since the handshake. Clients repeat the call after this error, with their present one.
+      // The certificate has expired since the handshake. After this error, clients call again with their new one.
       connection.close();
       throw new CredentialsEndedError("expired");
     }

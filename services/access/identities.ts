@@ -54,7 +54,7 @@ export class Identities {
     return new Identities(content, issuers);
   }
 
-  /** The caller of a token that had not expired at `asOfMs`. Throws UnauthenticatedError, or CredentialsUncheckedError. */
+  /** The caller that a token names at `asOfMs`. Throws UnauthenticatedError, or CredentialsUncheckedError. */
   callerOf(token: string, beforeVerifying?: () => void, asOfMs = Date.now()): Caller | Promise<Caller> {
     const sha256 = hash("sha256", token);
     const listed = this.tokens.get(sha256);

@@ -8,7 +8,7 @@ import type { DependencyReport } from "../model/dependency-report.js";
 
 /** Cached keys expire after this time, so that a key which the issuer has withdrawn is no longer accepted. */
 const FRESH_MS = 600_000;
-/** Keys of this age are downloaded again in the background. An outage of the rest of `FRESH_MS` then refuses no call. */
+/** Keys of this age are refreshed in the background. An outage of the rest of `FRESH_MS` then refuses no call. */
 const REFRESH_MS = 60_000;
 /** A token with an unknown key triggers a new download, but only if no token has done so for this long. */
 const COOLDOWN_MS = 30_000;
