@@ -27,9 +27,14 @@ export const listLocks =
     const after = positionIn(request.pageToken, filter);
     // This form of the call asks who holds a path. A filtered answer would pass for "nobody", so it needs a right.
     const granted = request.clientLocksOnly && path !== "" ? path : undefined;
-    if (granted && !rights.mayLock(path))
+    const rows = await listLeases(leases.quorum);
+    // A caller with rights only below the path may list those locks, as long as no holder of the path is left out.
+    const isHeld = rows.some(
+      ({ entry }) => entry.owner.isClientLock && entry.targets.some((each) => each.path === path),
+    );
+    if (granted && !rights.mayLock(path) && (isHeld || !rights.mayReadIn(path)))
       rights.admitNeeds([{ action: "read", path, field: "path", extent: "path" }], {});
-    const all = listing(seenRows(await listLeases(leases.quorum), rights, granted)).filter(
+    const all = listing(seenRows(rows, rights, granted)).filter(
       ({ line }) =>
         includesLock(line, path, request.clientLocksOnly) && (!after || comparePositions(positionOf(line), after) > 0),
     );

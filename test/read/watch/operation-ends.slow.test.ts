@@ -12,6 +12,7 @@ const RULES = `
 permit (principal in Safefile::Group::"ops", action, resource);
 permit (principal in Safefile::Group::"web", action == Safefile::Action::"read", resource in Safefile::Path::"open");
 permit (principal in Safefile::Group::"web", action == Safefile::Action::"lock", resource in Safefile::Path::"votes");
+permit (principal in Safefile::Group::"web", action == Safefile::Action::"read", resource in Safefile::Path::"half/own");
 forbid (principal in Safefile::Group::"web", action, resource in Safefile::Path::"open/part/z");`;
 
 test("a caller that may only read", { timeout: 120_000 }, async (t) => {
@@ -105,5 +106,13 @@ test("a caller that may only read", { timeout: 120_000 }, async (t) => {
     assert.deepEqual([lockId, targets.map(({ target }) => target?.path)], [held.lockId, ["votes/a"]]);
     await assert.rejects(web.leader("closed"), { reason: "PERMISSION_DENIED" });
     assert.deepEqual(await Array.fromAsync(web.locks.list({ path: "votes" })), []);
+  });
+
+  await t.test("lists its locks below a path that it may not read, unless that would hide a leader", async () => {
+    const own = await ops.locks.hold("half/own");
+    assert.equal((await Array.fromAsync(web.locks.list({ path: "half", clientLocksOnly: true }))).length, 1);
+    await own.release();
+    await using _leader = await ops.locks.hold("half");
+    await assert.rejects(web.leader("half"), { reason: "PERMISSION_DENIED" });
   });
 });
