@@ -1486,7 +1486,8 @@ type AppendFileRequest struct {
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
 	// The bytes to add, at most 1 MiB. Empty is INVALID_ARGUMENT.
 	Data []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
-	// The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own.
+	// The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own. With `in_place`,
+	// unset gives a file that is created again its last rights.
 	Mode *uint32 `protobuf:"varint,5,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// SHA-256 of `data`. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.
 	Sha256 []byte `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`

@@ -97,13 +97,13 @@ export class Failover {
     if (connection) this.#failOver(connection);
   }
 
-  /** Calls under way go on, and their connections close after the last one. */
   /** Fulfilled when the calls that are open now have ended. */
   async drained(): Promise<void> {
     const calls = [...this.#waiting, ...this.#calls.keys()];
     await Promise.all(calls.map((call) => new Promise((resolve) => call.once("status", resolve))));
   }
 
+  /** Calls under way go on, and their connections close after the last one. */
   close(): void {
     this.#isClosed = true;
     this.#balancer = undefined;

@@ -2868,7 +2868,8 @@ pub struct AppendFileRequest {
     /// The bytes to add, at most 1 MiB. Empty is INVALID_ARGUMENT.
     #[prost(bytes="bytes", tag="4")]
     pub data: ::prost::bytes::Bytes,
-    /// The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own.
+    /// The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own. With `in_place`,
+    /// unset gives a file that is created again its last rights.
     #[prost(uint32, optional, tag="5")]
     pub mode: ::core::option::Option<u32>,
     /// SHA-256 of `data`. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.

@@ -873,7 +873,8 @@ export type AppendFileRequest = Message<"safefile.v1.AppendFileRequest"> & {
   data: Uint8Array;
 
   /**
-   * The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own.
+   * The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own. With `in_place`,
+   * unset gives a file that is created again its last rights.
    *
    * @generated from field: optional uint32 mode = 5;
    */
