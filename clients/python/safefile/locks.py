@@ -12,7 +12,7 @@ from typing import Unpack
 from safefile import requests
 from safefile.cancellation import Cancellation
 from safefile.connection import Connection, Incoming, metadata
-from safefile.errors import SafefileError
+from safefile.errors import SafefileError, cancelled
 from safefile.follow import Watch
 from safefile.held_lock import HeldLock
 from safefile.keywords import checks_keywords
@@ -100,6 +100,9 @@ class Locks:
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
         lock_wait.was_reached = True
         answer = self._connection.unary(self._stub.RenewLock, requests.renew(lock_id, ttl), plan, lock_wait)
+        # The answer may have overtaken the cancellation.
+        if plan.cancel is not None and plan.cancel.cancelled:
+            raise cancelled(None, None)
         return self._own.note(answer.lock)
 
     def _request(

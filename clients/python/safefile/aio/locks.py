@@ -13,7 +13,7 @@ from safefile.aio.connection import Connection, Incoming, metadata, shielded
 from safefile.aio.follow import Watch
 from safefile.aio.held_lock import HeldLock, Holding
 from safefile.cancellation import Cancellation
-from safefile.errors import SafefileError
+from safefile.errors import SafefileError, cancelled
 from safefile.keywords import checks_keywords
 from safefile.lock_wait import LockWait
 from safefile.options import CallOptions, LockOptions, duration_of, plan_of, request_id_of
@@ -99,6 +99,9 @@ class Locks:
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
         lock_wait.was_reached = True
         answer = await self._connection.unary(self._stub.RenewLock, requests.renew(lock_id, ttl), plan, lock_wait)
+        # The answer may have overtaken the cancellation.
+        if plan.cancel is not None and plan.cancel.cancelled:
+            raise cancelled(None, None)
         return self._own.note(answer.lock)
 
     def _request(
