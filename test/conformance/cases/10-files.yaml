@@ -204,7 +204,11 @@
     - do: append
       with: { path: log, content: { text: "three\n" }, inPlace: true }
       expect: { result: { warnings: [{ $matches: "log was written as a new file: .* 0.6.0 or later" }] } }
-    - { do: append, with: { path: log, content: { text: "four\n" } }, expect: { result: { warnings: { $absent: true } } } }
+    - {
+        do: append,
+        with: { path: log, content: { text: "four\n" } },
+        expect: { result: { warnings: { $absent: true } } },
+      }
   plants:
     - { on: AppendFile, set: { result.inPlace: false } }
 

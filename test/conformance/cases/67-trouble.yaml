@@ -6,7 +6,10 @@
     - { fault: { on: WriteFile, times: 7, refuse: { code: UNAVAILABLE } } }
     - { do: write, with: { path: a, content: { text: x } } }
     - { wire: { on: WriteFile, calls: 8, requestIds: 1 } }
-    - { fault: { on: ReadFile, times: 1, refuse: { code: UNAVAILABLE, reason: INDEX_UNAVAILABLE, retryAfterMs: 25000 } } }
+    - {
+        fault:
+          { on: ReadFile, times: 1, refuse: { code: UNAVAILABLE, reason: INDEX_UNAVAILABLE, retryAfterMs: 25000 } },
+      }
     - { do: read, with: { path: a, deadlineMs: 20000 }, error: { reason: INDEX_UNAVAILABLE } }
   plants:
     - { on: WriteFile, skip: 6, refuse: { code: INTERNAL } }
@@ -91,7 +94,12 @@
 - name: trouble-last-error
   shows: an error of the work reaches the caller during a cancellation
   steps:
-    - { do: lead, with: { path: boss, handle: l, target: log, pauseMs: 600000, lastError: unsaved }, later: true, as: led }
+    - {
+        do: lead,
+        with: { path: boss, handle: l, target: log, pauseMs: 600000, lastError: unsaved },
+        later: true,
+        as: led,
+      }
     - { do: stat, with: { path: log }, eventually: true }
     - { do: resign, with: { handle: l } }
     - { join: led, error: { other: { $matches: unsaved } } }
