@@ -5,6 +5,7 @@ import { linkSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { until } from "../../services/model/async/waiting.js";
 import { runHere } from "../clients/in-process.js";
+import { Relay } from "../conformance/relay.js";
 import { Cleanup, endWithParent } from "../support/cleanup.js";
 import { MAIN, NODE, tempDir } from "../support/cli.js";
 import { startWorld, type World } from "../support/world.js";
@@ -15,7 +16,7 @@ let world: World;
 let directory: string;
 before(async () => {
   directory = await tempDir(cleanup);
-  const rules = [{ name: "text", paths: ["logs"], format: "utf-8" }];
+  const rules = [{ name: "text", paths: ["logs"], format: "utf-8", sizeBytesMax: 2_000_000 }];
   const file = await writeRules(directory, { "rules.yaml": { rules } });
   world = await startWorld(cleanup, { SAFEFILE_CONTENT_RULES_FILE: file });
 });
@@ -68,21 +69,43 @@ test("a small input is one revision, and a call with a condition or request id i
 });
 
 test("a failure says how much of the input is in the log", async () => {
-  const { code, stderr } = await append("logs/part", `${LINES}\0\n`);
+  const { code, stderr } = await append("logs/part", LINES + LINES);
   assert.equal(code, 1);
   assert.match(stderr, new RegExp(`first ${statSync(at("logs/part")).size} bytes .*CONTENT_REJECTED`));
 });
 
-test("whole lines of a running program reach the log", async (t) => {
+test("a line that a rule rejects costs only itself", async () => {
+  const { code, stderr } = await append("logs/most", `${LINES}bad\0\nlast\n`);
+  assert.equal(code, 1);
+  assert.match(stderr, /rejects this line.*bad.*except the 1 printed/s);
+  assert.ok(textOf("logs/most") === `${LINES}last\n`);
+});
+
+test("a log of another program keeps its rights through the manual's rotation", async () => {
+  writeFileSync(at("foreign"), "x\n", { mode: 0o600 });
+  await runHere(["mv", "foreign", "foreign.1"], { SAFEFILE_ADDRESS: world.replica.address });
+  await append("foreign", "y\n");
+  assert.deepEqual([textOf("foreign"), statSync(at("foreign")).mode & 0o777], ["y\n", 0o600]);
+});
+
+test("whole lines of a running program reach the log, also through an outage", async (t) => {
+  const relay = new Relay(() => Number(world.replica.address.split(":")[1]));
+  const address = `127.0.0.1:${await relay.start()}`;
+  t.after(() => relay.stop());
   await world.client.write("logs/piped", "");
-  const args = [MAIN, "append", "--in-place", "logs/piped", "--address", world.replica.address];
-  const command = spawn(NODE, args, { stdio: ["pipe", "ignore", "inherit"] });
+  const args = [MAIN, "append", "--in-place", "logs/piped", "--address", address];
+  const command = spawn(NODE, args, { stdio: ["pipe", "ignore", "pipe"] });
   endWithParent(command);
   t.after(() => command.kill("SIGKILL"));
   const closed = once(command, "close");
   command.stdin.write("one\ntw");
   assert.ok(await until({ msMax: 60_000, pauseMs: 50 }, () => textOf("logs/piped") === "one\n"));
   await world.client.append("logs/piped", "other\n", inPlace);
-  command.stdin.end("o\nend");
+  command.stdin.write("o\n");
+  assert.ok(await until({ msMax: 60_000, pauseMs: 50 }, () => textOf("logs/piped").endsWith("two\n")));
+  await relay.stop();
+  command.stdin.end("end");
+  assert.match(String(await once(command.stderr, "data")), /trying again/);
+  await relay.start();
   assert.deepEqual([await closed, textOf("logs/piped")], [[0, null], "one\nother\ntwo\nend"]);
 });

@@ -26,5 +26,5 @@ test("a batch ends with a line, or with a character of a line that is too long",
 test("the lines before a failed read are not lost", async () => {
   const batches: string[] = [];
   await assert.rejects(batchesOf(["a\nb", new Error("broken")], batches), /broken/);
-  assert.deepEqual(batches, ["a\n"]);
+  assert.deepEqual(batches, ["a\nb"]);
 });

@@ -32,8 +32,8 @@ export async function* lineBatches(pieces: AsyncIterable<Uint8Array>, bytesMax: 
       while (heldBytes > bytesMax) yield* lines();
     }
   } catch (error) {
-    // Lines that were taken from a pipe exist nowhere else.
-    yield* lines();
+    // Bytes that were taken from a pipe exist nowhere else.
+    if (heldBytes > 0) yield { data: Buffer.concat(held), isLast: false };
     throw error;
   }
   if (heldBytes > 0) yield { data: Buffer.concat(held), isLast: true };
