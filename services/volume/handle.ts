@@ -10,6 +10,7 @@ import { copyFile, fdatasync, ftruncate, setModeAndOwner, setOwner, some, writev
 import { awaitWrites } from "./scan/untouched.js";
 import {
   type Attributes,
+  codeOf,
   DurabilityError,
   type FencedWrite,
   type Handle,
@@ -56,7 +57,14 @@ export class PosixHandle implements Handle {
      * false even before any write, because its close may report a failed write-back from an earlier handle of the file.
      */
     private isFlushed: boolean,
+    /** Whether the descriptor has O_DSYNC, so that each write was durable when it returned. */
+    private readonly isSynchronous = false,
   ) {}
+
+  /** Another host may remove an open file, as logrotate does. Its flush and close then fail without losing a write. */
+  private losesNothing(error: unknown): boolean {
+    return this.isSynchronous && ["ESTALE", "ENOENT"].includes(codeOf(error) ?? "");
+  }
 
   /**
    * Awaits a write, and then clears `isFlushed`. Clearing it earlier would be wrong: an fsync that starts during the
@@ -231,7 +239,7 @@ export class PosixHandle implements Handle {
     try {
       await fdatasync(this.fd);
     } catch (error) {
-      throw durabilityFailure(this.onDurabilityError, error);
+      if (!this.losesNothing(error)) throw durabilityFailure(this.onDurabilityError, error);
     }
   }
 
@@ -241,7 +249,8 @@ export class PosixHandle implements Handle {
    */
   closed(error?: unknown): void {
     this.fd = CLOSED;
-    if (error !== undefined && !this.isFlushed) durabilityFailure(this.onDurabilityError, error);
+    if (error !== undefined && !this.isFlushed && !this.losesNothing(error))
+      durabilityFailure(this.onDurabilityError, error);
   }
 
   /** Never throws: a failed close that may lose data goes to `onDurabilityError`, which stops the replica. */

@@ -243,7 +243,8 @@ export class PosixVolume implements Volume {
 
   private async openPlain(name: Name, access: number, calls = this.calls): Promise<Handle> {
     const fd = await openPlainFd(this.calls, name, access).catch(namingLive(name));
-    return this.named(name, new PosixHandle(calls, fd, this.onDurabilityError, access === constants.O_RDONLY));
+    const [isReadOnly, isSynchronous] = [access === constants.O_RDONLY, (access & constants.O_DSYNC) !== 0];
+    return this.named(name, new PosixHandle(calls, fd, this.onDurabilityError, isReadOnly, isSynchronous));
   }
 
   private named(name: Name, handle: PosixHandle): Handle {

@@ -6,6 +6,7 @@ import { mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { type FilePath, parentOf } from "../../services/model/paths/path.js";
 import { removeTree } from "../../services/storage/protocol/names.js";
 import { isStale, readWhole } from "../../services/volume/network/stale-names.js";
+import { PosixVolume } from "../../services/volume/posix.js";
 import { codeOf, type LiveName, type Name, unless, type Volume } from "../../services/volume/volume.js";
 import type { Pair } from "./cases.js";
 
@@ -60,6 +61,21 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
       assert.equal((await unless(["ENOENT"], handle.read(Buffer.alloc(10), text.length - 10))) ?? 10, 10);
       assert.equal((await unless(["ENOENT"], handle.stat()))?.sizeBytes ?? text.length, text.length);
     }
+  },
+
+  async "I10: a write to a log that the other host has just removed does not end the replica"({ roots }) {
+    await writeFile(`${roots[0]}/rotated.log`, "one\n");
+    const failures: unknown[] = [];
+    const volume = await PosixVolume.open(roots[1], "network", (error) => void failures.push(error));
+    try {
+      await using live = await volume.locate("rotated.log" as FilePath);
+      await using file = await volume.openWrite(live);
+      await rm(`${roots[0]}/rotated.log`);
+      await unless(["ESTALE", "ENOENT"], file.write(Buffer.from("two\n"), 4));
+    } finally {
+      await volume.close();
+    }
+    assert.deepEqual(failures, []);
   },
 
   async "I2: no look is stale at a live file whose directory the other host has made again"({

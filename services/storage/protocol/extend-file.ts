@@ -161,7 +161,8 @@ async function isInRotated(volume: Volume, live: LiveName, extension: Extension)
     const found = Buffer.alloc(part.sizeBytes);
     await file.read(found, part.position);
     if (!found.equals(extension.bytes)) return false;
-    await file.sync();
+    // On a network volume the write had O_DSYNC, and a flush would fail if another host has just removed the file.
+    if (volume.kind === "local") await file.sync();
     return true;
   }
   return false;
