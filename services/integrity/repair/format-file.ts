@@ -7,6 +7,7 @@ import { isBirthShard } from "../../storage/protocol/birth.js";
 import {
   checkFormat,
   EXACT_TREES,
+  EXTERNAL_DELTAS,
   FEATURES,
   FORMAT_VERSION,
   type Format,
@@ -62,7 +63,7 @@ export async function repairFormat(
   const version = isOlder ? least : FORMAT_VERSION;
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...(isUpgraded ? [UPGRADED] : [])];
   // Only the current manifest could prove that the feature `exact-trees` is unused. If it is lost, assume the feature.
-  if (version >= 3 && !manifests.current) needed.add(EXACT_TREES);
+  if (version >= 3 && !manifests.current) needed.add(EXACT_TREES).add(EXTERNAL_DELTAS);
   features.push(...needed);
   if (volume.roots) features.push(HISTORY_ROOT);
   const marked = volume.roots && (await readHistoryMark(volume.roots));

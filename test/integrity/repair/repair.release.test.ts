@@ -44,8 +44,8 @@ test("I21: each refused start names the repair, which may be killed and repeated
     code: 0,
     output: `${root} has nothing to repair. Nothing is lost.\n`,
   });
-  // Packs and births show the first two. No mark of the third is left, and in doubt it has begun.
-  const features = ["path-order", "lean-commits", "exact-trees"];
+  // Packs and births show the first two. No mark of the others is left, and in doubt they have begun.
+  const features = ["path-order", "lean-commits", "exact-trees", "external-deltas"];
   assert.deepEqual(JSON.parse(readFileSync(`${root}/.safefile/format`, "utf8")), { ...JSON.parse(format), features });
   await assertWhole(site);
 });
