@@ -109,7 +109,7 @@ async function appendWithin(
       // A later attempt that reaches no server says nothing about this one.
       if (error.outcome === "UNKNOWN") doubt = error;
       if (!AWAY.includes(error.status) || performance.now() >= untilMs) throw doubt ?? error;
-      if (attempt === 1) output.doubt(path, `the service does not take lines now (${error.status}); trying again`);
+      if (attempt === 1) output.doubt(path, `the lines wait, and the command is trying again: ${error.message}`);
       await sleep(RETRY_MS);
     }
 }
