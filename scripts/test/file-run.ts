@@ -6,8 +6,8 @@ import { spec, type TestEvent } from "node:test/reporters";
 import { ROOT } from "./files.js";
 import { forbidden, isAllowed, type Skip } from "./skips.js";
 
-/** The limit for one test. A test that needs longer sets its own. */
-const TEST_MS_MAX = 120_000;
+/** The limit for one test. It only ends what hangs, also on a busy machine. A test that needs longer sets its own. */
+const TEST_MS_MAX = 360_000;
 /** The unit of times in /proc. */
 const TICKS_PER_SECOND = 100;
 

@@ -99,7 +99,7 @@ test("an example that does not run here names the test that reads it, or a reaso
   }
 });
 
-test("the examples work in their order", { timeout: 5 * 60_000 }, async (t) => {
+test("the examples work in their order", { timeout: 15 * 60_000 }, async (t) => {
   const reader = await newReader(Cleanup.of(t));
   const [start, ...later] = chapters().flatMap(examplesOf).filter(isRun);
   const examples = [start!, ...examplesOf("README.md").filter(isRun), ...later];

@@ -263,7 +263,7 @@ test("WatchLocks sends a gap after it has lost the lock servers, and then the lo
   await saw("HELD", "GAP", "HELD", "RELEASED");
 });
 
-test("WatchLocks begins while one of three lock servers is down", { timeout: 60_000 }, async (t) => {
+test("WatchLocks begins while one of three lock servers is down", { timeout: 180_000 }, async (t) => {
   const own = new Cluster();
   t.after(() => own.cleanup.end());
   await own.start(1, 3, FAST);

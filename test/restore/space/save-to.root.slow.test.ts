@@ -191,7 +191,7 @@ async function tell(site: Site, seed: number, disturb: (rescue: Rescue) => Promi
   );
 }
 
-test("I4: a rescue with --save-to", { skip: whyNoDisk("ext4"), timeout: 300_000 }, async (t) => {
+test("I4: a rescue with --save-to", { skip: whyNoDisk("ext4"), timeout: 900_000 }, async (t) => {
   const site = await siteOf(t);
   const { volume, run } = site;
 

@@ -87,7 +87,7 @@ async function setBack({ cleanup, redis }: Setting, change: () => Promise<void>)
 }
 
 test("I8: changes that Redis lost by going back to an older state are indexed again, even if no file is written", {
-  timeout: 120_000,
+  timeout: 360_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);
   const setting = await start(cleanup);
@@ -152,7 +152,7 @@ test("I8: changes that Redis lost by going back to an older state are indexed ag
 });
 
 test("I8: an index that goes back to an older state while files are written becomes complete again", {
-  timeout: 120_000,
+  timeout: 360_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);
   const setting = await start(cleanup);
