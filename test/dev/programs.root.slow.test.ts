@@ -65,7 +65,7 @@ test("the manual's programs in Python and TypeScript", { skip, timeout: 600_000 
     const [, two] = await second.waitFor(/token (\d+)\n/);
     await withClient(`${standby}\n  next(state for state in client.follow("reports.log") if state.files)`);
     await depose();
-    const [, three] = await first.waitFor(/token \d+\n.*token (\d+)\n/);
+    const [, three] = await first.waitFor(/token \d+\n.*The lock has ended.*token (\d+)\n/s);
     assert.ok(BigInt(one!) < BigInt(two!) && BigInt(two!) < BigInt(three!));
   });
 
@@ -83,9 +83,11 @@ test("the manual's programs in Python and TypeScript", { skip, timeout: 600_000 
     await once(collector.listen(0, "127.0.0.1"), "listening");
     const endpoint = `http://127.0.0.1:${(collector.address() as AddressInfo).port}`;
     await run("traced.py", { OTEL_EXPORTER_OTLP_ENDPOINT: endpoint, no_proxy: "127.0.0.1" });
-    const [, traceId] = await server.waitFor(/AppendFile .* trace (\w{32})/);
-    for (const part of ["checkout", "AppendFile", Buffer.from(traceId!, "hex")])
-      assert.ok(Buffer.concat(bodies).includes(part));
+    const sent = Buffer.concat(bodies);
+    for (const part of ["checkout", "AppendFile"]) assert.ok(sent.includes(part));
+    // In OTLP, a span begins with its trace id as field 1, and its own id as field 2.
+    const [, traceId] = /0a10(\w{32})1208/.exec(sent.toString("hex")) ?? assert.fail("no span was sent");
+    await server.waitFor(new RegExp(`AppendFile .* trace ${traceId}`));
   });
 
   await t.test("the followers go on after a gap", async () => {
