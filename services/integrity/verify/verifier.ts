@@ -136,7 +136,9 @@ export class Verifier {
     // Incidents with the same key are recorded once a minute. Each damaged file has its own key, while all changes by
     // other programs share one.
     const key = problem === "LIVE_DIFFERS" ? problem : (storeName ?? path);
-    const open = kind === "CORRUPTION" && !repaired && { resolveTimeMs: undefined };
+    // A change that waits for its publication is "MISSING", too. It has its own incident, which ends with the wait.
+    const isDamage = problem === "CORRUPT" || storeName !== undefined;
+    const open = isDamage && !repaired && { resolveTimeMs: undefined };
     this.incidents.report(
       {
         ...open,
