@@ -15,7 +15,7 @@ interface Sending {
   readonly ended: Ended;
   readonly admission: Admission | undefined;
   readonly idleMs: number | undefined;
-  readonly onSent?: (() => void) | undefined;
+  readonly onSent: (message: object) => void;
 }
 
 /** Sends the messages of a stream. A download whose caller takes no message for `idleMs` is ended. */
@@ -26,6 +26,7 @@ export async function sendStream(
 ): Promise<void> {
   if (isComplete(output)) {
     if (ended.reason !== undefined) throw ended.reason;
+    for (const message of output) onSent(message);
     call.write(output);
     return;
   }
@@ -36,7 +37,7 @@ export async function sendStream(
     const verifying = admission?.check();
     if (verifying) await verifying;
     signal.throwIfAborted();
-    onSent?.();
+    onSent(message);
     if (call.write(message)) continue;
     await within(idleMs ?? Infinity, new Promise<void>((resolve) => call.once("drain", resolve)), signal, stalled);
   }

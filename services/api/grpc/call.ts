@@ -23,6 +23,7 @@ import { AuditedCall, type Auditing } from "./audited-call.js";
 import { traceIdsIn } from "./call-ids.js";
 import { type CallQuotaLimits, CallQuotas } from "./call-quotas.js";
 import { decode, decodeEarly, noteFailed } from "./call-request.js";
+import { countingWork, unitsOf } from "./call-work.js";
 import { type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
 import { credentialsOf, peerOf } from "./connection.js";
 import type { Request } from "./definition.js";
@@ -222,7 +223,8 @@ export class Calls {
         if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
         else this.answer(call, output);
       };
-      await cancellingLeaseWaits(ended, () => this.dependencies.scheduler.call(rowOf(method).task, serve));
+      const run = () => this.dependencies.scheduler.call(rowOf(method).task, serve);
+      await cancellingLeaseWaits(ended, () => countingWork(call, run));
     } catch (error) {
       this.fail(call, endReasonOf(call) ?? behindAbort(error));
     } finally {
@@ -247,6 +249,7 @@ export class Calls {
       caller: NO_NAME,
       allowance: undefined,
       holdings: undefined,
+      work: undefined,
       rights: ALL_RIGHTS,
       admission: undefined,
       withdrawal: undefined,
@@ -311,6 +314,7 @@ export class Calls {
 
   private answer(call: OpenCall, message: object): void {
     call.allowance?.charge(message);
+    call.work?.charge(unitsOf(message));
     call.audit?.succeeded(message);
     if (this.open.delete(call)) call.callback?.(null, withoutUnread(message, call.rights));
   }
@@ -324,7 +328,10 @@ export class Calls {
       ended,
       admission,
       idleMs,
-      onSent: call.holdings?.progress,
+      onSent: (message) => {
+        call.holdings?.progress();
+        call.work?.charge(unitsOf(message));
+      },
     });
     if (isWatch(method)) call.drained?.signal.throwIfAborted();
     call.audit?.succeeded();
@@ -383,9 +390,11 @@ const behindAbort = (error: unknown): unknown =>
   error instanceof Error && "code" in error && error.code === "ABORT_ERR" ? (error.cause ?? error) : error;
 
 /** The one request of the call, or its stream of requests. Each message of a stream is admitted as it arrives. */
-function inputOf({ method, wire, audit, rights, admission, allowance, holdings, ended, drained }: OpenCall): unknown {
+function inputOf(call: OpenCall): unknown {
+  const { method, wire, audit, rights, admission, allowance, holdings, ended, drained } = call;
   if (!drained || !streamsRequests(method)) return readableOne(wire.request);
   return readable(wire as RequestStream, method.input, drained.signal, (message) => {
+    call.work?.charge(unitsOf(message));
     const pace = () => allowance?.pace?.(message, AbortSignal.any([ended.signal, drained.signal]));
     const goOn = () => {
       if (!holdings?.isTaken) holdings?.take(hasManyChanges(method) ? rights.tried(message) : rights);

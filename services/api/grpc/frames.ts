@@ -1,6 +1,16 @@
 /** An encoded message, as a list of buffers ("pieces") to be concatenated. */
 export type EncodedMessage = readonly Uint8Array[];
 
+/** A message that a handler has encoded itself, because it goes to many callers. */
+export class Encoded {
+  constructor(
+    readonly pieces: EncodedMessage,
+    /** What the message counts against the limits and the work of each caller. */
+    readonly entries: number,
+    readonly contentBytes: number,
+  ) {}
+}
+
 /** The prefix that gRPC puts before each message: a flag, 0 for "not compressed", and the length. */
 export const HEAD_BYTES = 5;
 

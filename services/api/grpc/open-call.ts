@@ -1,5 +1,6 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
+import type { CallWork } from "../../access/work.js";
 import { pause } from "../../model/async/waiting.js";
 import type { RpcSpan } from "../../monitoring/telemetry/rpc.js";
 import type { Admission } from "./admission.js";
@@ -29,6 +30,7 @@ export interface OpenCall {
   caller: Caller;
   allowance: Allowance | undefined;
   holdings: CallHoldings | undefined;
+  work: CallWork | undefined;
   rights: Rights;
   admission: Admission | undefined;
   /** The error to report once the caller's credentials or rights were revoked during the call. */

@@ -6,7 +6,11 @@
  *
  * All suspended loops share one time slice per event-loop turn, and resume in FIFO order. So the delay that they add to
  * a call does not grow with their number. Shared state may change at each yield.
+ *
+ * A read whose caller has much more work than another caller *gives way*: it shares a much shorter slice with the other
+ * such reads. It never sleeps, so it still gets all time that nobody else uses.
  */
+import { AsyncLocalStorage } from "node:async_hooks";
 import { performance } from "node:perf_hooks";
 
 /** The length of a time slice: how long all such loops together may run before they yield to other calls. */
@@ -18,49 +22,84 @@ const SLICE_MS = 2;
  */
 const SLICE_SHARE = 1 / 2;
 const SLICE_MS_MAX = 20;
+/** A small write takes about ten turns. Slices of this part of the usual length add less than the write's own time. */
+const GIVING_WAY_PART = 1 / 16;
 /** How many items `sortedInSlices` sorts or merges before it checks whether to yield. */
 const RUN_ITEMS = 1_024;
 
-const waiting: (() => void)[] = [];
-let slice = { turn: -1, endsMs: 0 };
-/**
- * `turn` is the last event-loop turn that resumed suspended loops. `pausedMs` is when a loop first yielded after that.
- * The time from `pausedMs` to the next resumption estimates how long other calls have run.
- */
-let resumed: { readonly turn: number; pausedMs?: number } = { turn: -1 };
+/** The call that a loop works for (access/work.ts). Background work and changes have none. */
+export interface LoopOwner {
+  /** Whether a caller with much less work has a call under way. */
+  readonly givesWay: boolean;
+  /** The place of this call in the queue of heavy reads; the lowest goes first. */
+  readonly rankMs: number;
+  /** Counts microseconds of the replica's time. */
+  charge(units: number): void;
+}
+
+export const loopOwners = new AsyncLocalStorage<LoopOwner | undefined>();
 
 const turnNow = (): number => performance.nodeTiming.uvMetricsInfo.loopCount;
 
-function isDue(): boolean {
-  const nowMs = performance.now();
-  if (nowMs < slice.endsMs) return false;
-  if (slice.turn === turnNow()) return true;
-  slice = { turn: turnNow(), endsMs: nowMs + SLICE_MS };
-  return false;
-}
+/** One time slice per turn, and the loops that wait for it. */
+class Slices {
+  private readonly waiting: (() => void)[] = [];
+  private slice = { turn: -1, endsMs: 0, unchargedMs: 0 };
+  /**
+   * `turn` is the last event-loop turn that resumed suspended loops. `pausedMs` is when a loop first yielded after that.
+   * The time from `pausedMs` to the next resumption estimates how long other calls have run.
+   */
+  private resumed: { readonly turn: number; pausedMs?: number } = { turn: -1 };
 
-function resumeLater(): void {
-  resumed.pausedMs ??= performance.now();
-  setImmediate(resumeNext);
-}
+  /** `part` scales the length of each slice. */
+  constructor(private readonly part: number) {}
 
-/** Resumes the next suspended loop. Each turn opens a fresh slice, and loops resume in order until it is used up. */
-function resumeNext(): void {
-  if (resumed.turn !== turnNow()) {
+  isDue(): boolean {
     const nowMs = performance.now();
-    const sharedMs = SLICE_SHARE * (nowMs - (resumed.pausedMs ?? nowMs));
-    slice = { turn: turnNow(), endsMs: nowMs + Math.min(SLICE_MS_MAX, Math.max(SLICE_MS, sharedMs)) };
-    resumed = { turn: slice.turn };
+    if (nowMs < this.slice.endsMs) return false;
+    if (this.slice.turn === turnNow()) return true;
+    this.open(nowMs, SLICE_MS);
+    return false;
   }
-  if (isDue()) resumeLater();
-  else waiting.shift()?.();
+
+  /** The loop that meets the end of a slice pays for it. Over many slices, each call so pays for its own time. */
+  suspend(owner: LoopOwner | undefined): Promise<void> {
+    if (this.slice.unchargedMs > 0) owner?.charge(1_000 * this.slice.unchargedMs);
+    this.slice.unchargedMs = 0;
+    this.resumeLater();
+    return new Promise((resolve) => this.waiting.push(resolve));
+  }
+
+  private open(nowMs: number, lengthMs: number): void {
+    this.slice = { turn: turnNow(), endsMs: nowMs + this.part * lengthMs, unchargedMs: this.part * lengthMs };
+  }
+
+  private resumeLater(): void {
+    this.resumed.pausedMs ??= performance.now();
+    setImmediate(this.resumeNext);
+  }
+
+  /** Resumes the next suspended loop. Each turn opens a fresh slice, and loops resume in order until it is used up. */
+  private readonly resumeNext = (): void => {
+    if (this.resumed.turn !== turnNow()) {
+      const nowMs = performance.now();
+      const sharedMs = SLICE_SHARE * (nowMs - (this.resumed.pausedMs ?? nowMs));
+      this.open(nowMs, Math.min(SLICE_MS_MAX, Math.max(SLICE_MS, sharedMs)));
+      this.resumed = { turn: this.slice.turn };
+      // A short slice may be over by now, and each turn must make progress.
+    } else if (this.isDue()) return this.resumeLater();
+    this.waiting.shift()?.();
+  };
 }
+
+const usual = new Slices(1);
+const short = new Slices(GIVING_WAY_PART);
 
 /** If the current time slice is used up, returns a promise that resolves in a later turn. Otherwise undefined. */
 export function yieldIfDue(): Promise<void> | undefined {
-  if (!isDue()) return undefined;
-  resumeLater();
-  return new Promise((resolve) => waiting.push(resolve));
+  const owner = loopOwners.getStore();
+  const slices = owner?.givesWay ? short : usual;
+  return slices.isDue() ? slices.suspend(owner) : undefined;
 }
 
 /** Calls `act` for each item, in order. */
@@ -68,7 +107,8 @@ export async function forEachInSlices<T>(items: Iterable<T>, act: (item: T, inde
   let index = 0;
   for (const item of items) {
     act(item, index++);
-    if (isDue()) await yieldIfDue();
+    const yielded = yieldIfDue();
+    if (yielded) await yielded;
   }
 }
 
