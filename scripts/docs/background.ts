@@ -78,8 +78,10 @@ requests wait in the client, by flow control (\`api/grpc/intake.ts\`).
 
 [Rate limits](../security.md#limit-each-caller) apply before quotas. A caller may use one second's worth in a burst, and
 callers take turns with their bursts. Renewals and releases of locks are counted separately, so that a busy caller keeps
-its locks. Refused credentials count against the rate of their address, so a flood of forged tokens costs few signature
-checks. A request may have 200,000 fields, and the maps and string lists of one message 20,000 entries.`;
+its locks. Checks of signatures have the same rate for each address, so a flood of forged tokens costs few of them.
+Tokens that were refused, and those of their subjects, count apart from all others (\`access/credential-rates.ts\`). An
+expired token needs no check. A request may have 200,000 fields, and the maps and string lists of one message 20,000
+entries.`;
 
 const tableOf = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
   [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");

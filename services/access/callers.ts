@@ -3,7 +3,7 @@ import { type Caller, NO_NAME } from "./caller.js";
 import { type Certificate, callerOfCertificate } from "./certificate.js";
 import type { ClientAuthorities } from "./client-authorities.js";
 import { callerOfForwarded } from "./forwarded.js";
-import type { Identities } from "./identities.js";
+import type { CheckGate, Identities } from "./identities.js";
 
 /** What the connection of a call says of its client. */
 export interface Connection {
@@ -57,19 +57,19 @@ export class Callers {
   }
 
   /**
-   * Authenticates a call. `beforeVerifying` runs before the costly signature check of a token that is not cached. A
-   * rate limiter can throw from that callback to prevent the check. The credentials must not have expired at `asOfMs`.
+   * Authenticates a call. The signature of a token that is not cached is checked through `gate`. The credentials must
+   * not have expired at `asOfMs`.
    */
   callerOf(
     { authorization, forwarded, connection }: Credentials,
-    beforeVerifying?: () => void,
+    gate?: CheckGate,
     asOfMs = Date.now(),
   ): Caller | Promise<Caller> {
     const identities = this.identities();
     const isNeeded = this.front === "xfcc" || (this.front === "none" && connection.isTls);
     // A token takes precedence. If it is invalid, do not fall back to the certificate, which may have more rights.
     if (authorization !== undefined && (identities || isNeeded))
-      return callerOfToken(authorization, identities, beforeVerifying, asOfMs);
+      return callerOfToken(authorization, identities, gate, asOfMs);
     if (this.front === "xfcc") return withGroups(callerOfForwarded(forwarded), identities);
     const { certificate, distrust } = connection;
     if (!isNeeded) return NO_NAME;
@@ -112,11 +112,11 @@ const withGroups = (caller: Caller, identities: Identities | undefined): Caller 
 function callerOfToken(
   authorization: string,
   identities: Identities | undefined,
-  beforeVerifying: (() => void) | undefined,
+  gate: CheckGate | undefined,
   asOfMs: number,
 ): Caller | Promise<Caller> {
   const token = BEARER.exec(authorization)?.[1];
-  if (token !== undefined && identities) return identities.callerOf(token, beforeVerifying, asOfMs);
+  if (token !== undefined && identities) return identities.callerOf(token, gate, asOfMs);
   throw new UnauthenticatedError({
     problem: identities ? "malformed" : "unknown",
     what: identities ? "The header authorization is not `Bearer` and a token" : "This server takes no tokens",

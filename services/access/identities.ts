@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import path from "node:path";
-import { decodeJwt, type JWTVerifyGetKey } from "jose";
+import { decodeJwt, type JWTPayload, type JWTVerifyGetKey } from "jose";
 import { LRUCache } from "lru-cache";
 import { NamedFileError, type ReadNamed } from "../config/named-files.js";
 import { readAuthorities } from "../config/pem.js";
@@ -14,6 +14,17 @@ import { type KeyServers, keysIn } from "./key-servers.js";
 /** The size and the lifetime of the cache of verified JWTs. Each verification takes half a millisecond. */
 const KEPT_MAX = 10_000;
 const KEPT_MS = 300_000;
+
+/** A token whose signature is still to be checked. */
+export interface UncheckedToken {
+  readonly sha256: string;
+  /** The issuer and subject that it claims. Anybody can have written them. */
+  readonly claimed: string;
+  check(): Promise<Caller>;
+}
+
+/** Runs the costly check of a token, or throws to prevent it. */
+export type CheckGate = (token: UncheckedToken) => Promise<Caller>;
 
 /** Authenticates tokens, and assigns groups to callers of any kind, as `identityFile` specifies. */
 export class Identities {
@@ -55,7 +66,7 @@ export class Identities {
   }
 
   /** The caller that a token names at `asOfMs`. Throws UnauthenticatedError, or CredentialsUncheckedError. */
-  callerOf(token: string, beforeVerifying?: () => void, asOfMs = Date.now()): Caller | Promise<Caller> {
+  callerOf(token: string, gate?: CheckGate, asOfMs = Date.now()): Caller | Promise<Caller> {
     const sha256 = hash("sha256", token);
     const listed = this.tokens.get(sha256);
     if (listed) {
@@ -65,8 +76,12 @@ export class Identities {
     }
     const known = this.verified.get(sha256);
     if (known && known.untilMs > asOfMs) return known.caller;
-    beforeVerifying?.();
-    return this.verify(token, sha256, asOfMs);
+    const { issuer, claims } = this.issuerOf(token);
+    issuer.checkExpiry(claims, asOfMs);
+    const check = () => this.verify(issuer, token, sha256, asOfMs);
+    return gate
+      ? gate({ sha256, claimed: `${claims.iss} ${typeof claims.sub === "string" ? claims.sub : ""}`, check })
+      : check();
   }
 
   /**
@@ -92,21 +107,22 @@ export class Identities {
     return more ? { identity: caller.identity, groups: [...new Set([...caller.groups, ...more])] } : caller;
   }
 
-  private async verify(token: string, sha256: string, asOfMs: number): Promise<Caller> {
-    const { caller, untilMs } = await this.issuerOf(token).callerOf(token, asOfMs);
+  private async verify(issuer: Issuer, token: string, sha256: string, asOfMs: number): Promise<Caller> {
+    const { caller, untilMs } = await issuer.callerOf(token, asOfMs);
     const named = { caller: this.withGroups(caller), untilMs };
     this.verified.set(sha256, named);
     return named.caller;
   }
 
-  private issuerOf(token: string): Issuer {
-    let issuer: Issuer | undefined;
+  private issuerOf(token: string): { readonly issuer: Issuer; readonly claims: JWTPayload } {
+    let claims: JWTPayload = {};
     try {
-      issuer = this.issuers.get(decodeJwt(token).iss ?? "");
+      claims = decodeJwt(token);
     } catch {
       // The token is neither a JWT nor a listed static token, so it is refused below.
     }
-    if (issuer) return issuer;
+    const issuer = this.issuers.get(claims.iss ?? "");
+    if (issuer) return { issuer, claims };
     throw new UnauthenticatedError({
       problem: "unknown",
       what: "The server does not know the token of this call, nor its issuer",

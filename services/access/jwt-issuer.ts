@@ -37,12 +37,18 @@ export class Issuer {
     });
     const { sub, exp = 0 } = payload;
     const untilMs = (exp + LATE_S) * 1000;
-    if (untilMs <= asOfMs) throw refused(name, "expired", "has expired");
+    this.checkExpiry(payload, asOfMs);
     if (typeof sub !== "string" || !isInOneSpelling(sub))
       throw malformed(name, "has a subject (sub) that can be read in several ways");
     const found = groupsOf(payload, this.entry);
     if ("problem" in found) throw malformed(name, found.problem);
     return { caller: { identity: `jwt:${name}/${sub}`, groups: found.groups }, untilMs };
+  }
+
+  /** Throws if the claims say that the token has expired. That refuses it whoever has signed it. */
+  checkExpiry({ exp }: JWTPayload, asOfMs: number): void {
+    if (typeof exp === "number" && (exp + LATE_S) * 1000 <= asOfMs)
+      throw refused(this.entry.name, "expired", "has expired");
   }
 
   private async verify(token: string, asOfMs: number): Promise<JWTPayload> {

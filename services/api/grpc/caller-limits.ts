@@ -2,6 +2,7 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import { type UploadFileRequest, UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import type { Caller } from "../../access/caller.js";
 import type { Callers, Credentials } from "../../access/callers.js";
+import { CredentialRates } from "../../access/credential-rates.js";
 import { Rate } from "../../access/rate.js";
 import { Turns } from "../../access/turns.js";
 import { CallerLimitError } from "../../errors/index.js";
@@ -36,6 +37,7 @@ export class CallerLimits {
   /** Whether any of these limits is configured. */
   readonly isSet: boolean;
   private readonly calls: Rate | undefined;
+  private readonly credentials: CredentialRates | undefined;
   private readonly turns: Turns | undefined;
   private readonly bytes: Rate | undefined;
   private readonly streamsMax: number;
@@ -43,24 +45,16 @@ export class CallerLimits {
 
   constructor(settings: CallerLimitSettings) {
     this.calls = rateOf("calls a second", settings.callerCallsPerSecondMax, "callerCallsPerSecondMax");
+    this.credentials = this.calls && new CredentialRates(this.calls);
     this.turns = this.calls && new Turns(settings.callerCallsPerSecondMax);
     this.bytes = rateOf("bytes a second", settings.callerBytesPerSecondMax, "callerBytesPerSecondMax");
     this.streamsMax = settings.callerStreamsMax;
     this.isSet = Boolean(this.calls ?? this.bytes ?? this.streamsMax);
   }
 
-  /**
-   * Authenticates the caller. Rejected credentials, and each signature verification, count against the call rate of the
-   * client's IP address.
-   */
+  /** Authenticates the caller, within the rates for credentials from its IP address. */
   identify(callers: Callers, credentials: Credentials, host: string): Caller | Promise<Caller> {
-    const count = (): void => this.calls?.take(`credentials ${host}`, 1);
-    try {
-      return callers.callerOf(credentials, count);
-    } catch (error) {
-      if (!(error instanceof CallerLimitError)) count();
-      throw error;
-    }
+    return this.credentials ? this.credentials.identify(callers, credentials, host) : callers.callerOf(credentials);
   }
 
   /**
