@@ -17,7 +17,7 @@ import { CallerTally } from "../../model/tally.js";
 import type { Fence } from "../../storage/protocol/fence.js";
 import type { LockEntry } from "../leases/entry.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
-import { formatEntry, type LockRow } from "../leases/server.js";
+import { formatEntry } from "../leases/server.js";
 import type { Target } from "../leases/target.js";
 import type { OuterLock } from "../leases/tree-lease.js";
 import { askAll, errorPathOf, getLease, listLeases, releaseAll } from "./lease-queries.js";
@@ -264,7 +264,7 @@ export class ClientLocks {
   /** Releases the lock. Returns false when it had ended before. */
   async release(id: LeaseId, identity: string): Promise<boolean> {
     const record = await this.records.recordOf(id);
-    if (record) return record.identity === identity && (await this.end(record, "releases")) !== undefined;
+    if (record) return record.identity === identity && (await this.end(record, "releases"));
     // The lock has no file, but may still be in Redis: a replica may have died halfway through an earlier release.
     // Finish that release.
     const { entry } = (isLockId(id) && (await getLease(this.quorum, id, ""))) || { entry: undefined };
@@ -273,15 +273,14 @@ export class ClientLocks {
     return true;
   }
 
-  /**
-   * Ends a lock: removes its file first, then its entry in the lock tables. Returns the entry; undefined when the lock
-   * had ended before.
-   */
-  async end({ entry }: LockRecord, why: string): Promise<LockRow | undefined> {
-    const line = await getLease(this.quorum, entry.id, errorPathOf(entry.targets));
+  /** Ends a lock: removes its file first, then its entry in the lock tables. Returns false when it had ended before. */
+  private async end({ entry }: LockRecord, why: string): Promise<boolean> {
+    const { servers, majority } = this.quorum;
+    // During a known outage, fail before the file is removed. The lock then stays whole, and the call can be repeated.
+    if (servers.filter(({ isConnected }) => isConnected).length < majority)
+      await getLease(this.quorum, entry.id, errorPathOf(entry.targets));
     const removed = await this.records.remove([entry.id]);
-    await releaseAll(this.quorum, entry, why);
-    return removed.length > 0 ? line : undefined;
+    return (await releaseAll(this.quorum, entry, why)) && removed.length > 0;
   }
 
   /**

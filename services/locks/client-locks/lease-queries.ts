@@ -32,9 +32,10 @@ async function answersOf<T>(quorum: Quorum, path: string, ask: (server: LockServ
 export const askAll = (quorum: Quorum, path: string, verb: Exclude<Verb, "acquire">, ...args: (string | number)[]) =>
   answersOf(quorum, path, (server) => server.ask(verb, ...args));
 
-/** Takes an entry out of all lock tables. Watchers are told `why`. */
-export async function releaseAll(quorum: Quorum, { id, targets }: LockEntry, why: string): Promise<void> {
-  await askAll(quorum, errorPathOf(targets), "release", id, why, JSON.stringify(tuplesOf(targets)));
+/** Takes an entry out of all lock tables. Watchers are told `why`. Returns whether it held on a majority. */
+export async function releaseAll(quorum: Quorum, { id, targets }: LockEntry, why: string): Promise<boolean> {
+  const replies = await askAll(quorum, errorPathOf(targets), "release", id, why, JSON.stringify(tuplesOf(targets)));
+  return replies.filter(([, , held]) => held === 1).length >= quorum.majority;
 }
 
 /** Returns the lease `id` as a majority of the servers has it; undefined when it has ended. */

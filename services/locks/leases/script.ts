@@ -111,9 +111,9 @@ if verb == 'replicate' then
   return { 1, now }
 end
 
--- ARGV has three values for each entry: id, reason and targets.
+-- ARGV has three values for each entry: id, reason and targets. Returns how many were there, and how many of those held.
 if verb == 'release' then
-  local count, free = 0, {}
+  local count, held, free = 0, 0, {}
   local hasTrees = redis.call('EXISTS', P .. 't') == 1
   for at = 2, #ARGV, 3 do
     local id, why = ARGV[at], ARGV[at + 1]
@@ -129,13 +129,14 @@ if verb == 'release' then
     end
     if line then
       count = count + 1
+      if string.sub(line, 1, 1) == 'h' then held = held + 1 end
       announce(why, id, string.sub(line, 2))
     end
     sweep(tonumber(time[2]) + at)
   end
   if tonumber(time[2]) % 4 == 0 then clean() end
   wake(free)
-  return { count, now }
+  return { count, now, held }
 end
 
 if verb == 'yield' then

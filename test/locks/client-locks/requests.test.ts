@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OWN_WORK } from "../../../services/access/shares.js";
+import { releaseAll } from "../../../services/locks/client-locks/lease-queries.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Name, Volume } from "../../../services/volume/volume.js";
-import { type Tamper, World } from "../../support/core.js";
+import { type Tamper, toWrite, World } from "../../support/core.js";
+import { until } from "../../support/eventually.js";
 
 const COUNTED = ["list", "create", "createWith", "rename", "link", "unlink", "syncDirectory", "openRead"] as const;
 const CALLER = { identity: "", requestSha256: "", name: "", party: "", labels: {}, traceId: "" };
@@ -48,8 +50,45 @@ test("the requests of a client lock, its first renewal and its release", async (
   ]);
   assert.deepEqual(
     asks.calls.map((call) => call.arguments[0]),
-    ["acquire", "renew", "renew", "look", "release"],
+    ["acquire", "renew", "renew", "release"],
   );
+});
+
+test("a lock, a write under it and the release run six scripts on a lock server", async (t) => {
+  // With this term, no timer renews a lease meanwhile.
+  const core = await (await World.start(t)).core({ config: { leaseMs: 600_000 } });
+  const { clientLocks, leases } = core;
+  const call = { ...CALLER, priority: 0, requestId: "", signal: t.signal };
+  const terms = { targets: [pathTarget("a" as FilePath)], ttlMs: 60_000, firstTtlMs: 30_000, waitMs: 20_000 };
+  const lock = async () => (await clientLocks.acquire({ ...terms, ...call }, OWN_WORK)).lock.record.entry;
+
+  // The answer to the release says whether the lock had expired, so no script has to ask that before.
+  const expired = await lock();
+  await releaseAll(leases.quorum, expired, "ends");
+  assert.equal(await clientLocks.release(expired.id, ""), false);
+  assert.equal(await clientLocks.records.isThere(expired.id), false);
+
+  const asks = t.mock.method(leases.quorum.servers[0]!, "ask").mock;
+  const { id } = await lock();
+  await clientLocks.renew(id, terms.ttlMs, "");
+  await core.submit({ ...call, underLock: id, validateOnly: false, lockWaitMs: 20_000, intents: [toWrite("a", "x")] });
+  assert.equal(await clientLocks.release(id, ""), true);
+  assert.deepEqual(
+    asks.calls.map((each) => each.arguments[0]),
+    ["acquire", "renew", "renew", "acquire", "release", "release"],
+  );
+});
+
+test("a release during an outage of the lock servers leaves the lock whole", async (t) => {
+  const world = await World.start(t);
+  const { clientLocks, leases } = await world.core();
+  const terms = { targets: [pathTarget("a" as FilePath)], ttlMs: 60_000, waitMs: 20_000 };
+  const asked = { ...terms, ...CALLER, priority: 0, requestId: "", signal: t.signal };
+  const { id } = (await clientLocks.acquire(asked, OWN_WORK)).lock.record.entry;
+  await world.redis.kill();
+  await until(async () => !leases.quorum.servers[0]?.isConnected);
+  await assert.rejects(clientLocks.release(id, ""), { reason: "LOCK_UNAVAILABLE" });
+  assert.equal(await clientLocks.records.isThere(id), true);
 });
 
 test("another replica learns each term of a lock from the volume", async (t) => {

@@ -168,15 +168,17 @@ export class FakeLockTable {
 
   private release(nowUs: number, args: readonly string[]): Reply {
     let count = 0;
+    let held = 0;
     const free: Target[] = [];
     for (let at = 0; at < args.length; at += 3) {
       const [id = "", , targets = "[]"] = args.slice(at, at + 3);
       if (this.lines.has(id as LeaseId)) count += 1;
+      if (this.table.get(id as LeaseId)?.state === "holding") held += 1;
       this.forget(id as LeaseId);
       free.push(...targetsOf(targets));
     }
     this.wake(free);
-    return [count, nowUs];
+    return [count, nowUs, held];
   }
 
   /** Notifies waiting requests that could now hold one of these targets, a subtree above it, or a path below it. */
