@@ -17,7 +17,12 @@ export const contentSettings = {
     600_000,
     "How long one file may take to be parsed and compared with a schema. A file that takes longer is rejected.",
   ),
-  parsersMax: number(2, 1, 64, "How many processes of one replica parse files. They start when they are first needed."),
+  parsersMax: number(
+    2,
+    1,
+    64,
+    "How many processes of one replica parse files of any size. One more parses small files while those are busy. They start when they are first needed.",
+  ),
   parserHeapBytesMax: number(
     1024 * MiB,
     64 * MiB,

@@ -169,7 +169,7 @@ test("identities take turns at the parsers", async () => {
   const served: string[] = [];
   const { signal } = new AbortController();
   await Promise.all(
-    [..."aaaabbc"].map((identity) => parsers.use(async () => served.push(identity), { identity, signal })),
+    [..."aaaabbc"].map((identity) => parsers.use(async () => served.push(identity), { identity, signal }, false)),
   );
   assert.equal(served.join(""), "aabcaba");
 });

@@ -1,8 +1,10 @@
 import type { LRUCache } from "lru-cache";
 import { ContentRejectedError, type Violation } from "../../errors/index.js";
 import { allOf } from "../../model/async/each.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { ParserLimitError } from "./parser-process.js";
-import type { Asker, Parsers } from "./parsers.js";
+import { type Asker, type Parsers, SMALL_BYTES_MAX } from "./parsers.js";
+import { isPlainJson, PLAIN_BYTES_MAX } from "./plain-json.js";
 import { type Rule, syntaxOf } from "./rule.js";
 import { Scan } from "./scan.js";
 import { TextCheck } from "./text-check.js";
@@ -117,11 +119,12 @@ export class PathRules {
     const { parsers, results } = this.checkers;
     const key = `${hex(candidate.sha256)} ${syntax} ${rule.schema?.key}`;
     try {
-      let result = results.get(key);
+      let result = results.get(key) ?? (await this.checkPlain(rule, candidate));
       // Read only once a parser is free, so that contents which wait take no memory (I14).
       result ??= await parsers.use(
         async (parser) => (await parser.parse(await this.bytesOf(candidate), syntax, rule.schema)) ?? "passed",
         asker,
+        candidate.sizeBytes <= SMALL_BYTES_MAX,
       );
       if (candidate.isStable) results.set(key, result);
       if (result !== "passed") this.reject(rule, result);
@@ -129,6 +132,14 @@ export class PathRules {
       if (error instanceof ParserLimitError) this.reject(rule, error.violation);
       throw error;
     }
+  }
+
+  /** Accepts small JSON without a parser process, whose round trip would cost as much as the rest of a write. */
+  private async checkPlain({ format, schema }: Rule, candidate: ContentToCheck): Promise<"passed" | undefined> {
+    // The time that a schema takes is not bounded by the size of the content.
+    if (format !== "json" || schema || candidate.sizeBytes > PLAIN_BYTES_MAX) return undefined;
+    await yieldIfDue();
+    return isPlainJson(await this.bytesOf(candidate)) ? "passed" : undefined;
   }
 
   private async bytesOf({ read }: ContentToCheck): Promise<Uint8Array> {

@@ -110,7 +110,8 @@ export class Scan {
   }
 
   private detect(view: ContentView): Promise<Detected> {
-    return this.parsers.use((parser) => parser.detect(view), this.asker);
+    // A prefix is searched only for signatures, which is quick whatever the size of the file.
+    return this.parsers.use((parser) => parser.detect(view), this.asker, view.pieces.length === 1);
   }
 
   private checkType(type: string | undefined): void {

@@ -3,6 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { parseJson } from "../../../services/write/content-rules/parser/json.js";
+import { SMALL_BYTES_MAX } from "../../../services/write/content-rules/parsers.js";
 import { TextCheck } from "../../../services/write/content-rules/text-check.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { fc } from "../../support/properties.js";
@@ -172,13 +173,14 @@ test("a result is kept for the same content and checks, and for no others", asyn
 test("a check that does not end is stopped, and others are made beside it", async () => {
   const { verdict } = await openRules(cleanup, FILES, { parseMsMax: 3_000 });
   // Both processes have started before the order of answers counts.
-  await Promise.all([verdict("json", "1"), verdict("json", "2")]);
+  await Promise.all([verdict("yaml", "1"), verdict("yaml", "2")]);
   const endless = (count: number) => verdict("app.json", JSON.stringify({ slow: `${"a".repeat(count)}!` }));
   const first = endless(80);
-  assert.match(await Promise.race([first, verdict("json", "3")]), PASSED);
+  assert.match(await Promise.race([first, verdict("yaml", "3")]), PASSED);
   const second = endless(81);
-  await assert.rejects(verdict("json", "4", AbortSignal.timeout(20)), { name: "TimeoutError" });
-  const waiting = ["5", "6", "7"].map((text) => verdict("json", text));
+  const large = (text: string) => text.padEnd(SMALL_BYTES_MAX + 1);
+  await assert.rejects(verdict("yaml", large("4"), AbortSignal.timeout(20)), { name: "TimeoutError" });
+  const waiting = ["5", "6", "7"].map((text) => verdict("yaml", large(text)));
   for (const each of [first, second]) assert.match(await each, /^parseMsMax - .*3000 ms/);
   for (const each of waiting) assert.match(await each, PASSED);
 });
