@@ -144,6 +144,7 @@ function lineOf(event: AuditEvent): string {
     shellWord(method.slice(method.indexOf("/") + 1) || "-"),
     resultOf(event),
     event.dryRun && "dry run",
+    event.possibleRead && "possible read",
     shown.join(" "),
     pathCount > shown.length && `and ${pathCount - shown.length} more`,
     callCount > 1n && `${callCount} times`,

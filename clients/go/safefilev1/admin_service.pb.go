@@ -2188,7 +2188,8 @@ type ListAuditEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The volume. Empty means the replica's only volume.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
-	// Lists only events of this path and the paths below it. Empty means all.
+	// Lists only events of this path and the paths below it, and calls that read it as part of a tree, of a long list
+	// or of a deploy. See `AuditEvent.possible_read`. Empty means all.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Lists only events of this caller. Empty means all.
 	Identity string `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
@@ -2344,7 +2345,11 @@ type AuditEvent struct {
 	// The lock that the call acquired, named or acted under. Empty when there was none.
 	LockId string `protobuf:"bytes,21,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	// True when the call asked only for a check or a preview, by `validate_only` or `dry_run`.
-	DryRun        bool `protobuf:"varint,22,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,22,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// True when the call may have read or copied the `path` of the search, but the trail cannot tell. The call named a
+	// tree around it, or more paths than its entry holds, or the same file in a deploy. Replicas up to 0.6.0 omit such
+	// events. False in a search without `path`.
+	PossibleRead  bool `protobuf:"varint,23,opt,name=possible_read,json=possibleRead,proto3" json:"possible_read,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2529,6 +2534,13 @@ func (x *AuditEvent) GetLockId() string {
 func (x *AuditEvent) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *AuditEvent) GetPossibleRead() bool {
+	if x != nil {
+		return x.PossibleRead
 	}
 	return false
 }
@@ -3106,7 +3118,7 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\bend_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1b\n" +
 	"\tpage_size\x18\a \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\b \x01(\tR\tpageToken\"\x93\x05\n" +
+	"page_token\x18\b \x01(\tR\tpageToken\"\xb8\x05\n" +
 	"\n" +
 	"AuditEvent\x12\x19\n" +
 	"\bevent_id\x18\x01 \x01(\tR\aeventId\x129\n" +
@@ -3135,7 +3147,8 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\trecovered\x18\x13 \x01(\bR\trecovered\x12\x1a\n" +
 	"\breplayed\x18\x14 \x01(\bR\breplayed\x12\x17\n" +
 	"\alock_id\x18\x15 \x01(\tR\x06lockId\x12\x17\n" +
-	"\adry_run\x18\x16 \x01(\bR\x06dryRun\"\xb5\x01\n" +
+	"\adry_run\x18\x16 \x01(\bR\x06dryRun\x12#\n" +
+	"\rpossible_read\x18\x17 \x01(\bR\fpossibleRead\"\xb5\x01\n" +
 	"\x17ListAuditEventsResponse\x12/\n" +
 	"\x06events\x18\x01 \x03(\v2\x17.safefile.v1.AuditEventR\x06events\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12#\n" +

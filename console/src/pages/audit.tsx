@@ -53,9 +53,10 @@ export function Audit({ args: { path = "", id: identity = "" } }: { args: Argume
               rows={pages.flatMap((page) => page.events)}
               keyOf={(event) => event.eventId}
               columns={{
-                Call: ({ method, note, callCount }) => (
+                Call: ({ method, note, callCount, possibleRead }) => (
                   <div>
                     <strong>{nameOf(method)}</strong> {callCount > 1 && `× ${count(callCount)}`}
+                    {possibleRead && <Badge>Possible read</Badge>}
                     <small>{visible(note)}</small>
                   </div>
                 ),

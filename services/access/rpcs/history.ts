@@ -1,4 +1,4 @@
-import { at } from "./needs.js";
+import { type At, at } from "./needs.js";
 import type { RpcRow } from "./row.js";
 
 export const HISTORY_RPCS = {
@@ -30,6 +30,7 @@ export const HISTORY_RPCS = {
     quotas: ["calls", "reads"],
     traffic: "transfer",
     audit: "read",
+    reads: { extent: "files" },
     isInConsole: true,
     servedWhile: "recovering",
     task: undefined,
@@ -63,6 +64,7 @@ export const HISTORY_RPCS = {
     quotas: ["calls", "scans"],
     traffic: "transfer",
     audit: "read",
+    reads: { extent: "trees", trees: ({ path, patch }: At & { readonly patch: boolean }) => (patch ? [path] : []) },
     isInConsole: true,
     servedWhile: "recovering",
     task: "survey of a tree",

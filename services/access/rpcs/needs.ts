@@ -117,6 +117,9 @@ const TREE_JOB_NEEDS: Readonly<Record<number, (request: Merged) => Need[]>> = { 
 export const treeJob = (request: Merged & { readonly action: number }): Need[] =>
   (TREE_JOB_NEEDS[request.action] ?? move)(request).map((each) => ({ ...each, extent: "tree" }));
 
+export const copiedByJob = ({ path, action }: At & { readonly action: number }): string[] =>
+  TREE_JOB_NEEDS[action] === copyJob ? [path] : [];
+
 export interface Restored extends Between {
   readonly tree: boolean;
   readonly deleteExtra: boolean;

@@ -1,4 +1,4 @@
-import { type At, administer, at, CHANGE, importTree, need, nothing, restore } from "./needs.js";
+import { type At, administer, at, type Between, CHANGE, importTree, need, nothing, restore } from "./needs.js";
 import type { RpcRow } from "./row.js";
 
 export const RECOVERY_RPCS = {
@@ -30,6 +30,7 @@ export const RECOVERY_RPCS = {
     quotas: ["calls", "reads"],
     traffic: "transfer",
     audit: "read",
+    reads: { extent: "files" },
     isInConsole: false,
     servedWhile: "recovering",
     task: undefined,
@@ -44,6 +45,7 @@ export const RECOVERY_RPCS = {
     quotas: ["calls", "reads"],
     traffic: "diff",
     audit: "read",
+    reads: { extent: "files" },
     isInConsole: true,
     servedWhile: "recovering",
     task: undefined,
@@ -90,6 +92,7 @@ export const RECOVERY_RPCS = {
     quotas: ["calls"],
     traffic: "plain",
     audit: "change",
+    reads: { extent: "trees", trees: ({ path, targetPath }: Between) => (targetPath === "" ? [] : [path]) },
     note: ({ makeRoom }: { makeRoom: boolean }) => (makeRoom ? "make room" : undefined),
     isInConsole: true,
     servedWhile: "healthy",
@@ -252,6 +255,7 @@ export const RECOVERY_RPCS = {
     quotas: ["calls", "reads", "exports"],
     traffic: "transfer",
     audit: "read",
+    reads: { extent: "trees", trees: ({ path }: At) => [path] },
     isInConsole: false,
     servedWhile: "healthy",
     task: "transfer of a tree",

@@ -40,6 +40,15 @@ export type FieldUse = "own" | "position" | "filter";
  */
 export type DeployedUse = "follow" | "opt-in" | "entry" | "release" | "releases" | "warn" | "link" | "name" | "none";
 
+/** The contents that an RPC reaches: only those of the files that it names, or also those below a directory. */
+export type ContentRead<Request> =
+  | { readonly extent: "files" }
+  | {
+      readonly extent: "trees";
+      /** The directories below which this request reads contents. */
+      readonly trees: (request: Request) => readonly string[];
+    };
+
 /**
  * All that the service decides by the RPC of a call. The command compiles this folder too, so the names of quotas and
  * tasks are parameters, which api/grpc/rights.ts fills in.
@@ -76,6 +85,8 @@ export interface RpcRow<Request = never, Quota = string, Task = string> {
    * - `renewal`: a read that cannot disclose content.
    */
   readonly audit: "change" | "freeing" | "read" | "renewal";
+  /** Set if a call can return or copy the content of files. A search of the audit trail then finds it by them. */
+  readonly reads?: ContentRead<Request>;
   /** Describes the revision, snapshot or option that a request is about, for its audit entry. */
   readonly note?: (request: Request) => string | undefined;
   /** Whether the console's port offers it. */

@@ -1,4 +1,4 @@
-import { CHANGE, changeTree, firstOf, nothing, treeJob } from "./needs.js";
+import { CHANGE, changeTree, copiedByJob, firstOf, nothing, treeJob } from "./needs.js";
 import type { RpcRow } from "./row.js";
 
 export const TREE_RPCS = {
@@ -9,6 +9,8 @@ export const TREE_RPCS = {
     quotas: ["calls"],
     traffic: "transfer",
     audit: "change",
+    // The sources are spread over the stream, so the entry takes them from the change that commits.
+    reads: { extent: "trees", trees: () => [] },
     isInConsole: false,
     servedWhile: "healthy",
     task: "transfer of a tree",
@@ -21,6 +23,7 @@ export const TREE_RPCS = {
     quotas: ["calls"],
     traffic: "plain",
     audit: "change",
+    reads: { extent: "trees", trees: copiedByJob },
     isInConsole: false,
     servedWhile: "healthy",
     task: undefined,

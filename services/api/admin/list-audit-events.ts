@@ -2,9 +2,9 @@ import { hash } from "node:crypto";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { type AuditEvent, AuditEventSchema } from "#gen/admin_service_pb.js";
 import { isWithin } from "../../model/paths/path.js";
-import type { CallEntry } from "../../monitoring/audit/entry.js";
 import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
+import { pathMatchOf } from "../../monitoring/audit/path-match.js";
 import { shownName } from "../../volume/store/history-root.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { AnswerBudget } from "../grpc/answer-size.js";
@@ -46,11 +46,12 @@ export const listAuditEvents =
     for await (const recorded of callsBefore(catalog, last, startMs, damaged)) {
       signal.throwIfAborted();
       const { call } = recorded;
-      const matches =
-        (identity === "" || call.identity === identity) &&
-        (method === "" || call.method === method) &&
-        (path === "" || call.paths.some((each) => isWithin(each, path) || (namesTrees(call) && isWithin(path, each))));
-      const event = matches && toAuditEvent(volumeName, recorded, (each) => isWithin(each, path));
+      const isWanted = (identity === "" || call.identity === identity) && (method === "" || call.method === method);
+      const match = isWanted && (path === "" ? "named" : pathMatchOf(call, path));
+      const event =
+        match === "possible read"
+          ? { ...toAuditEvent(volumeName, recorded), possibleRead: true }
+          : match && toAuditEvent(volumeName, recorded, (each) => isWithin(each, path));
       if (events.length === size || ++searched > SEARCHED_MAX || (event && !budget.takes(AuditEventSchema, event))) {
         nextPageToken = toPageToken(`${filter} ${last.timeMs} ${last.chain} ${last.sequence}`);
         break;
@@ -91,6 +92,3 @@ function keyOf(token: string, filter: string): EntryKey | undefined {
   if (itsFilter !== filter) refuse("page_token", "belongs to a request with other fields");
   return { timeMs: Number(timeMs), chain, sequence: Number(sequence) };
 }
-
-/** Whether the entry lists subtrees instead of single paths, as that of a very large transaction does. */
-const namesTrees = ({ outcome, pathCount }: CallEntry): boolean => outcome === "COMMITTED" && pathCount !== undefined;

@@ -8,10 +8,18 @@ import {
   WatchRenewedError,
 } from "../../errors/index.js";
 import { recording } from "../../monitoring/audit/changes.js";
+import { enclosingTrees } from "../../monitoring/audit/enclosing-trees.js";
 import type { CallEntry } from "../../monitoring/audit/entry.js";
 import type { Trail } from "../../monitoring/audit/trail.js";
 import type { Submit } from "../../write/pipeline/submit.js";
-import { type AuditedRequest, pathsIn, readAudited, shortened, TEXT_LENGTH_MAX } from "./audited-request.js";
+import {
+  type AuditedRequest,
+  pathsIn,
+  readAudited,
+  shortened,
+  TEXT_LENGTH_MAX,
+  treesReadBy,
+} from "./audited-request.js";
 import type { Peer } from "./connection.js";
 import { hasManyChanges, isWatch, shortNameOf, worksWithoutVolume } from "./method-kind.js";
 import { ALL_RIGHTS, type Rights, rowOf } from "./rights.js";
@@ -152,7 +160,8 @@ export class AuditedCall {
     const mustBeRecorded = isAct && !worksWithoutVolume(this.method);
     const isFreeing = rowOf(this.method).audit === "freeing";
     if (mustBeRecorded && !isFreeing && trail.refusal) throw trail.refusal;
-    trail.record({ ...this.shortEntry(), begun: true });
+    const entry = this.shortEntry();
+    trail.record({ ...entry, readTrees: entry.readTrees && this.treesBeyond(entry), begun: true });
     if (!isAct) return undefined;
     return new Promise((resolve, reject) => {
       if (!mustBeRecorded) setTimeout(resolve, FLUSH_MS_MAX).unref();
@@ -182,6 +191,9 @@ export class AuditedCall {
     if (result?.replayed) this.repeats(result.operationId);
     if (this.request?.fields.dryRun) this.changesNothing();
     const entry = { ...this.shortEntry(), ...this.reported };
+    // A restore by a plan has its paths only in the answer.
+    const trees = restore?.request && treesReadBy(this.method, restore.request);
+    if (entry.readTrees) entry.readTrees = this.treesBeyond(entry, trees);
     entry.requestId ??= requestId;
     entry.lockId ??= lock?.lockId;
     // The caller tried to remove a lock or snapshot that is hidden from it, and was told that there was nothing to
@@ -221,6 +233,10 @@ export class AuditedCall {
     // `trail.failures` merely counts a caller's failures once there are many. So use it only for calls that had no
     // effect. A read that failed after authorization may already have sent content, and needs an entry of its own.
     const mayHaveRead = this.isAdmitted && this.isRead && !this.isAboutOwn;
+    const mayHaveCopied = !this.isRead && outcome !== "NOT_COMMITTED";
+    // Of a series of messages, only the first paths are known here.
+    if (entry.readTrees && (mayHaveRead || mayHaveCopied))
+      entry.readTrees = this.treesBeyond(entry, rowOf(this.method).series && [""]);
     if (this.hasBegun || mayHaveRead || outcome !== "NOT_COMMITTED") trail.record(entry);
     else trail.failures.add(entry, this.peer.host);
   }
@@ -240,10 +256,17 @@ export class AuditedCall {
       peer: this.peer.address || undefined,
       method: shortNameOf(this.method),
       paths: [...new Set(this.paths)],
+      readTrees: rowOf(this.method).reads && [],
       rule: this.rights.rules.join(",") || undefined,
       traceId: this.span.traceId,
       ...this.request?.fields,
     };
+  }
+
+  /** The subtrees that enclose what the call may have read beyond the paths of `entry`. */
+  private treesBeyond({ paths, pathCount }: CallEntry, trees = this.request?.trees ?? []): string[] {
+    const cutOff = pathCount === undefined ? [] : [...new Set(this.paths)].slice(paths.length);
+    return enclosingTrees([...trees, ...cutOff]);
   }
 
   private shortEntry(lengthsMax = PATH_LENGTHS_MAX): CallEntry {

@@ -24,6 +24,8 @@ interface Said {
 export interface AuditedRequest {
   readonly isAdministration: boolean;
   readonly isValidateOnly: boolean;
+  /** The directories below which the request reads contents. Undefined for an RPC that reads none. */
+  readonly trees: readonly string[] | undefined;
   readonly fields: Pick<CallEntry, "requestId" | "lockId" | "note" | "dryRun">;
 }
 
@@ -37,6 +39,11 @@ export const shortened = (text: string | undefined, lengthMax = TEXT_LENGTH_MAX)
 export const pathsIn = ({ path, targetPath, policies = [], removePaths = [] }: Said): string[] =>
   [path, targetPath, ...policies.map((policy) => policy.path), ...removePaths].flatMap((each) => each || []);
 
+export function treesReadBy(method: DescMethod, request: object): readonly string[] | undefined {
+  const { reads } = rowOf(method);
+  return reads && (reads.extent === "trees" ? reads.trees(request) : []);
+}
+
 export function readAudited(method: DescMethod, request: Said): AuditedRequest & { readonly paths: string[] } {
   const needs = rowOf(method).needs(request);
   const named = needs.flatMap(({ action, path }) => (action === "administer" ? [] : path));
@@ -46,6 +53,7 @@ export function readAudited(method: DescMethod, request: Said): AuditedRequest &
     paths: named.length > 0 ? named : pathsIn(request),
     isAdministration: needs[0]?.action === "administer",
     isValidateOnly: validateOnly,
+    trees: treesReadBy(method, request),
     fields: {
       requestId: shortened(requestId),
       lockId: shortened(lockId),

@@ -5,8 +5,10 @@
 import { SafeOperationError } from "../../errors/index.js";
 import { NAMED_CHANGES_MAX, PART_CHANGES_MAX } from "../../model/large-change.js";
 import { isWithin } from "../../model/paths/path.js";
+import { shownOf } from "../../model/paths/release.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Submission, Submit } from "../../write/pipeline/submit.js";
+import { enclosingTrees } from "./enclosing-trees.js";
 import type { CallEntry } from "./entry.js";
 import type { Trail } from "./trail.js";
 
@@ -53,6 +55,17 @@ function sourcesOf({ intents, large }: Submission, countMax: number): string[] {
   return [...sources];
 }
 
+/** The sources of copies that a search does not find by the `listed` paths: directories, releases, and the rest. */
+function* unlistedSourcesOf({ intents, large }: Submission, listed: readonly string[]): Generator<string> {
+  for (const whole of large?.wholes ?? []) if (whole.action === "copy") yield whole.path;
+  let known: ReadonlySet<string> | undefined;
+  for (const { source } of large?.intents ?? intents) {
+    if (!source || !("path" in source)) continue;
+    known ??= new Set(listed);
+    if (!known.has(source.path) || shownOf(source.path)) yield source.path;
+  }
+}
+
 /**
  * Wraps `submit`, so that each committed change gets one audit entry, even if its RPC is cancelled or fails afterwards.
  * `onCommit` supplies the fields that the journal record lacks, such as the RPC's name.
@@ -73,15 +86,14 @@ export const recording =
       if (record && !replayed) {
         const { identity, operation, requestId, traceId } = record;
         const call = onCommit(wanted);
+        const sources = sourcesOf(wanted, named ? NAMED_CHANGES_MAX : PART_CHANGES_MAX);
+        const listed = pathsOf(record, [...call.paths, ...sources], named);
         trail.record({
           kind: "call",
           ...call,
           identity,
-          ...pathsOf(
-            record,
-            [...call.paths, ...sourcesOf(wanted, named ? NAMED_CHANGES_MAX : PART_CHANGES_MAX)],
-            named,
-          ),
+          ...listed,
+          readTrees: call.readTrees && enclosingTrees(unlistedSourcesOf(wanted, listed.paths)),
           operation,
           requestId,
           traceId,

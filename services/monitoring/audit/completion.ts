@@ -210,10 +210,14 @@ export class Completion {
 function missingOf(record: OperationRecord, named?: readonly PathChange[]): Missing {
   const { operation, identity, requestId, traceId, timeMs, changes, large } = record;
   const { path = "" as FilePath, revision = 0 } = changes[0] ?? {};
+  // The journal does not store the source of a copy, so that may have been any file.
+  const mayHaveCopied =
+    (large && !named) || (named ?? changes).some(({ kind }) => kind === "COPY" || kind === "RESTORE");
   const about = {
     identity,
     method: large ? "TreeService/ChangeTree" : methodOf(changes),
     ...pathsOf(record, [], named),
+    readTrees: mayHaveCopied ? [""] : [],
   };
   const ids = { operation, requestId, traceId };
   return { path, revision, timeMs, entry: { kind: "call", ...about, ...ids, outcome: "COMMITTED", recovered: true } };

@@ -25,7 +25,11 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
   const { trail, aborting, log, archives } = options;
   const { volume, clientLocks } = engine;
   const submit = trail
-    ? recording(trail, engine.submit, ({ isImport = false }) => ({ method: methodOf(isImport), paths: [] }))
+    ? recording(trail, engine.submit, ({ isImport = false }) => ({
+        method: methodOf(isImport),
+        paths: [],
+        readTrees: [],
+      }))
     : engine.submit;
   const auditDrops = async (
     { id, traceId, request: { identity } }: RestoreJob,

@@ -22,7 +22,9 @@ export function buildTreeJobs(
   return new TreeJobs({
     ...engine,
     jobs: new JobStore(engine.volume, TREE_JOBS),
-    submit: trail ? recording(trail, engine.submit, () => ({ method: METHOD, paths: [] })) : engine.submit,
+    submit: trail
+      ? recording(trail, engine.submit, () => ({ method: METHOD, paths: [], readTrees: [] }))
+      : engine.submit,
     rights: jobRights(options, () => ({ method: METHOD })),
     limits,
     aborting,

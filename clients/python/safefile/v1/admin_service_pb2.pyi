@@ -423,7 +423,7 @@ class ListAuditEventsRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., identity: _Optional[str] = ..., method: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class AuditEvent(_message.Message):
-    __slots__ = ("event_id", "event_time", "identity", "peer", "method", "volume", "paths", "path_count", "operation_id", "request_id", "trace_id", "code", "reason", "outcome", "note", "rule", "call_count", "begun", "recovered", "replayed", "lock_id", "dry_run")
+    __slots__ = ("event_id", "event_time", "identity", "peer", "method", "volume", "paths", "path_count", "operation_id", "request_id", "trace_id", "code", "reason", "outcome", "note", "rule", "call_count", "begun", "recovered", "replayed", "lock_id", "dry_run", "possible_read")
     EVENT_ID_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIME_FIELD_NUMBER: _ClassVar[int]
     IDENTITY_FIELD_NUMBER: _ClassVar[int]
@@ -446,6 +446,7 @@ class AuditEvent(_message.Message):
     REPLAYED_FIELD_NUMBER: _ClassVar[int]
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    POSSIBLE_READ_FIELD_NUMBER: _ClassVar[int]
     event_id: str
     event_time: _timestamp_pb2.Timestamp
     identity: str
@@ -468,7 +469,8 @@ class AuditEvent(_message.Message):
     replayed: bool
     lock_id: str
     dry_run: bool
-    def __init__(self, event_id: _Optional[str] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., peer: _Optional[str] = ..., method: _Optional[str] = ..., volume: _Optional[str] = ..., paths: _Optional[_Iterable[str]] = ..., path_count: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., code: _Optional[int] = ..., reason: _Optional[_Union[_errors_pb2.ErrorReason, str]] = ..., outcome: _Optional[_Union[_common_pb2.Outcome, str]] = ..., note: _Optional[str] = ..., rule: _Optional[str] = ..., call_count: _Optional[int] = ..., begun: _Optional[bool] = ..., recovered: _Optional[bool] = ..., replayed: _Optional[bool] = ..., lock_id: _Optional[str] = ..., dry_run: _Optional[bool] = ...) -> None: ...
+    possible_read: bool
+    def __init__(self, event_id: _Optional[str] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., peer: _Optional[str] = ..., method: _Optional[str] = ..., volume: _Optional[str] = ..., paths: _Optional[_Iterable[str]] = ..., path_count: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., code: _Optional[int] = ..., reason: _Optional[_Union[_errors_pb2.ErrorReason, str]] = ..., outcome: _Optional[_Union[_common_pb2.Outcome, str]] = ..., note: _Optional[str] = ..., rule: _Optional[str] = ..., call_count: _Optional[int] = ..., begun: _Optional[bool] = ..., recovered: _Optional[bool] = ..., replayed: _Optional[bool] = ..., lock_id: _Optional[str] = ..., dry_run: _Optional[bool] = ..., possible_read: _Optional[bool] = ...) -> None: ...
 
 class ListAuditEventsResponse(_message.Message):
     __slots__ = ("events", "next_page_token", "damaged_files", "recording")

@@ -1547,7 +1547,8 @@ pub struct ListAuditEventsRequest {
     /// The volume. Empty means the replica's only volume.
     #[prost(string, tag="1")]
     pub volume: ::prost::alloc::string::String,
-    /// Lists only events of this path and the paths below it. Empty means all.
+    /// Lists only events of this path and the paths below it, and calls that read it as part of a tree, of a long list
+    /// or of a deploy. See `AuditEvent.possible_read`. Empty means all.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
     /// Lists only events of this caller. Empty means all.
@@ -1644,6 +1645,11 @@ pub struct AuditEvent {
     /// True when the call asked only for a check or a preview, by `validate_only` or `dry_run`.
     #[prost(bool, tag="22")]
     pub dry_run: bool,
+    /// True when the call may have read or copied the `path` of the search, but the trail cannot tell. The call named a
+    /// tree around it, or more paths than its entry holds, or the same file in a deploy. Replicas up to 0.6.0 omit such
+    /// events. False in a search without `path`.
+    #[prost(bool, tag="23")]
+    pub possible_read: bool,
 }
 /// One page of audit events.
 #[derive(Clone, PartialEq, ::prost::Message)]
