@@ -3,6 +3,7 @@
  * where on some machines only root may write. So a test that starts it keeps root.
  */
 
+import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { globSync, rmSync } from "node:fs";
@@ -46,8 +47,23 @@ export interface S3Server {
   urlOf(prefix: string, endpoint?: string): string;
 }
 
+/** Its parts take their ports one after the other, over seconds. Another process may get one of them first. */
+const START_ATTEMPTS_MAX = 4;
+const START_MS_MAX = 60_000;
+const REQUEST_MS_MAX = 20_000;
+
 export async function startS3(cleanup: Cleanup): Promise<S3Server> {
   Object.assign(process.env, S3_ENV);
+  for (let attempt = 1; ; attempt++)
+    try {
+      return await startOnce(cleanup);
+    } catch (error) {
+      if (attempt === START_ATTEMPTS_MAX) throw error;
+      console.warn(error);
+    }
+}
+
+async function startOnce(cleanup: Cleanup): Promise<S3Server> {
   const directory = await tempDir(cleanup);
   const userOf = (name: string, keys: typeof KEYS, actions: string[]) => ({
     ...{ name, actions },
@@ -74,11 +90,12 @@ export async function startS3(cleanup: Cleanup): Promise<S3Server> {
     log = (log + chunk).slice(-4096);
   });
   const exited = once(child, "exit");
-  cleanup.defer(async () => {
+  const end = async () => {
     child.kill("SIGKILL");
     await exited;
     for (const socket of globSync(`/tmp/seaweedfs-*-{${ports}}.sock`)) rmSync(socket, { force: true });
-  });
+  };
+  cleanup.defer(end);
   const endpoint = `http://127.0.0.1:${ports[0]}`;
   const client = new S3Client({
     endpoint,
@@ -88,11 +105,20 @@ export async function startS3(cleanup: Cleanup): Promise<S3Server> {
     maxAttempts: 1,
   });
   cleanup.defer(() => client.destroy());
-  await eventually(async () => {
-    await client.send(new CreateBucketCommand({ Bucket: BUCKET })).catch((error: Error) => {
-      if (!error.name.startsWith("BucketAlready")) throw error;
-    });
-    await client.send(new PutObjectCommand({ Bucket: BUCKET, Key: "ready", Body: Buffer.alloc(4096) }));
-  }).catch((cause: unknown) => Promise.reject(new Error(`SeaweedFS has not started:\n${log}`, { cause })));
+  try {
+    await eventually(async () => {
+      if (child.exitCode !== null) return;
+      // A request that arrives between the starts of two parts may never get an answer.
+      const options = { abortSignal: AbortSignal.timeout(REQUEST_MS_MAX) };
+      await client.send(new CreateBucketCommand({ Bucket: BUCKET }), options).catch((error: Error) => {
+        if (!error.name.startsWith("BucketAlready")) throw error;
+      });
+      await client.send(new PutObjectCommand({ Bucket: BUCKET, Key: "ready", Body: Buffer.alloc(4096) }), options);
+    }, START_MS_MAX);
+    assert.equal(child.exitCode, null);
+  } catch (cause) {
+    await end();
+    throw new Error(`SeaweedFS has not started:\n${log}`, { cause });
+  }
   return { endpoint, env: S3_ENV, client, urlOf: (prefix, at = endpoint) => `s3://${BUCKET}/${prefix}?endpoint=${at}` };
 }
