@@ -81,10 +81,13 @@ async function waitingJob(t: TestContext, build: Build) {
     labels: {},
     priority: 0,
   };
+  const asked = t.mock.method(core.leases, "acquire");
   const { job } = await jobs.start({ request, asked: {}, requestId: "", traceId: "", groups: [] }, OWN_WORK);
   const status = async () => (await jobs.find(job.id, () => true)).status;
-  // A tree job counts only under its lease.
-  if (build !== KINDS["tree job"]) await until(PATIENCE, async () => !(await status()).progress.counting);
+  // A step that has not reached the lease yet would meet the full volume first, and fail.
+  const isWaiting = async () =>
+    build === KINDS.capture ? !(await status()).progress.counting : asked.mock.callCount() > 0;
+  assert.ok(await until(PATIENCE, isWaiting));
   return { root: world.root, quota, replica, core, jobs, drain, job, status };
 }
 
