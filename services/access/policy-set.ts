@@ -52,6 +52,7 @@ export class Policies {
   /** The paths that rules name, grouped by their Unicode-normalized form. */
   private forms = new Map<string, string[]>();
   private namesEscapes = false;
+  private digest = "";
   private namesKnown = new WeakMap<Caller, readonly [identity: string, ...groups: string[]]>();
 
   /** Incremented on each reload, so that long-running calls know when to recheck their rights. */
@@ -77,6 +78,7 @@ export class Policies {
     for (const path of rules.paths) forms.set(comparable(path), [...(forms.get(comparable(path)) ?? []), path]);
     this.forms = forms;
     this.namesEscapes = [...rules.paths].some(hasEscapes);
+    this.digest = hash("sha256", JSON.stringify(rules.texts));
     this.version += 1;
     this.kept.clear();
     this.namesKnown = new WeakMap();
@@ -101,6 +103,11 @@ export class Policies {
       ...identities.map((identity) => ({ identity: identity === ANONYMOUS ? "" : identity, groups: [] })),
       ...[...this.rules.groups].sort().map((group) => ({ identity: ANYBODY, groups: [group] })),
     ];
+  }
+
+  /** Names all that the decisions for `caller` depend on, apart from labels. */
+  digestFor(caller: Caller): string {
+    return hash("sha256", JSON.stringify([this.digest, this.namesOf(caller)]));
   }
 
   /** Whether `caller` may do `action` to `path`, or to the volume when that is "". */

@@ -258,6 +258,17 @@ export const PLANTS: readonly Plant[] = [
     says: /has the total|NOT linearizable/,
   },
   {
+    name: "ReadFiles joins a read that is already under way",
+    file: "services/read/query/state/shared-reads.js",
+    text: "const answer = lane.next.add(request, signal);",
+    planted: `if (known?.last) return await known.last.then((held) => ({ ...held, memory: held.memory.hold() }));
+        const answer = lane.next.add(request, signal);
+        lane.last = answer;
+        answer.catch(() => undefined).then(() => (lane.last = undefined));`,
+    suite: "transfers",
+    says: /NOT linearizable/,
+  },
+  {
     name: "a checkpoint is written before the names that it covers are durable",
     file: "services/storage/checkpoint/checkpointer.js",
     text: "await this.checkpoints.syncNames();",

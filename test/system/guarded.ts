@@ -42,7 +42,7 @@ export class Guarded {
   private constructor(
     private readonly cleanup: Cleanup,
     readonly volume: string,
-    private readonly redis: Redis,
+    readonly redis: Redis,
     private readonly config: { readonly identityFile: string; readonly policyFile: string },
   ) {}
 

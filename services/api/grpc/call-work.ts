@@ -24,7 +24,7 @@ export async function countingWork(call: OpenCall, handler: () => Promise<void>)
 /** Counts the entries and the content of a message. They lie in its own fields, or in those of its `part`. */
 export function unitsOf(message: object | undefined): number {
   if (!message) return 0;
-  if (message instanceof Encoded) return MESSAGE_UNITS + message.entries + message.contentBytes / BYTES_PER_UNIT;
+  if (message instanceof Encoded) return MESSAGE_UNITS + message.entryCount + message.contentBytes / BYTES_PER_UNIT;
   const { part } = message as { part?: { value?: unknown } };
   let units = MESSAGE_UNITS;
   for (const field of Object.values(part?.value instanceof Object ? part.value : message))

@@ -7,6 +7,7 @@ import { Turns } from "../../access/turns.js";
 import { CallerLimitError } from "../../errors/index.js";
 import { forEachInSlices } from "../../model/async/event-loop.js";
 import { CallerTally } from "../../model/tally.js";
+import { Encoded } from "./frames.js";
 import { hasManyChanges } from "./method-kind.js";
 import { rowOf } from "./rights.js";
 import { mayBeProbe } from "./upload-probe.js";
@@ -103,7 +104,8 @@ export class CallerLimits {
     const pace = async (message: object, signal: AbortSignal): Promise<void> => {
       await calls?.pace(key, writesIn(message), signal);
       let amount = 0;
-      await forEachInSlices(contentPartsIn(message), (each) => (amount += contentBytesOf(each)));
+      if (message instanceof Encoded) amount = message.contentBytes;
+      else await forEachInSlices(contentPartsIn(message), (each) => (amount += contentBytesOf(each)));
       if (amount > 0) await this.bytes?.pace(key, amount, signal);
       // Count an empty chunk as a call. Otherwise a flood of empty chunks would escape both the byte and the call
       // limit.

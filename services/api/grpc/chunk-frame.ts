@@ -1,7 +1,7 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { type ContentChunk, ContentChunkSchema } from "#gen/common_pb.js";
-import type { EncodedMessage } from "./frames.js";
+import { Encoded, type EncodedMessage } from "./frames.js";
 
 /** A message of a download, reduced to the field that may have a chunk. */
 interface Part {
@@ -18,9 +18,10 @@ const CRC32C = crc32c.number;
  * encoded by hand: the library would copy their data into a buffer that grows by doubling.
  */
 export function encoderOf(schema: DescMessage): (message: object) => EncodedMessage {
-  const encode = (message: object): EncodedMessage => [
-    toBinary(schema, create(schema, message as MessageInitShape<DescMessage>)),
-  ];
+  const encode = (message: object): EncodedMessage =>
+    message instanceof Encoded
+      ? message.pieces
+      : [toBinary(schema, create(schema, message as MessageInitShape<DescMessage>))];
   const chunk = schema.fields.find((field) => field.message === ContentChunkSchema && field.oneof?.name === "part");
   if (!chunk) return encode;
   return (message) => {

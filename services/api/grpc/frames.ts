@@ -3,10 +3,13 @@ export type EncodedMessage = readonly Uint8Array[];
 
 /** A message that a handler has encoded itself, because it goes to many callers. */
 export class Encoded {
+  /** This lets a handler return it in the place of any message. */
+  declare readonly $typeName?: never;
+
   constructor(
     readonly pieces: EncodedMessage,
     /** What the message counts against the limits and the work of each caller. */
-    readonly entries: number,
+    readonly entryCount: number,
     readonly contentBytes: number,
   ) {}
 }

@@ -127,6 +127,16 @@ export class Rights {
     return [""];
   }
 
+  /** The paths that rules name. Only at these can rights differ from those around them. */
+  get namedPaths(): readonly string[] {
+    return [];
+  }
+
+  /** Callers with the same digest have the same rights, at any replica. */
+  get rulesDigest(): string {
+    return "";
+  }
+
   /** Whether the caller may see that snapshots of `tree` exist. */
   mayKnowSnapshots(_tree: string): boolean {
     return true;
@@ -293,6 +303,14 @@ export class CallerRights extends Rights {
       if (found.length < count && !found.some((above) => isWithin(path, above)) && this.mayRead(path)) found.push(path);
     });
     return found;
+  }
+
+  override get namedPaths(): readonly string[] {
+    return this.policies.paths;
+  }
+
+  override get rulesDigest(): string {
+    return this.policies.digestFor(this.caller);
   }
 
   override mayKnowSnapshots(tree: string): boolean {

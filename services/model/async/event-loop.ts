@@ -87,8 +87,9 @@ class Slices {
       this.open(nowMs, Math.min(SLICE_MS_MAX, Math.max(SLICE_MS, sharedMs)));
       this.resumed = { turn: this.slice.turn };
       // A short slice may be over by now, and each turn must make progress.
-    } else if (this.isDue()) return this.resumeLater();
-    this.waiting.shift()?.();
+      this.waiting.shift()?.();
+    } else if (this.isDue()) this.resumeLater();
+    else this.waiting.shift()?.();
   };
 }
 

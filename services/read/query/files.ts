@@ -1,3 +1,4 @@
+import { heavyReads } from "../../access/heavy-reads.js";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/async/each.js";
 import {
@@ -64,14 +65,15 @@ export const isAsDescribed = (stat: Stat | undefined, info: FileInfo): boolean =
 
 type OnNewest = (info: FileInfo, stat: Stat) => void;
 
-/** Calls `describe` for as many of the paths at a time as one survey takes. */
+/** Calls `describe` for as many of the paths at a time as one survey takes. A call's read queues for each survey. */
 export async function inSurveys(
   paths: readonly FilePath[],
   describe: (some: readonly FilePath[]) => Promise<(FileInfo | undefined)[]>,
 ): Promise<(FileInfo | undefined)[]> {
   const parts = Array.from({ length: Math.ceil(paths.length / SURVEY_PATHS) }, (): (FileInfo | undefined)[] => []);
   await eachOf(parts.keys(), SURVEY_PARALLEL, async (at) => {
-    parts[at] = await describe(paths.slice(at * SURVEY_PATHS, (at + 1) * SURVEY_PATHS));
+    const some = paths.slice(at * SURVEY_PATHS, (at + 1) * SURVEY_PATHS);
+    parts[at] = await heavyReads.run(paths.length, () => describe(some));
   });
   return parts.flat();
 }
@@ -119,8 +121,9 @@ export class Files {
   }
 
   /** Like `peek` for each path, in batches that need few round trips to the I/O thread. */
-  peekAll(paths: readonly FilePath[]): Promise<(FileInfo | undefined)[]> {
+  peekAll(paths: readonly FilePath[], signal?: AbortSignal): Promise<(FileInfo | undefined)[]> {
     return inSurveys(paths, async (some) => {
+      signal?.throwIfAborted();
       const locations = some.map((path) => this.batons.locationOf(path));
       return this.peekSurveyed(some, locations, await this.volume.survey?.(some, locations.map(batonDirectory)));
     });

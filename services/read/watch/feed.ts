@@ -7,7 +7,7 @@ import {
   type LogEntry,
   sameLog,
 } from "../../index/redis/changes.js";
-import type { Emitter } from "../../model/async/emitter.js";
+import { Emitter } from "../../model/async/emitter.js";
 import { waitFor } from "../../model/async/waiting.js";
 
 /** Receives changes from the feed. Its methods must not block, since the feed serves all watches of the replica. */
@@ -45,6 +45,8 @@ const SHARE_MIN = 32;
  * When the last listener has left, the feed is idle again.
  */
 export class Feed {
+  /** Emits each page with the position before it. A subscriber does not keep the feed running. */
+  readonly heard = new Emitter<[after: FeedPosition, page: ChangesPage]>();
   private readonly listeners = new Set<FeedListener>();
   private position: FeedPosition | undefined;
   private begun = Promise.withResolvers<void>();
@@ -101,9 +103,11 @@ export class Feed {
   }
 
   private async poll(tail: Pick<ChangesTail, "end" | "after">): Promise<void> {
-    const page = this.position && (await tail.after(this.position, PAGE_MAX, WAIT_MS));
-    if (page) this.notify(page);
-    else await this.begin(tail);
+    const after = this.position;
+    const page = after && (await tail.after(after, PAGE_MAX, WAIT_MS));
+    if (!page) return await this.begin(tail);
+    this.heard.emit(after, page);
+    this.notify(page);
   }
 
   private notify(page: ChangesPage): void {

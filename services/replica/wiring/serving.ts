@@ -27,6 +27,7 @@ import { type Audit, buildAudit } from "../../monitoring/audit/audit.js";
 import { MoveEndFinder } from "../../read/query/move-ends.js";
 import { RecentChanges } from "../../read/query/state/recent-changes.js";
 import { States } from "../../read/query/state/states.js";
+import { TreeLogs } from "../../read/query/state/tree-logs.js";
 import { Trees } from "../../read/query/tree.js";
 import { ChangeChains } from "../../read/watch/chains.js";
 import { Feed } from "../../read/watch/feed.js";
@@ -106,7 +107,10 @@ export function serve(
   const onWatchError = (error: unknown): void => log.warn({ error: String(error) }, "watches of files");
   const chains = new ChangeChains(revisions, heads, journals.packed);
   const caughtUp = (signal: AbortSignal): Promise<void> => engine.announcer.caughtUp(signal);
-  const watches = new Watches(new Feed(index, onWatchError), index.changes, chains, config, onWatchError, caughtUp);
+  const feed = new Feed(index, onWatchError);
+  const treeLogs = new TreeLogs();
+  feed.heard.subscribe((after, page) => treeLogs.hear(after, page));
+  const watches = new Watches(feed, index.changes, chains, config, onWatchError, caughtUp);
   const onBroken = (broken: Broken, traceId: string): Promise<void> => {
     const { line, outcome, reason, requestId } = broken;
     const { id: lock, targets } = line.entry;
@@ -140,6 +144,7 @@ export function serve(
     states: new States({
       ...engine,
       recent: new RecentChanges(engine.volume, journals, engine.checkpoints, config.recordBytesMax),
+      treeLogs,
       log: index.changes,
       caughtUp,
       largeClaims: () => engine.archive.manifests.known.manifest.claims ?? [],

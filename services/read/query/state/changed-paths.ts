@@ -1,6 +1,6 @@
 import { IndexUnavailableError } from "../../../errors/index.js";
 import { type FeedPosition, sameLog } from "../../../index/redis/changes.js";
-import { ancestorsOf, type FilePath } from "../../../model/paths/path.js";
+import { ancestorsOf, type FilePath, isWithin } from "../../../model/paths/path.js";
 import type { StateDependencies } from "./dependencies.js";
 import { ENTRIES_MAX } from "./entries.js";
 import type { StateScope } from "./scope.js";
@@ -10,8 +10,9 @@ const PAGE_MAX = 1_000;
 const CHANGES_MAX = 100_000;
 
 /**
- * The paths of a tree that may have changed since the log of changes ended at `since`, with their directories. Returns
- * undefined if that is not certain, or if a capture has ended meanwhile (see `CaptureMarker`).
+ * For each of `positions`, which lie in one log of changes: the paths of a tree that may have changed since that log
+ * ended there, with their directories. The result is by sequence, and the last set includes all others. It lacks a
+ * position if that is not certain, or if a capture has ended meanwhile (see `CaptureMarker`).
  *
  * A commit reaches the log late. Until then its record lies past its journal's watermark, or its claim is in the
  * manifest. Those are read before the log, so that no change can move from one to the other unseen.
@@ -19,45 +20,86 @@ const CHANGES_MAX = 100_000;
 export async function changedPaths(
   on: StateDependencies,
   scope: StateScope,
-  since: FeedPosition,
-): Promise<Set<FilePath> | undefined> {
-  const changed = new Set<FilePath>();
-  let count = 0;
+  positions: readonly FeedPosition[],
+): Promise<Map<number, Set<FilePath>>> {
+  const found = new Map<number, Set<FilePath>>();
+  if (positions.length === 0) return found;
+  const changed = new ChangedPaths(scope);
   try {
-    for await (const paths of changesAfter(on, scope, since)) {
-      if (!paths) return undefined;
-      for (const path of paths)
-        if (!changed.has(path) && scope.shows(path))
-          for (const each of [path, ...ancestorsOf(path).filter((above) => above !== scope.tree)])
-            if (scope.shows(each)) changed.add(each);
-      count += paths.length;
-      if (count > CHANGES_MAX || changed.size > ENTRIES_MAX / 2) return undefined;
+    if (!(await changed.addAll(unlogged(on, scope)))) return found;
+    const end = await on.log.end();
+    if (!end || !positions.every((each) => sameLog(each, end) && each.sequence <= end.sequence)) return found;
+    let until = end.sequence;
+    for (const sequence of new Set(positions.map((each) => each.sequence).sort((one, other) => other - one))) {
+      if (!(await changed.addAll(logged(on, scope, { ...end, sequence }, until)))) break;
+      found.set(sequence, new Set(changed.paths));
+      until = sequence;
     }
   } catch (error) {
-    if (error instanceof IndexUnavailableError) return undefined;
-    throw error;
+    if (!(error instanceof IndexUnavailableError)) throw error;
   }
-  return changed;
+  return found;
 }
 
-/** Yields undefined where changes are missing. */
-async function* changesAfter(
-  on: StateDependencies,
-  scope: StateScope,
-  since: FeedPosition,
-): AsyncGenerator<FilePath[] | undefined, void, void> {
-  const { log, recent, journals } = on;
-  yield* recent.after(await log.watermarks());
+class ChangedPaths {
+  readonly paths: Set<FilePath>;
+  private readonly borders: ReadonlySet<FilePath>;
+  private count = 0;
+
+  constructor(private readonly scope: StateScope) {
+    this.borders = scope.borders;
+    this.paths = new Set(this.borders);
+  }
+
+  /** Returns false if changes are missing, or if there are too many for a delta. */
+  async addAll(batches: AsyncIterable<FilePath[] | undefined>): Promise<boolean> {
+    for await (const paths of batches) {
+      if (!paths?.every((path) => this.add(path))) return false;
+      this.count += paths.length;
+      if (this.count > CHANGES_MAX || this.paths.size > ENTRIES_MAX / 2) return false;
+    }
+    return true;
+  }
+
+  private add(path: FilePath): boolean {
+    const { scope, paths, borders } = this;
+    if (paths.has(path) || !isWithin(path, scope.tree ?? "")) return true;
+    const above = ancestorsOf(path).filter((each) => each !== scope.tree && scope.shows(each));
+    if (!scope.shows(path)) return above.every((each) => borders.has(each));
+    for (const each of [path, ...above]) paths.add(each);
+    return true;
+  }
+}
+
+async function* unlogged(on: StateDependencies, scope: StateScope): AsyncGenerator<FilePath[], void, void> {
+  yield* on.recent.after(await on.log.watermarks());
   for (const { operation, trees, state } of on.largeClaims())
     if ((state === "committed" || state === "published") && scope.meets(trees))
-      for await (const { changes } of journals.packed.partsOf(operation)) yield changes.map(({ path }) => path);
-  const end = await log.end();
-  if (!end || !sameLog(since, end) || since.sequence > end.sequence) return yield undefined;
-  for (let at = since; at.sequence < end.sequence; ) {
-    const page = await log.after(at, PAGE_MAX);
-    if (!page || page.missed || page.position.sequence === at.sequence) return yield undefined;
+      for await (const { changes } of on.journals.packed.partsOf(operation)) yield changes.map(({ path }) => path);
+}
+
+/** Yields at least the changes after `since` and up to `until`, and undefined where changes are missing. */
+async function* logged(
+  { log, treeLogs }: StateDependencies,
+  scope: StateScope,
+  since: FeedPosition,
+  until: number,
+): AsyncGenerator<FilePath[] | undefined, void, void> {
+  for (let at = since.sequence; at < until; ) {
+    const kept = treeLogs.of(scope.tree ?? "", since);
+    if (kept && kept.from <= at && at < kept.until) {
+      if (scope.meets(kept.captures.flatMap(({ tree, sequence }) => (sequence > at ? tree : []))))
+        return yield undefined;
+      const paths = [...kept.paths].flatMap(([path, sequence]) => (sequence > at ? path : []));
+      at = kept.until;
+      yield paths;
+      continue;
+    }
+    const missing = Math.min(until, kept && kept.from > at ? kept.from : until) - at;
+    const page = missing <= CHANGES_MAX && (await log.after({ ...since, sequence: at }, Math.min(PAGE_MAX, missing)));
+    if (!page || page.missed || page.position.sequence === at) return yield undefined;
     if (scope.meets(page.captures.map(({ tree }) => tree))) return yield undefined;
     yield page.hints.map(({ path }) => path);
-    at = page.position;
+    at = page.position.sequence;
   }
 }

@@ -9,6 +9,7 @@ import type { Listing } from "../listing.js";
 import type { Revisions } from "../revisions.js";
 import type { CommitPauses } from "./commit-pauses.js";
 import type { RecentChanges } from "./recent-changes.js";
+import type { TreeLogs } from "./tree-logs.js";
 
 /** What consistent reads work with. */
 export interface StateDependencies {
@@ -20,6 +21,7 @@ export interface StateDependencies {
   readonly listing: Listing;
   readonly revisions: Revisions;
   readonly recent: RecentChanges;
+  readonly treeLogs: TreeLogs;
   readonly pauses: CommitPauses;
   readonly log: ChangesReader;
   /** Resolves when the log of changes has all that this replica has acknowledged. */

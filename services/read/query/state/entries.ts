@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { heavyReads } from "../../../access/heavy-reads.js";
 import {
   LimitExceededError,
   PathNotFoundError,
   PathNotPlainError,
   RevisionCorruptError,
 } from "../../../errors/index.js";
-import { eachOf } from "../../../model/async/each.js";
+import { batchesOf, eachOf } from "../../../model/async/each.js";
+import { filterInSlices } from "../../../model/async/event-loop.js";
 import { retry } from "../../../model/async/waiting.js";
 import { sameBytes } from "../../../model/content.js";
 import type { FileInfo } from "../../../model/file-info.js";
@@ -28,8 +30,9 @@ import type { StateScope } from "./scope.js";
 /** The limits of one state. The .proto files document them. */
 export const ENTRIES_MAX = 10_000;
 const BYTES_MAX = 64 * 1024 * 1024;
-/** The estimated memory of an entry, without its path and content. */
-const ENTRY_BYTES = 600;
+/** The estimated memory of an entry and of its encoded form, without its path and content. */
+const ENTRY_BYTES = 1_000;
+const BATCH_FILES = 128;
 const PARALLEL = 16;
 const OPENS_MAX = 5;
 
@@ -39,13 +42,12 @@ export interface Entry {
   readonly bytes?: Uint8Array | undefined;
 }
 
-/** The call that a read serves. */
-export interface StateCall {
+/** What a read gets from its callers. */
+export interface StateWork {
+  /** Aborted when all callers have gone. */
   readonly signal: AbortSignal;
-  /** Sets how much memory the call holds. Throws LIMIT_EXCEEDED. */
+  /** Sets how much memory the read holds. Throws LIMIT_EXCEEDED. */
   reserve(sizeBytes: number): Promise<void>;
-  /** Throws unless the caller may read these paths, to which the links of deploys have led. */
-  admit(paths: readonly string[]): void;
 }
 
 export const tooManyEntries = (field: string): Error =>
@@ -63,7 +65,7 @@ export class Entries {
   constructor(
     private readonly on: StateDependencies,
     private readonly scope: StateScope,
-    private readonly call: StateCall,
+    private readonly call: StateWork,
   ) {
     this.targets = new Set(scope.targets);
   }
@@ -75,7 +77,7 @@ export class Entries {
     if (!changed && tree !== undefined) await this.list(tree, listed);
     const paths = [...new Set([...fixed, ...(changed ?? listed)])];
     await this.call.reserve(paths.reduce((sum, path) => sum + memoryOf(path), 0));
-    const infos = await this.on.files.peekAll(paths);
+    const infos = await this.on.files.peekAll(paths, this.call.signal);
     await eachOf(paths, PARALLEL, async (path, at) => this.found.set(path, { info: await this.pastCache(infos[at]) }));
     await this.refuseMounts();
     await this.readContents((path, info) => this.liveContent(path, info));
@@ -166,10 +168,14 @@ export class Entries {
 
   private async readContents(read: (path: FilePath, info: FileInfo) => Promise<Entry>): Promise<void> {
     await this.reserve();
-    await eachOf(this.found, PARALLEL, async ([path, { info, bytes }]) => {
-      this.call.signal.throwIfAborted();
-      if (!bytes && this.hasContent(path, info)) this.found.set(path, await read(path, info));
-    });
+    const due = await filterInSlices(this.found, ([path, { info, bytes }]) => !bytes && this.hasContent(path, info));
+    for await (const batch of batchesOf(due, BATCH_FILES))
+      await heavyReads.run(due.length, () =>
+        eachOf(batch, PARALLEL, async ([path, { info }]) => {
+          this.call.signal.throwIfAborted();
+          this.found.set(path, await read(path, info as FileInfo));
+        }),
+      );
   }
 
   /** Reads the file that `info` describes, or one that has replaced it. */

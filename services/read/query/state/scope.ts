@@ -15,10 +15,12 @@ export interface StateRequest {
     mayRead(path: string): boolean;
     mayReadIn(path: string): boolean;
     mayReadAll(path: string): boolean;
+    readonly namedPaths: readonly string[];
+    readonly rulesDigest: string;
   };
 }
 
-type InfoOf = (path: FilePath) => FileInfo | undefined;
+export type InfoOf = (path: FilePath) => FileInfo | undefined;
 
 /** The paths at which a link would redirect the read of `path`. A named link is not followed, as in StatFile. */
 export const routeTo = (path: FilePath | "", isTree: boolean): FilePath[] =>
@@ -88,13 +90,35 @@ export class StateScope {
     return this.roots.some((root) => trees.some((tree) => overlaps(root, tree)));
   }
 
-  /**
-   * Two reads with the same view differ only by changes of files, so one can be a delta of the other. A caller that may
-   * read only a part of the tree has no view, because a change of its rights is in no log.
-   */
-  get view(): string | undefined {
-    const { isTree, withContents, rights } = this.request;
-    if (!isTree || !this.roots.every((root) => rights.mayReadAll(root))) return undefined;
-    return hash("sha256", JSON.stringify([withContents, this.roots]), "hex").slice(0, 16);
+  get view(): string {
+    return viewOf(this.request, this.request.isTree ? this.roots : this.targets);
   }
+
+  /**
+   * The shown directories that a hidden change can create or alter. Each delta has them, whether they have changed or
+   * not, so that it does not reveal such a change.
+   */
+  get borders(): Set<FilePath> {
+    const { tree = "", request } = this;
+    const { rights } = request;
+    const [asked = ""] = request.paths;
+    if (this.roots.every((root) => rights.mayReadAll(root))) return new Set();
+    const named = rights.namedPaths.map((path) => (isWithin(path, asked) ? tree + path.slice(asked.length) : path));
+    const hiding = (named as FilePath[]).filter((path) => isWithin(path, tree) && !this.showsAll(path));
+    const above = hiding.flatMap((path) => [path, ...ancestorsOf(path)]);
+    return new Set(above.filter((path) => path !== tree && this.shows(path)));
+  }
+
+  private showsAll(path: FilePath): boolean {
+    return [path, this.shownAs(path)].every((each) => this.request.rights.mayReadAll(each));
+  }
+}
+
+/**
+ * Two reads with the same view differ only by changes of files. So they can be shared, and one can be a delta of the
+ * other. A change of rights is in no log, so the view of a caller that may read only a part of a tree names its rules.
+ */
+export function viewOf({ isTree, withContents, rights }: StateRequest, roots: readonly string[]): string {
+  const rules = isTree && !roots.every((root) => rights.mayReadAll(root)) ? [rights.rulesDigest] : [];
+  return hash("sha256", JSON.stringify([withContents, roots, ...rules]), "hex");
 }

@@ -1,0 +1,68 @@
+import { create, toBinary } from "@bufbuild/protobuf";
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { crc32c } from "@node-rs/crc32";
+import { ReadFilesResponseSchema, StateEntrySchema } from "#gen/file_ops_service_pb.js";
+import { forEachInSlices } from "../../model/async/event-loop.js";
+import type { State } from "../../read/query/state/states.js";
+import { toResumeToken } from "../../read/watch/token.js";
+import { Encoded } from "../grpc/frames.js";
+import { toFileInfo } from "../grpc/messages.js";
+
+/** The most bytes of content in one entry. A message ends once it has this many bytes: each caller holds a copy of one. */
+const PART_BYTES = 64 * 1024;
+const ENTRIES = ReadFilesResponseSchema.field.entries.number;
+const DATA = StateEntrySchema.field.data.number;
+
+const encoded = new WeakMap<State, Promise<Encoded[]>>();
+
+/** The answer of ReadFiles. It is encoded once for all callers that share `state`, and refers to its contents. */
+export function stateMessages(volumeName: string, state: State): Promise<Encoded[]> {
+  const messages = encoded.get(state) ?? encode(volumeName, state);
+  encoded.set(state, messages);
+  return messages;
+}
+
+async function encode(volumeName: string, state: State): Promise<Encoded[]> {
+  const messages: Encoded[] = [];
+  const emptyMessage = () => ({ pieces: [] as Uint8Array[], entries: 0, contentBytes: 0, sizeBytes: 0 });
+  let next = emptyMessage();
+  const endMessage = (): void => {
+    messages.push(new Encoded(next.pieces, next.entries, next.contentBytes));
+    next = emptyMessage();
+  };
+  await forEachInSlices(partsOf(volumeName, state), ({ fields, data }) => {
+    const head = headOf(toBinary(StateEntrySchema, fields), data.length);
+    next.pieces.push(head, data);
+    next.entries += 1;
+    next.contentBytes += data.length;
+    next.sizeBytes += head.length + data.length;
+    if (next.sizeBytes >= PART_BYTES) endMessage();
+  });
+  const trailer = { resumeToken: toResumeToken(state.position), delta: state.isDelta };
+  next.pieces.push(toBinary(ReadFilesResponseSchema, create(ReadFilesResponseSchema, { trailer })));
+  endMessage();
+  return messages;
+}
+
+function* partsOf(volumeName: string, state: State) {
+  for (const { path, info, bytes = new Uint8Array() } of state.entries) {
+    const file = info && toFileInfo(volumeName, { ...info, xattrs: undefined });
+    // As in StatFile, a deployed file has no revision number: that would belong to its path in the release.
+    if (file && file.path !== path) Object.assign(file, { releasePath: file.path, path, revision: 0n });
+    for (let at = 0; at === 0 || at < bytes.length; at += PART_BYTES) {
+      const data = bytes.subarray(at, at + PART_BYTES);
+      const head = at === 0 ? { path, ...(file && { file }) } : { continued: true };
+      yield { fields: create(StateEntrySchema, { ...head, crc32c: data.length > 0 ? crc32c(data) : 0 }), data };
+    }
+  }
+}
+
+/** All bytes of an entry before its content. Protobuf allows any order of fields, so the content can come last. */
+function headOf(fields: Uint8Array, dataBytes: number): Uint8Array {
+  const inner = new BinaryWriter().raw(fields).tag(DATA, WireType.LengthDelimited).uint32(dataBytes).finish();
+  return new BinaryWriter()
+    .tag(ENTRIES, WireType.LengthDelimited)
+    .uint32(inner.length + dataBytes)
+    .raw(inner)
+    .finish();
+}

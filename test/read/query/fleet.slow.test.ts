@@ -1,0 +1,134 @@
+/** Many callers of one tree share its reads, and each keeps its own rights. */
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { SafefileClient } from "@safefile/client";
+import { Redis } from "ioredis";
+import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
+import { Guarded } from "../../system/guarded.js";
+import { readState } from "../states.js";
+
+const permit = (name: string, path: string) =>
+  `permit (principal == Safefile::Identity::"token:${name}", action, resource in Safefile::Path::"${path}");`;
+const RULES = [
+  'permit (principal == Safefile::Identity::"token:ops", action, resource);',
+  ...["amy", "bob", "eve"].map((name) => permit(name, "conf")),
+  'forbid (principal == Safefile::Identity::"token:eve", action, resource in Safefile::Path::"conf/db/secret");',
+  ...[permit("amy", "www"), permit("amy", "www.releases"), permit("bob", "www")],
+].join("\n");
+
+const cleanup = Cleanup.of({ after });
+const guarded = await Guarded.prepare(cleanup, RULES, { ops: [], amy: [], bob: [], eve: [] });
+const replica = await guarded.start();
+const ops = new SafefileClient({ address: replica.address, token: "ops" });
+const redis = new Redis(guarded.redis.url);
+cleanup.defer(() => ops.close());
+cleanup.defer(() => redis.disconnect());
+const callers = Object.fromEntries(["amy", "bob", "eve"].map((name) => [name, guarded.as(replica, name).raw]));
+type Request = Parameters<typeof readState>[1];
+const read = (name: string, request: Request) => readState(callers[name] ?? assert.fail(name), request);
+
+const counter = async (section: string, pattern: RegExp) => Number(pattern.exec(await redis.info(section))?.[1] ?? 0);
+/** Each delta that a replica computes reads the watermarks once. */
+const deltasComputed = () => counter("commandstats", /cmdstat_hgetall:calls=(\d+)/);
+const bytesFromRedis = () => counter("stats", /total_net_output_bytes:(\d+)/);
+
+/** Lets the requests arrive together, however slow this process is. */
+async function together<T>(send: () => Promise<T>[]): Promise<T[]> {
+  await Promise.all(Object.keys(callers).map((name) => read(name, { paths: [] })));
+  replica.signal("SIGSTOP");
+  const answers = Promise.all(send());
+  // A read of Redis takes turns of the event loop, in which the requests leave.
+  for (let turn = 0; turn < 20; turn++) await redis.ping();
+  replica.signal("SIGCONT");
+  return await answers;
+}
+
+await ops.transaction((tx) => tx.write("conf/app", "0").write("conf/quiet", "0"));
+
+test("the deltas of 50 followers take a few reads, and not 50", async () => {
+  const costOf = async (followers: number) => {
+    const { resumeToken: changedSince } = await read("amy", { tree: "conf" });
+    await ops.write("conf/app", `${followers}`);
+    const before = await deltasComputed();
+    const names = Array.from({ length: followers }, (_, at) => (at % 2 ? "amy" : "bob"));
+    for (const { delta, texts } of await together(() =>
+      names.map((name) => read(name, { tree: "conf", changedSince })),
+    ))
+      assert.deepEqual([delta, texts["conf/app"]], [true, `${followers}`]);
+    return (await deltasComputed()) - before;
+  };
+  const [one, fifty] = [await costOf(1), await costOf(50)];
+  assert(one >= 1 && fifty <= one + 10, `${one} reads for one, and ${fifty} for fifty`);
+});
+
+test("callers of one read get the deltas of their own tokens, and only what they may see", async () => {
+  const tokenOf = async (name: string) => (await read(name, { tree: "conf" })).resumeToken;
+  const beforeCapture = await tokenOf("amy");
+  await ops.captures.run("conf");
+  const [old, ofEve] = [await tokenOf("amy"), await tokenOf("eve")];
+  await ops.transaction((tx) => tx.write("conf/one", "1").write("conf/db/secret/key", "k"));
+  const recent = await tokenOf("bob");
+  await ops.write("conf/two", "2");
+  const asked = [recent, recent, old, beforeCapture].map((token) => ["amy", token] as const);
+  const answers = await together(() =>
+    [...asked, ["eve", ofEve] as const, ["eve", old] as const].map(([name, changedSince]) =>
+      read(name, { tree: "conf", changedSince }),
+    ),
+  );
+  const seen = answers.map(({ delta, texts }) => [
+    delta,
+    ...["conf/quiet", "conf/two"].filter((path) => path in texts),
+  ]);
+  const [delta, whole] = [
+    [true, "conf/two"],
+    [false, "conf/quiet", "conf/two"],
+  ];
+  assert.deepEqual(seen, [delta, delta, delta, whole, delta, whole]);
+  assert.equal(answers[2]?.texts["conf/db/secret/key"], "k");
+  for (const { texts } of answers.slice(4)) {
+    // The hidden write has made this directory.
+    assert.deepEqual([texts["conf/db"], texts["conf/one"]], ["/", "1"]);
+    assert.doesNotMatch(Object.keys(texts).join(), /secret/);
+  }
+});
+
+test("a caller without the right to a release gets nothing from the read of one that has it", async () => {
+  await ops.changeTree([
+    { action: "write", path: "www.releases/1/page", data: Buffer.from("page") },
+    { action: "link", path: "www", target: "www.releases/1" },
+  ]);
+  for (const request of [{ tree: "www" }, { paths: ["www/page"] }]) {
+    const outcomeOf = (name: string) =>
+      read(name, request).then(
+        ({ texts }) => texts["www/page"],
+        ({ reason }) => reason,
+      );
+    const outcomes = await together(() => ["amy", "bob", "amy", "bob"].map(outcomeOf));
+    assert.deepEqual(outcomes, ["page", "PERMISSION_DENIED", "page", "PERMISSION_DENIED"]);
+  }
+});
+
+test("a follower's delta does not read the changes of other trees from Redis", async () => {
+  const states = ops.follow("conf");
+  await states.next();
+  const change = async (text: string) => {
+    await ops.write("conf/app", text);
+    await until(async () => (await states.next()).value.text("conf/app") === text);
+  };
+  await change("watching");
+  const marks = ops.watch("last");
+  await marks.next();
+  await ops.transaction((tx) => {
+    for (let at = 0; at < 300; at++) tx.write(`${"d".repeat(200)}/${"x".repeat(200)}${at}`, "");
+  });
+  // The feed has read those changes once a watch has had a later one.
+  await ops.write("last/file", "");
+  for await (const { event } of marks) if (event.case === "change") break;
+  const logBytes = 300 * 400;
+  const before = await bytesFromRedis();
+  await change("after");
+  const sentBytes = (await bytesFromRedis()) - before;
+  assert(sentBytes < logBytes / 2, `${sentBytes} bytes`);
+  await states.return(undefined);
+});
