@@ -11,6 +11,7 @@ import { callerLimits } from "./figures/caller-limits.js";
 import { capture } from "./figures/capture.js";
 import { coldPaths } from "./figures/cold-paths.js";
 import { compaction } from "./figures/compaction.js";
+import { fairShares } from "./figures/fair-shares.js";
 import { figuresTable, type Measure } from "./figures/figure.js";
 import { forgetting } from "./figures/forgetting.js";
 import { largeTransaction } from "./figures/large-transaction.js";
@@ -27,8 +28,9 @@ import { scale } from "./figures/scale.js";
 import { versions } from "./figures/versions.js";
 import type { Findings } from "./load.js";
 import { cluster } from "./patterns/cluster.js";
+import { fleet } from "./patterns/fleet.js";
 import { latency } from "./patterns/latency.js";
-import { CLUSTER, LATENCY } from "./patterns/patterns.js";
+import { CLUSTER, FLEET, LATENCY } from "./patterns/patterns.js";
 import { LeftOutError } from "./peers.js";
 import { ContenderProcess } from "./process.js";
 import { type Found, tableOf } from "./report.js";
@@ -45,7 +47,7 @@ const isRecorded = !isQuick && (ONLY.length === 0 || process.env.SAFEFILE_BENCH_
 /** The beginnings of the names that run only when they are asked for, so that the rest ends within 25 minutes. */
 const ON_REQUEST = [
   ...["Cost of whole files", "Ten files", "Stat", "Growth", "revisions", "packed history", "scale", "cold paths"],
-  ...["compaction", "forgetting", "versions", "replay", "large transaction", "capture", "mirror"],
+  ...["compaction", "forgetting", "versions", "replay", "large transaction", "capture", "mirror", FLEET],
 ];
 
 /** What the results say below a table: the build of a contender, or why it could not be compared. */
@@ -115,10 +117,11 @@ const FIGURES: Readonly<Record<string, Measure>> = {
   listing,
   "audit entries": auditEntries,
   "caller limits": callerLimits,
+  "fair shares": fairShares,
 };
 
 /** The measurements that write their own table. */
-const TABLES = { [CLUSTER]: cluster, [LATENCY]: latency };
+const TABLES = { [CLUSTER]: cluster, [FLEET]: fleet, [LATENCY]: latency };
 
 async function measure<T>(each: (cleanup: Cleanup, directory: string) => Promise<T>, base: string): Promise<T> {
   const cleanup = new Cleanup();

@@ -32,10 +32,21 @@ export class Callers {
 
   constructor(private readonly store: Store) {}
 
+  /** Writes the data set. */
+  async fill(callers: number): Promise<void> {
+    await this.send("rested", { callers, count: this.store.files, for: "10m" });
+  }
+
+  /** Starts followers of the data set at once, and then changes it ten times. */
+  async follow(callers: number): Promise<{ startsMs: number[]; changesMs: number[] }> {
+    const { latenciesMs } = await this.send("fleet", { callers, for: "5m" });
+    return { startsMs: latenciesMs.slice(0, callers), changesMs: latenciesMs.slice(callers) };
+  }
+
   /** Writes the data set, runs the code of the patterns for `warmMs` in all, and lets the files rest. */
   async prepare(callers: number, warmMs: number): Promise<void> {
     const { peer, addresses, files } = this.store;
-    await this.send("rested", { callers, count: files, for: "10m" });
+    await this.fill(callers);
     if (peer === "hand") return;
     const warming: Pattern[] = ["busy", "mixed", "list", "own-lock", "transaction", "queue"];
     for (const pattern of warming) await this.run(pattern, callers, warmMs / warming.length);
@@ -64,7 +75,7 @@ export class Callers {
     };
   }
 
-  private async send(pattern: Pattern, flags: object): Promise<{ seconds: number; latenciesMs: number[] }> {
+  private async send(pattern: Pattern | "fleet", flags: object): Promise<{ seconds: number; latenciesMs: number[] }> {
     const { pids: _, ...store } = this.store;
     const words = Object.entries({ ...store, ...flags }).map(([name, value]) => `-${name}=${value}`);
     const running = promisify(execFile)(this.program, [...words, pattern], { maxBuffer: OUTPUT_BYTES_MAX });

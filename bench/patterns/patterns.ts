@@ -1,6 +1,7 @@
-/** The names in the two tables of patterns, which `make docs` reads, too. */
+/** The names in the tables of patterns, which `make docs` reads, too. */
 
 export const CLUSTER = "Cluster beside etcd";
+export const FLEET = "Followers beside etcd";
 export const LATENCY = "Volume with latency";
 
 /** The patterns of callers/main.go, with their titles. The first three need rested files, so they run in this order. */

@@ -5,7 +5,7 @@ import { CLUSTER, CLUSTER_CALLERS, CLUSTER_COLUMNS, PATTERNS } from "../../bench
 import { cellOf } from "../../bench/report.js";
 import { originOf, sectionIn } from "../../bench/results.js";
 import type { Page } from "./page.js";
-import { clusterFiguresOf, latencyFiguresOf, recorded } from "./pattern-figures.js";
+import { clusterFiguresOf, fleetFiguresOf, latencyFiguresOf, recorded } from "./pattern-figures.js";
 import { treeFiguresOf } from "./tree-figures.js";
 
 const BEGIN = "<!-- Figures from bench/RESULTS.md, made by `make docs`. -->";
@@ -113,6 +113,7 @@ export function figurePages(read: (file: string) => string): Page[] {
       "docs/performance.md",
       summaryOf(results),
       clusterFiguresOf(results),
+      fleetFiguresOf(results),
       treeFiguresOf(results),
       latencyFiguresOf(results),
     ),

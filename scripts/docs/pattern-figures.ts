@@ -1,5 +1,5 @@
-/** The manual's tables of the cluster and of the volume with latency. One that is not recorded is left out. */
-import { CLUSTER, CLUSTER_COLUMNS, LATENCY, LATENCY_COLUMNS, PATTERNS } from "../../bench/patterns/patterns.js";
+/** The manual's tables of the cluster, its followers and the volume with latency. One that is not recorded is left out. */
+import { CLUSTER, CLUSTER_COLUMNS, FLEET, LATENCY, LATENCY_COLUMNS, PATTERNS } from "../../bench/patterns/patterns.js";
 import { cellOf } from "../../bench/report.js";
 import { originOf, sectionsOf } from "../../bench/results.js";
 
@@ -23,6 +23,12 @@ export function clusterFiguresOf(results: string): string {
   const section = recorded(results, CLUSTER);
   const table = tableOf(section, Object.values(CLUSTER_COLUMNS), (row) => row === PATTERNS.watch);
   return [table, ...(/^Three replicas take .*/m.exec(section) ?? [])].join("\n\n");
+}
+
+export function fleetFiguresOf(results: string): string {
+  const section = recorded(results, FLEET);
+  const rows = section.split("\n").filter((line) => line.startsWith("|"));
+  return section && rows.join("\n").replace("| time |", `| time; version ${originOf(section).version} |`);
 }
 
 export const latencyFiguresOf = (results: string): string =>

@@ -165,9 +165,12 @@ func main() {
 		stores = append(stores, s)
 	}
 	r, start := &result{}, time.Now()
-	if pattern == "watch" {
+	switch pattern {
+	case "watch":
 		watch(ctx, stores, r)
-	} else {
+	case "fleet":
+		fleet(ctx, stores, r)
+	default:
 		loop(ctx, stores, pattern, r)
 	}
 	seconds := time.Since(start).Seconds()

@@ -24,6 +24,7 @@ type store interface {
 	remove(ctx context.Context, key string) error
 	locked(ctx context.Context, key string, work func(context.Context) error) error
 	watch(ctx context.Context, directory string, seen func(key string))
+	follow(ctx context.Context, seen func(stamp []byte)) error
 }
 
 func plusOne(text string) string        { n, _ := strconv.Atoi(text); return strconv.Itoa(n + 1) }
