@@ -513,7 +513,7 @@ type ResultSummary struct {
 	Succeeded int64 `protobuf:"varint,2,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
 	// How many were rightly refused, such as for a precondition, a missing file, a held lock or a policy, or cancelled.
 	Rejected int64 `protobuf:"varint,3,opt,name=rejected,proto3" json:"rejected,omitempty"`
-	// How many failed because of the service, its volume or Redis.
+	// How many failed because of the service, its volume or Redis, or because the service was too slow for their callers.
 	Failed int64 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
 	// succeeded / (succeeded + failed), from 0 to 1. Unset when both are zero.
 	SuccessRate *float64 `protobuf:"fixed64,5,opt,name=success_rate,json=successRate,proto3,oneof" json:"success_rate,omitempty"`
@@ -1507,6 +1507,89 @@ func (x *Availability) GetOutages() []*Outage {
 	return nil
 }
 
+// What one caller has cost within the window. Each replica keeps only the 20 callers with the most work and the 20 with
+// the most refusals of each minute, so the figures of a small caller may be too low.
+type CallerReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its identity. For calls without one it is "address" and the host that they came from, or empty.
+	Caller string `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	// An estimate of the replicas' time that its calls took, from their number, entries, bytes and parser time, in seconds.
+	WorkSeconds float64 `protobuf:"fixed64,2,opt,name=work_seconds,json=workSeconds,proto3" json:"work_seconds,omitempty"`
+	// Its share of the work of all callers, from 0 to 1.
+	WorkShare float64 `protobuf:"fixed64,3,opt,name=work_share,json=workShare,proto3" json:"work_share,omitempty"`
+	// How many of its calls were refused for their credentials, a policy, a content rule, a limit or a full volume.
+	Refusals int64 `protobuf:"varint,4,opt,name=refusals,proto3" json:"refusals,omitempty"`
+	// Those refusals by the name of their ErrorReason.
+	Reasons       map[string]int64 `protobuf:"bytes,5,rep,name=reasons,proto3" json:"reasons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallerReport) Reset() {
+	*x = CallerReport{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallerReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallerReport) ProtoMessage() {}
+
+func (x *CallerReport) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallerReport.ProtoReflect.Descriptor instead.
+func (*CallerReport) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *CallerReport) GetCaller() string {
+	if x != nil {
+		return x.Caller
+	}
+	return ""
+}
+
+func (x *CallerReport) GetWorkSeconds() float64 {
+	if x != nil {
+		return x.WorkSeconds
+	}
+	return 0
+}
+
+func (x *CallerReport) GetWorkShare() float64 {
+	if x != nil {
+		return x.WorkShare
+	}
+	return 0
+}
+
+func (x *CallerReport) GetRefusals() int64 {
+	if x != nil {
+		return x.Refusals
+	}
+	return 0
+}
+
+func (x *CallerReport) GetReasons() map[string]int64 {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
+}
+
 // The state of the service.
 type GetReportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1543,14 +1626,18 @@ type GetReportResponse struct {
 	// A sentence for each part of this report that is missing or incomplete.
 	Warnings []string `protobuf:"bytes,16,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// Which parts work now, whatever the window is. Unset when a replica before 0.5.0 answers.
-	Availability  *Availability `protobuf:"bytes,17,opt,name=availability,proto3" json:"availability,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Availability *Availability `protobuf:"bytes,17,opt,name=availability,proto3" json:"availability,omitempty"`
+	// The callers with the most work within the window, the largest first; at most 10. Replicas before 0.7.0 count none.
+	BusiestCallers []*CallerReport `protobuf:"bytes,18,rep,name=busiest_callers,json=busiestCallers,proto3" json:"busiest_callers,omitempty"`
+	// The callers with the most refusals, likewise.
+	RefusedCallers []*CallerReport `protobuf:"bytes,19,rep,name=refused_callers,json=refusedCallers,proto3" json:"refused_callers,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1649,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1662,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetReportResponse) GetSnapshotTime() *timestamppb.Timestamp {
@@ -1697,6 +1784,20 @@ func (x *GetReportResponse) GetAvailability() *Availability {
 	return nil
 }
 
+func (x *GetReportResponse) GetBusiestCallers() []*CallerReport {
+	if x != nil {
+		return x.BusiestCallers
+	}
+	return nil
+}
+
+func (x *GetReportResponse) GetRefusedCallers() []*CallerReport {
+	if x != nil {
+		return x.RefusedCallers
+	}
+	return nil
+}
+
 // The events to watch.
 type WatchEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1717,7 +1818,7 @@ type WatchEventsRequest struct {
 
 func (x *WatchEventsRequest) Reset() {
 	*x = WatchEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1830,7 @@ func (x *WatchEventsRequest) String() string {
 func (*WatchEventsRequest) ProtoMessage() {}
 
 func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1843,7 @@ func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsRequest.ProtoReflect.Descriptor instead.
 func (*WatchEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchEventsRequest) GetVolume() string {
@@ -1788,7 +1889,7 @@ type ReplicaChange struct {
 
 func (x *ReplicaChange) Reset() {
 	*x = ReplicaChange{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1800,7 +1901,7 @@ func (x *ReplicaChange) String() string {
 func (*ReplicaChange) ProtoMessage() {}
 
 func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1813,7 +1914,7 @@ func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChange.ProtoReflect.Descriptor instead.
 func (*ReplicaChange) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplicaChange) GetIncarnation() string {
@@ -1852,7 +1953,7 @@ type LimitNotice struct {
 
 func (x *LimitNotice) Reset() {
 	*x = LimitNotice{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1864,7 +1965,7 @@ func (x *LimitNotice) String() string {
 func (*LimitNotice) ProtoMessage() {}
 
 func (x *LimitNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1877,7 +1978,7 @@ func (x *LimitNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitNotice.ProtoReflect.Descriptor instead.
 func (*LimitNotice) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LimitNotice) GetLimit() string {
@@ -1910,7 +2011,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +2023,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2036,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
 }
 
 // Sent when the watch begins, and when there was no event for a while. Its token is newer than that of the last event.
@@ -1947,7 +2048,7 @@ type EventHeartbeat struct {
 
 func (x *EventHeartbeat) Reset() {
 	*x = EventHeartbeat{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1959,7 +2060,7 @@ func (x *EventHeartbeat) String() string {
 func (*EventHeartbeat) ProtoMessage() {}
 
 func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1972,7 +2073,7 @@ func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventHeartbeat.ProtoReflect.Descriptor instead.
 func (*EventHeartbeat) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
 }
 
 // One event.
@@ -2004,7 +2105,7 @@ type WatchEventsResponse struct {
 
 func (x *WatchEventsResponse) Reset() {
 	*x = WatchEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2117,7 @@ func (x *WatchEventsResponse) String() string {
 func (*WatchEventsResponse) ProtoMessage() {}
 
 func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2130,7 @@ func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsResponse.ProtoReflect.Descriptor instead.
 func (*WatchEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WatchEventsResponse) GetResumeToken() string {
@@ -2210,7 +2311,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2323,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2336,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{20}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListAuditEventsRequest) GetVolume() string {
@@ -2351,7 +2452,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2363,7 +2464,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2376,7 +2477,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{21}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AuditEvent) GetEventId() string {
@@ -2550,7 +2651,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2562,7 +2663,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2575,7 +2676,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{22}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -2620,7 +2721,7 @@ type VerifyAuditRequest struct {
 
 func (x *VerifyAuditRequest) Reset() {
 	*x = VerifyAuditRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2733,7 @@ func (x *VerifyAuditRequest) String() string {
 func (*VerifyAuditRequest) ProtoMessage() {}
 
 func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2746,7 @@ func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditRequest.ProtoReflect.Descriptor instead.
 func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{23}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VerifyAuditRequest) GetVolume() string {
@@ -2685,7 +2786,7 @@ type VerifyAuditResponse struct {
 
 func (x *VerifyAuditResponse) Reset() {
 	*x = VerifyAuditResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +2798,7 @@ func (x *VerifyAuditResponse) String() string {
 func (*VerifyAuditResponse) ProtoMessage() {}
 
 func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +2811,7 @@ func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditResponse.ProtoReflect.Descriptor instead.
 func (*VerifyAuditResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{24}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *VerifyAuditResponse) GetProblems() []string {
@@ -2781,7 +2882,7 @@ type DrainReplicaRequest struct {
 
 func (x *DrainReplicaRequest) Reset() {
 	*x = DrainReplicaRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2894,7 @@ func (x *DrainReplicaRequest) String() string {
 func (*DrainReplicaRequest) ProtoMessage() {}
 
 func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2907,7 @@ func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaRequest.ProtoReflect.Descriptor instead.
 func (*DrainReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{25}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DrainReplicaRequest) GetIncarnation() string {
@@ -2854,7 +2955,7 @@ type DrainReplicaResponse struct {
 
 func (x *DrainReplicaResponse) Reset() {
 	*x = DrainReplicaResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +2967,7 @@ func (x *DrainReplicaResponse) String() string {
 func (*DrainReplicaResponse) ProtoMessage() {}
 
 func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +2980,7 @@ func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaResponse.ProtoReflect.Descriptor instead.
 func (*DrainReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{26}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DrainReplicaResponse) GetIncarnation() string {
@@ -3040,7 +3141,17 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\breplicas\x18\x06 \x03(\tR\breplicas\"h\n" +
 	"\fAvailability\x12)\n" +
 	"\x10replicas_serving\x18\x01 \x01(\x05R\x0freplicasServing\x12-\n" +
-	"\aoutages\x18\x02 \x03(\v2\x13.safefile.v1.OutageR\aoutages\"\xba\a\n" +
+	"\aoutages\x18\x02 \x03(\v2\x13.safefile.v1.OutageR\aoutages\"\x82\x02\n" +
+	"\fCallerReport\x12\x16\n" +
+	"\x06caller\x18\x01 \x01(\tR\x06caller\x12!\n" +
+	"\fwork_seconds\x18\x02 \x01(\x01R\vworkSeconds\x12\x1d\n" +
+	"\n" +
+	"work_share\x18\x03 \x01(\x01R\tworkShare\x12\x1a\n" +
+	"\brefusals\x18\x04 \x01(\x03R\brefusals\x12@\n" +
+	"\areasons\x18\x05 \x03(\v2&.safefile.v1.CallerReport.ReasonsEntryR\areasons\x1a:\n" +
+	"\fReasonsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xc2\b\n" +
 	"\x11GetReportResponse\x12?\n" +
 	"\rsnapshot_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\x121\n" +
 	"\x06volume\x18\x02 \x01(\v2\x19.safefile.v1.VolumeReportR\x06volume\x126\n" +
@@ -3060,7 +3171,9 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x06series\x18\x0e \x03(\v2\x19.safefile.v1.ActivityStepR\x06series\x12K\n" +
 	"\tincidents\x18\x0f \x03(\v2-.safefile.v1.GetReportResponse.IncidentsEntryR\tincidents\x12\x1a\n" +
 	"\bwarnings\x18\x10 \x03(\tR\bwarnings\x12=\n" +
-	"\favailability\x18\x11 \x01(\v2\x19.safefile.v1.AvailabilityR\favailability\x1a<\n" +
+	"\favailability\x18\x11 \x01(\v2\x19.safefile.v1.AvailabilityR\favailability\x12B\n" +
+	"\x0fbusiest_callers\x18\x12 \x03(\v2\x19.safefile.v1.CallerReportR\x0ebusiestCallers\x12B\n" +
+	"\x0frefused_callers\x18\x13 \x03(\v2\x19.safefile.v1.CallerReportR\x0erefusedCallers\x1a<\n" +
 	"\x0eIncidentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb3\x01\n" +
@@ -3210,7 +3323,7 @@ func file_safefile_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_safefile_v1_admin_service_proto_goTypes = []any{
 	(ReplicaState)(0),               // 0: safefile.v1.ReplicaState
 	(OutageKind)(0),                 // 1: safefile.v1.OutageKind
@@ -3228,101 +3341,106 @@ var file_safefile_v1_admin_service_proto_goTypes = []any{
 	(*VolumeReport)(nil),            // 13: safefile.v1.VolumeReport
 	(*Outage)(nil),                  // 14: safefile.v1.Outage
 	(*Availability)(nil),            // 15: safefile.v1.Availability
-	(*GetReportResponse)(nil),       // 16: safefile.v1.GetReportResponse
-	(*WatchEventsRequest)(nil),      // 17: safefile.v1.WatchEventsRequest
-	(*ReplicaChange)(nil),           // 18: safefile.v1.ReplicaChange
-	(*LimitNotice)(nil),             // 19: safefile.v1.LimitNotice
-	(*EventGap)(nil),                // 20: safefile.v1.EventGap
-	(*EventHeartbeat)(nil),          // 21: safefile.v1.EventHeartbeat
-	(*WatchEventsResponse)(nil),     // 22: safefile.v1.WatchEventsResponse
-	(*ListAuditEventsRequest)(nil),  // 23: safefile.v1.ListAuditEventsRequest
-	(*AuditEvent)(nil),              // 24: safefile.v1.AuditEvent
-	(*ListAuditEventsResponse)(nil), // 25: safefile.v1.ListAuditEventsResponse
-	(*VerifyAuditRequest)(nil),      // 26: safefile.v1.VerifyAuditRequest
-	(*VerifyAuditResponse)(nil),     // 27: safefile.v1.VerifyAuditResponse
-	(*DrainReplicaRequest)(nil),     // 28: safefile.v1.DrainReplicaRequest
-	(*DrainReplicaResponse)(nil),    // 29: safefile.v1.DrainReplicaResponse
-	nil,                             // 30: safefile.v1.ResultSummary.ReasonsEntry
-	nil,                             // 31: safefile.v1.GetReportResponse.IncidentsEntry
-	(*timestamppb.Timestamp)(nil),   // 32: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 33: google.protobuf.Duration
-	(*Incident)(nil),                // 34: safefile.v1.Incident
-	(ErrorReason)(0),                // 35: safefile.v1.ErrorReason
-	(Outcome)(0),                    // 36: safefile.v1.Outcome
+	(*CallerReport)(nil),            // 16: safefile.v1.CallerReport
+	(*GetReportResponse)(nil),       // 17: safefile.v1.GetReportResponse
+	(*WatchEventsRequest)(nil),      // 18: safefile.v1.WatchEventsRequest
+	(*ReplicaChange)(nil),           // 19: safefile.v1.ReplicaChange
+	(*LimitNotice)(nil),             // 20: safefile.v1.LimitNotice
+	(*EventGap)(nil),                // 21: safefile.v1.EventGap
+	(*EventHeartbeat)(nil),          // 22: safefile.v1.EventHeartbeat
+	(*WatchEventsResponse)(nil),     // 23: safefile.v1.WatchEventsResponse
+	(*ListAuditEventsRequest)(nil),  // 24: safefile.v1.ListAuditEventsRequest
+	(*AuditEvent)(nil),              // 25: safefile.v1.AuditEvent
+	(*ListAuditEventsResponse)(nil), // 26: safefile.v1.ListAuditEventsResponse
+	(*VerifyAuditRequest)(nil),      // 27: safefile.v1.VerifyAuditRequest
+	(*VerifyAuditResponse)(nil),     // 28: safefile.v1.VerifyAuditResponse
+	(*DrainReplicaRequest)(nil),     // 29: safefile.v1.DrainReplicaRequest
+	(*DrainReplicaResponse)(nil),    // 30: safefile.v1.DrainReplicaResponse
+	nil,                             // 31: safefile.v1.ResultSummary.ReasonsEntry
+	nil,                             // 32: safefile.v1.CallerReport.ReasonsEntry
+	nil,                             // 33: safefile.v1.GetReportResponse.IncidentsEntry
+	(*timestamppb.Timestamp)(nil),   // 34: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 35: google.protobuf.Duration
+	(*Incident)(nil),                // 36: safefile.v1.Incident
+	(ErrorReason)(0),                // 37: safefile.v1.ErrorReason
+	(Outcome)(0),                    // 38: safefile.v1.Outcome
 }
 var file_safefile_v1_admin_service_proto_depIdxs = []int32{
-	32, // 0: safefile.v1.GetVersionResponse.store_create_time:type_name -> google.protobuf.Timestamp
-	33, // 1: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
+	34, // 0: safefile.v1.GetVersionResponse.store_create_time:type_name -> google.protobuf.Timestamp
+	35, // 1: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
 	6,  // 2: safefile.v1.ResultSummary.duration:type_name -> safefile.v1.DurationSummary
-	30, // 3: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
+	31, // 3: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
 	7,  // 4: safefile.v1.Activity.calls:type_name -> safefile.v1.ResultSummary
 	7,  // 5: safefile.v1.Activity.operations:type_name -> safefile.v1.ResultSummary
 	6,  // 6: safefile.v1.Activity.lock_wait:type_name -> safefile.v1.DurationSummary
 	6,  // 7: safefile.v1.Activity.lock_hold:type_name -> safefile.v1.DurationSummary
-	32, // 8: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
+	34, // 8: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
 	8,  // 9: safefile.v1.ActivityStep.activity:type_name -> safefile.v1.Activity
 	0,  // 10: safefile.v1.ReplicaReport.state:type_name -> safefile.v1.ReplicaState
-	32, // 11: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
-	32, // 12: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
+	34, // 11: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
+	34, // 12: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
 	8,  // 13: safefile.v1.ReplicaReport.activity:type_name -> safefile.v1.Activity
 	11, // 14: safefile.v1.ReplicaReport.tasks:type_name -> safefile.v1.TaskReport
-	33, // 15: safefile.v1.TaskReport.age:type_name -> google.protobuf.Duration
-	33, // 16: safefile.v1.TaskReport.wait:type_name -> google.protobuf.Duration
-	33, // 17: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
-	32, // 18: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
-	33, // 19: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
+	35, // 15: safefile.v1.TaskReport.age:type_name -> google.protobuf.Duration
+	35, // 16: safefile.v1.TaskReport.wait:type_name -> google.protobuf.Duration
+	35, // 17: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
+	34, // 18: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
+	35, // 19: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
 	1,  // 20: safefile.v1.Outage.kind:type_name -> safefile.v1.OutageKind
-	32, // 21: safefile.v1.Outage.last_seen_time:type_name -> google.protobuf.Timestamp
+	34, // 21: safefile.v1.Outage.last_seen_time:type_name -> google.protobuf.Timestamp
 	14, // 22: safefile.v1.Availability.outages:type_name -> safefile.v1.Outage
-	32, // 23: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
-	13, // 24: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
-	10, // 25: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
-	12, // 26: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
-	32, // 27: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
-	8,  // 28: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
-	7,  // 29: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
-	7,  // 30: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
-	33, // 31: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
-	9,  // 32: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
-	31, // 33: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
-	15, // 34: safefile.v1.GetReportResponse.availability:type_name -> safefile.v1.Availability
-	2,  // 35: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
-	0,  // 36: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
-	0,  // 37: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
-	32, // 38: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
-	2,  // 39: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
-	34, // 40: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
-	18, // 41: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
-	19, // 42: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
-	24, // 43: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
-	20, // 44: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
-	21, // 45: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
-	32, // 46: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
-	32, // 47: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
-	32, // 48: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
-	35, // 49: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
-	36, // 50: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
-	24, // 51: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
-	32, // 52: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
-	32, // 53: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
-	33, // 54: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
-	5,  // 55: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
-	17, // 56: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
-	23, // 57: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
-	26, // 58: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
-	28, // 59: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
-	3,  // 60: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
-	16, // 61: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
-	22, // 62: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
-	25, // 63: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
-	27, // 64: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
-	29, // 65: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
-	4,  // 66: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
-	61, // [61:67] is the sub-list for method output_type
-	55, // [55:61] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	32, // 23: safefile.v1.CallerReport.reasons:type_name -> safefile.v1.CallerReport.ReasonsEntry
+	34, // 24: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
+	13, // 25: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
+	10, // 26: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
+	12, // 27: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
+	34, // 28: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
+	8,  // 29: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
+	7,  // 30: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
+	7,  // 31: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
+	35, // 32: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
+	9,  // 33: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
+	33, // 34: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
+	15, // 35: safefile.v1.GetReportResponse.availability:type_name -> safefile.v1.Availability
+	16, // 36: safefile.v1.GetReportResponse.busiest_callers:type_name -> safefile.v1.CallerReport
+	16, // 37: safefile.v1.GetReportResponse.refused_callers:type_name -> safefile.v1.CallerReport
+	2,  // 38: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
+	0,  // 39: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
+	0,  // 40: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
+	34, // 41: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
+	2,  // 42: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
+	36, // 43: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
+	19, // 44: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
+	20, // 45: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
+	25, // 46: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
+	21, // 47: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
+	22, // 48: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
+	34, // 49: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
+	34, // 50: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
+	34, // 51: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
+	37, // 52: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
+	38, // 53: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
+	25, // 54: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
+	34, // 55: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
+	34, // 56: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
+	35, // 57: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
+	5,  // 58: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
+	18, // 59: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
+	24, // 60: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
+	27, // 61: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
+	29, // 62: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
+	3,  // 63: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
+	17, // 64: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
+	23, // 65: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
+	26, // 66: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
+	28, // 67: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
+	30, // 68: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
+	4,  // 69: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
+	64, // [64:70] is the sub-list for method output_type
+	58, // [58:64] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_admin_service_proto_init() }
@@ -3334,7 +3452,7 @@ func file_safefile_v1_admin_service_proto_init() {
 	file_safefile_v1_errors_proto_init()
 	file_safefile_v1_admin_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_safefile_v1_admin_service_proto_msgTypes[5].OneofWrappers = []any{}
-	file_safefile_v1_admin_service_proto_msgTypes[19].OneofWrappers = []any{
+	file_safefile_v1_admin_service_proto_msgTypes[20].OneofWrappers = []any{
 		(*WatchEventsResponse_Incident)(nil),
 		(*WatchEventsResponse_Replica)(nil),
 		(*WatchEventsResponse_Limit)(nil),
@@ -3349,7 +3467,7 @@ func file_safefile_v1_admin_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_admin_service_proto_rawDesc), len(file_safefile_v1_admin_service_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   29,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

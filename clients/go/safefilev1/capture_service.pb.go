@@ -1435,8 +1435,12 @@ type StatusSummary struct {
 	Protection Protection `protobuf:"varint,30,opt,name=protection,proto3,enum=safefile.v1.Protection" json:"protection,omitempty"`
 	// True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
 	AlarmOpen bool `protobuf:"varint,31,opt,name=alarm_open,json=alarmOpen,proto3" json:"alarm_open,omitempty"`
-	// True if `protection` is COMPLETE or FILES, no alarm is open, and no tree of the path's coverage has a problem.
+	// True if `protection` is COMPLETE or FILES, no alarm is open, no damage is known, and no tree of the path's coverage
+	// has a problem.
 	Safe bool `protobuf:"varint,32,opt,name=safe,proto3" json:"safe,omitempty"`
+	// True while the store has damage that is not repaired, and that concerns the path or may concern any path. It ends
+	// when VerifyStore no longer finds that damage. A replica before 0.7.0 does not set it.
+	DamageKnown bool `protobuf:"varint,33,opt,name=damage_known,json=damageKnown,proto3" json:"damage_known,omitempty"`
 	// How many directories have files that the service could not restore in place. With any, `safe` is false.
 	DirectoriesUnrestorable int64 `protobuf:"varint,60,opt,name=directories_unrestorable,json=directoriesUnrestorable,proto3" json:"directories_unrestorable,omitempty"`
 	// For people: the first of those with the cause, and whether a restore of the whole tree would lack space.
@@ -1571,6 +1575,13 @@ func (x *StatusSummary) GetAlarmOpen() bool {
 func (x *StatusSummary) GetSafe() bool {
 	if x != nil {
 		return x.Safe
+	}
+	return false
+}
+
+func (x *StatusSummary) GetDamageKnown() bool {
+	if x != nil {
+		return x.DamageKnown
 	}
 	return false
 }
@@ -2612,7 +2623,7 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\x12#\n" +
 	"\rentries_below\x18\x05 \x01(\x03R\fentriesBelow\x12\x1a\n" +
-	"\bunsteady\x18( \x01(\bR\bunsteady\"\xbd\x05\n" +
+	"\bunsteady\x18( \x01(\bR\bunsteady\"\xe0\x05\n" +
 	"\rStatusSummary\x12)\n" +
 	"\x10entries_examined\x18\x01 \x01(\x03R\x0fentriesExamined\x12/\n" +
 	"\x13entries_unprotected\x18\x02 \x01(\x03R\x12entriesUnprotected\x12'\n" +
@@ -2631,7 +2642,8 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"protection\x12\x1d\n" +
 	"\n" +
 	"alarm_open\x18\x1f \x01(\bR\talarmOpen\x12\x12\n" +
-	"\x04safe\x18  \x01(\bR\x04safe\x129\n" +
+	"\x04safe\x18  \x01(\bR\x04safe\x12!\n" +
+	"\fdamage_known\x18! \x01(\bR\vdamageKnown\x129\n" +
 	"\x18directories_unrestorable\x18< \x01(\x03R\x17directoriesUnrestorable\x12)\n" +
 	"\x10restore_warnings\x18= \x03(\tR\x0frestoreWarnings\x12)\n" +
 	"\x10exclude_warnings\x18F \x03(\tR\x0fexcludeWarnings\"\xf9\x01\n" +

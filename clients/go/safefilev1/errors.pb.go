@@ -93,8 +93,8 @@ const (
 	// the call with the same request_id. With UNAVAILABLE and RetryInfo, the server could not check the credential, or a
 	// watch has to be opened again so that it is checked: repeat the call as it is.
 	ErrorReason_ERROR_REASON_UNAUTHENTICATED ErrorReason = 12
-	// The path was locked for longer than the call may wait. ABORTED when lock_wait ran out, DEADLINE_EXCEEDED when the
-	// deadline of the call did. Try again later, or wait longer.
+	// The path was locked for longer than lock_wait, or than the deadline of the call allows. ABORTED. Try again later,
+	// or wait longer. Up to version 0.6.0, each call that its caller had given up had this reason, with DEADLINE_EXCEEDED.
 	ErrorReason_ERROR_REASON_LOCK_TIMEOUT ErrorReason = 20
 	// The call was part of a deadlock and was chosen to end its wait; the metadata names the cycle. ABORTED with
 	// RetryInfo. Release all locks that you hold, then start again, and acquire them in sorted order.
@@ -171,6 +171,12 @@ const (
 	ErrorReason_ERROR_REASON_NOT_IMPLEMENTED ErrorReason = 103
 	// A bug in the server. INTERNAL. The metadata has the outcome, which may be UNKNOWN. Report it with the trace_id.
 	ErrorReason_ERROR_REASON_INTERNAL ErrorReason = 104
+	// The caller gave up, or its deadline passed, while it waited for the replica. DEADLINE_EXCEEDED. The caller has gone
+	// by then, so only the report, the metrics and the audit trail show this reason. It counts as a failure of the service.
+	ErrorReason_ERROR_REASON_TOO_SLOW ErrorReason = 105
+	// The caller gave up for another cause: at once, while it waited for a lock, or while the replica waited for it.
+	// CANCELLED. It shows where TOO_SLOW does, and is no failure.
+	ErrorReason_ERROR_REASON_CANCELLED ErrorReason = 106
 )
 
 // Enum value maps for ErrorReason.
@@ -214,6 +220,8 @@ var (
 		102: "ERROR_REASON_OUTCOME_UNKNOWN",
 		103: "ERROR_REASON_NOT_IMPLEMENTED",
 		104: "ERROR_REASON_INTERNAL",
+		105: "ERROR_REASON_TOO_SLOW",
+		106: "ERROR_REASON_CANCELLED",
 	}
 	ErrorReason_value = map[string]int32{
 		"ERROR_REASON_UNSPECIFIED":         0,
@@ -254,6 +262,8 @@ var (
 		"ERROR_REASON_OUTCOME_UNKNOWN":     102,
 		"ERROR_REASON_NOT_IMPLEMENTED":     103,
 		"ERROR_REASON_INTERNAL":            104,
+		"ERROR_REASON_TOO_SLOW":            105,
+		"ERROR_REASON_CANCELLED":           106,
 	}
 )
 
@@ -288,7 +298,8 @@ var File_safefile_v1_errors_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_errors_proto_rawDesc = "" +
 	"\n" +
-	"\x18safefile/v1/errors.proto\x12\vsafefile.v1*\xff\t\n" +
+	"\x18safefile/v1/errors.proto\x12\vsafefile.v1*\xb6\n" +
+	"\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19ERROR_REASON_PATH_INVALID\x10\x01\x12\x1f\n" +
@@ -328,7 +339,9 @@ const file_safefile_v1_errors_proto_rawDesc = "" +
 	"\x1dERROR_REASON_REPLICA_DRAINING\x10e\x12 \n" +
 	"\x1cERROR_REASON_OUTCOME_UNKNOWN\x10f\x12 \n" +
 	"\x1cERROR_REASON_NOT_IMPLEMENTED\x10g\x12\x19\n" +
-	"\x15ERROR_REASON_INTERNAL\x10hB\xaa\x01\n" +
+	"\x15ERROR_REASON_INTERNAL\x10h\x12\x19\n" +
+	"\x15ERROR_REASON_TOO_SLOW\x10i\x12\x1a\n" +
+	"\x16ERROR_REASON_CANCELLED\x10jB\xaa\x01\n" +
 	"\x0fcom.safefile.v1B\vErrorsProtoP\x01Z=github.com/safefile/safefile/clients/go/safefilev1;safefilev1\xa2\x02\x03SXX\xaa\x02\vSafefile.V1\xca\x02\vSafefile\\V1\xe2\x02\x17Safefile\\V1\\GPBMetadata\xea\x02\fSafefile::V1b\x06proto3"
 
 var (

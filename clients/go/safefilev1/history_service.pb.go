@@ -1620,7 +1620,10 @@ type GetUsageResponse struct {
 	StoreBytes *int64 `protobuf:"varint,2,opt,name=store_bytes,json=storeBytes,proto3,oneof" json:"store_bytes,omitempty"`
 	// In the last message: how many live entries are not counted, because their names are not valid in a path, or
 	// because the service may not list them.
-	LeftOut       int64 `protobuf:"varint,3,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	LeftOut int64 `protobuf:"varint,3,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	// With `store_bytes`: the space of all else in ".safefile" and the history root, by the topmost name there, such as
+	// "uploads", "reserve" or "audit". Names that take no space are left out. Empty from a replica before 0.7.0.
+	OverheadBytes map[string]int64 `protobuf:"bytes,4,rep,name=overhead_bytes,json=overheadBytes,proto3" json:"overhead_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1674,6 +1677,13 @@ func (x *GetUsageResponse) GetLeftOut() int64 {
 		return x.LeftOut
 	}
 	return 0
+}
+
+func (x *GetUsageResponse) GetOverheadBytes() map[string]int64 {
+	if x != nil {
+		return x.OverheadBytes
+	}
+	return nil
 }
 
 // How to bring back a deleted file or directory.
@@ -1881,12 +1891,16 @@ const file_safefile_v1_history_service_proto_rawDesc = "" +
 	"\trevisions\x18\x05 \x01(\x03R\trevisions\x12%\n" +
 	"\x0erevision_bytes\x18\x06 \x01(\x03R\rrevisionBytes\x12&\n" +
 	"\fstored_bytes\x18\a \x01(\x03H\x00R\vstoredBytes\x88\x01\x01B\x0f\n" +
-	"\r_stored_bytes\"\x93\x01\n" +
+	"\r_stored_bytes\"\xae\x02\n" +
 	"\x10GetUsageResponse\x12.\n" +
 	"\x06usages\x18\x01 \x03(\v2\x16.safefile.v1.PathUsageR\x06usages\x12$\n" +
 	"\vstore_bytes\x18\x02 \x01(\x03H\x00R\n" +
 	"storeBytes\x88\x01\x01\x12\x19\n" +
-	"\bleft_out\x18\x03 \x01(\x03R\aleftOutB\x0e\n" +
+	"\bleft_out\x18\x03 \x01(\x03R\aleftOut\x12W\n" +
+	"\x0eoverhead_bytes\x18\x04 \x03(\v20.safefile.v1.GetUsageResponse.OverheadBytesEntryR\roverheadBytes\x1a@\n" +
+	"\x12OverheadBytesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +
 	"\f_store_bytes\"\xf4\x01\n" +
 	"\x0fDeletionSummary\x12-\n" +
 	"\x04file\x18\x01 \x01(\v2\x19.safefile.v1.DeletedEntryR\x04file\x12=\n" +
@@ -1924,7 +1938,7 @@ func file_safefile_v1_history_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_history_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_safefile_v1_history_service_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_safefile_v1_history_service_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_safefile_v1_history_service_proto_goTypes = []any{
 	(DiffKind)(0),                  // 0: safefile.v1.DiffKind
 	(*PathNote)(nil),               // 1: safefile.v1.PathNote
@@ -1949,67 +1963,69 @@ var file_safefile_v1_history_service_proto_goTypes = []any{
 	(*GetUsageResponse)(nil),       // 20: safefile.v1.GetUsageResponse
 	(*DeletionSummary)(nil),        // 21: safefile.v1.DeletionSummary
 	nil,                            // 22: safefile.v1.LoggedOperation.LabelsEntry
-	(*Point)(nil),                  // 23: safefile.v1.Point
-	(*FileInfo)(nil),               // 24: safefile.v1.FileInfo
-	(*ContentHeader)(nil),          // 25: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),           // 26: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),         // 27: safefile.v1.ContentTrailer
-	(FileType)(0),                  // 28: safefile.v1.FileType
-	(*Revision)(nil),               // 29: safefile.v1.Revision
-	(RevisionKind)(0),              // 30: safefile.v1.RevisionKind
-	(*timestamppb.Timestamp)(nil),  // 31: google.protobuf.Timestamp
+	nil,                            // 23: safefile.v1.GetUsageResponse.OverheadBytesEntry
+	(*Point)(nil),                  // 24: safefile.v1.Point
+	(*FileInfo)(nil),               // 25: safefile.v1.FileInfo
+	(*ContentHeader)(nil),          // 26: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),           // 27: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),         // 28: safefile.v1.ContentTrailer
+	(FileType)(0),                  // 29: safefile.v1.FileType
+	(*Revision)(nil),               // 30: safefile.v1.Revision
+	(RevisionKind)(0),              // 31: safefile.v1.RevisionKind
+	(*timestamppb.Timestamp)(nil),  // 32: google.protobuf.Timestamp
 }
 var file_safefile_v1_history_service_proto_depIdxs = []int32{
-	23, // 0: safefile.v1.StatPastRequest.point:type_name -> safefile.v1.Point
-	24, // 1: safefile.v1.StatPastResponse.file:type_name -> safefile.v1.FileInfo
-	23, // 2: safefile.v1.ListPastRequest.point:type_name -> safefile.v1.Point
-	24, // 3: safefile.v1.ListPastResponse.files:type_name -> safefile.v1.FileInfo
+	24, // 0: safefile.v1.StatPastRequest.point:type_name -> safefile.v1.Point
+	25, // 1: safefile.v1.StatPastResponse.file:type_name -> safefile.v1.FileInfo
+	24, // 2: safefile.v1.ListPastRequest.point:type_name -> safefile.v1.Point
+	25, // 3: safefile.v1.ListPastResponse.files:type_name -> safefile.v1.FileInfo
 	1,  // 4: safefile.v1.ListPastResponse.unknown:type_name -> safefile.v1.PathNote
 	1,  // 5: safefile.v1.ListPastResponse.notes:type_name -> safefile.v1.PathNote
-	23, // 6: safefile.v1.ReadPastRequest.point:type_name -> safefile.v1.Point
-	25, // 7: safefile.v1.ReadPastResponse.header:type_name -> safefile.v1.ContentHeader
-	26, // 8: safefile.v1.ReadPastResponse.chunk:type_name -> safefile.v1.ContentChunk
-	27, // 9: safefile.v1.ReadPastResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	28, // 10: safefile.v1.DeletedEntry.type:type_name -> safefile.v1.FileType
-	29, // 11: safefile.v1.DeletedEntry.last:type_name -> safefile.v1.Revision
-	29, // 12: safefile.v1.DeletedEntry.deletion:type_name -> safefile.v1.Revision
+	24, // 6: safefile.v1.ReadPastRequest.point:type_name -> safefile.v1.Point
+	26, // 7: safefile.v1.ReadPastResponse.header:type_name -> safefile.v1.ContentHeader
+	27, // 8: safefile.v1.ReadPastResponse.chunk:type_name -> safefile.v1.ContentChunk
+	28, // 9: safefile.v1.ReadPastResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	29, // 10: safefile.v1.DeletedEntry.type:type_name -> safefile.v1.FileType
+	30, // 11: safefile.v1.DeletedEntry.last:type_name -> safefile.v1.Revision
+	30, // 12: safefile.v1.DeletedEntry.deletion:type_name -> safefile.v1.Revision
 	9,  // 13: safefile.v1.ListDeletedResponse.entries:type_name -> safefile.v1.DeletedEntry
 	21, // 14: safefile.v1.ListDeletedResponse.summary:type_name -> safefile.v1.DeletionSummary
-	30, // 15: safefile.v1.KindCount.kind:type_name -> safefile.v1.RevisionKind
-	31, // 16: safefile.v1.LoggedOperation.create_time:type_name -> google.protobuf.Timestamp
+	31, // 15: safefile.v1.KindCount.kind:type_name -> safefile.v1.RevisionKind
+	32, // 16: safefile.v1.LoggedOperation.create_time:type_name -> google.protobuf.Timestamp
 	22, // 17: safefile.v1.LoggedOperation.labels:type_name -> safefile.v1.LoggedOperation.LabelsEntry
 	12, // 18: safefile.v1.LoggedOperation.kinds:type_name -> safefile.v1.KindCount
-	29, // 19: safefile.v1.LoggedOperation.revisions:type_name -> safefile.v1.Revision
+	30, // 19: safefile.v1.LoggedOperation.revisions:type_name -> safefile.v1.Revision
 	13, // 20: safefile.v1.ListOperationsResponse.operations:type_name -> safefile.v1.LoggedOperation
-	23, // 21: safefile.v1.DiffTreeRequest.base:type_name -> safefile.v1.Point
-	23, // 22: safefile.v1.DiffTreeRequest.target:type_name -> safefile.v1.Point
+	24, // 21: safefile.v1.DiffTreeRequest.base:type_name -> safefile.v1.Point
+	24, // 22: safefile.v1.DiffTreeRequest.target:type_name -> safefile.v1.Point
 	0,  // 23: safefile.v1.DiffEntry.kind:type_name -> safefile.v1.DiffKind
-	24, // 24: safefile.v1.DiffEntry.base:type_name -> safefile.v1.FileInfo
-	24, // 25: safefile.v1.DiffEntry.target:type_name -> safefile.v1.FileInfo
+	25, // 24: safefile.v1.DiffEntry.base:type_name -> safefile.v1.FileInfo
+	25, // 25: safefile.v1.DiffEntry.target:type_name -> safefile.v1.FileInfo
 	16, // 26: safefile.v1.DiffTreeResponse.entries:type_name -> safefile.v1.DiffEntry
 	19, // 27: safefile.v1.GetUsageResponse.usages:type_name -> safefile.v1.PathUsage
-	9,  // 28: safefile.v1.DeletionSummary.file:type_name -> safefile.v1.DeletedEntry
-	31, // 29: safefile.v1.DeletionSummary.restore_time:type_name -> google.protobuf.Timestamp
-	31, // 30: safefile.v1.DeletionSummary.earlier_times:type_name -> google.protobuf.Timestamp
-	2,  // 31: safefile.v1.HistoryService.StatPast:input_type -> safefile.v1.StatPastRequest
-	4,  // 32: safefile.v1.HistoryService.ListPast:input_type -> safefile.v1.ListPastRequest
-	6,  // 33: safefile.v1.HistoryService.ReadPast:input_type -> safefile.v1.ReadPastRequest
-	8,  // 34: safefile.v1.HistoryService.ListDeleted:input_type -> safefile.v1.ListDeletedRequest
-	11, // 35: safefile.v1.HistoryService.ListOperations:input_type -> safefile.v1.ListOperationsRequest
-	15, // 36: safefile.v1.HistoryService.DiffTree:input_type -> safefile.v1.DiffTreeRequest
-	18, // 37: safefile.v1.HistoryService.GetUsage:input_type -> safefile.v1.GetUsageRequest
-	3,  // 38: safefile.v1.HistoryService.StatPast:output_type -> safefile.v1.StatPastResponse
-	5,  // 39: safefile.v1.HistoryService.ListPast:output_type -> safefile.v1.ListPastResponse
-	7,  // 40: safefile.v1.HistoryService.ReadPast:output_type -> safefile.v1.ReadPastResponse
-	10, // 41: safefile.v1.HistoryService.ListDeleted:output_type -> safefile.v1.ListDeletedResponse
-	14, // 42: safefile.v1.HistoryService.ListOperations:output_type -> safefile.v1.ListOperationsResponse
-	17, // 43: safefile.v1.HistoryService.DiffTree:output_type -> safefile.v1.DiffTreeResponse
-	20, // 44: safefile.v1.HistoryService.GetUsage:output_type -> safefile.v1.GetUsageResponse
-	38, // [38:45] is the sub-list for method output_type
-	31, // [31:38] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	23, // 28: safefile.v1.GetUsageResponse.overhead_bytes:type_name -> safefile.v1.GetUsageResponse.OverheadBytesEntry
+	9,  // 29: safefile.v1.DeletionSummary.file:type_name -> safefile.v1.DeletedEntry
+	32, // 30: safefile.v1.DeletionSummary.restore_time:type_name -> google.protobuf.Timestamp
+	32, // 31: safefile.v1.DeletionSummary.earlier_times:type_name -> google.protobuf.Timestamp
+	2,  // 32: safefile.v1.HistoryService.StatPast:input_type -> safefile.v1.StatPastRequest
+	4,  // 33: safefile.v1.HistoryService.ListPast:input_type -> safefile.v1.ListPastRequest
+	6,  // 34: safefile.v1.HistoryService.ReadPast:input_type -> safefile.v1.ReadPastRequest
+	8,  // 35: safefile.v1.HistoryService.ListDeleted:input_type -> safefile.v1.ListDeletedRequest
+	11, // 36: safefile.v1.HistoryService.ListOperations:input_type -> safefile.v1.ListOperationsRequest
+	15, // 37: safefile.v1.HistoryService.DiffTree:input_type -> safefile.v1.DiffTreeRequest
+	18, // 38: safefile.v1.HistoryService.GetUsage:input_type -> safefile.v1.GetUsageRequest
+	3,  // 39: safefile.v1.HistoryService.StatPast:output_type -> safefile.v1.StatPastResponse
+	5,  // 40: safefile.v1.HistoryService.ListPast:output_type -> safefile.v1.ListPastResponse
+	7,  // 41: safefile.v1.HistoryService.ReadPast:output_type -> safefile.v1.ReadPastResponse
+	10, // 42: safefile.v1.HistoryService.ListDeleted:output_type -> safefile.v1.ListDeletedResponse
+	14, // 43: safefile.v1.HistoryService.ListOperations:output_type -> safefile.v1.ListOperationsResponse
+	17, // 44: safefile.v1.HistoryService.DiffTree:output_type -> safefile.v1.DiffTreeResponse
+	20, // 45: safefile.v1.HistoryService.GetUsage:output_type -> safefile.v1.GetUsageResponse
+	39, // [39:46] is the sub-list for method output_type
+	32, // [32:39] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_history_service_proto_init() }
@@ -2032,7 +2048,7 @@ func file_safefile_v1_history_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_history_service_proto_rawDesc), len(file_safefile_v1_history_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

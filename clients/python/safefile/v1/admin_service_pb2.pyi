@@ -291,8 +291,29 @@ class Availability(_message.Message):
     outages: _containers.RepeatedCompositeFieldContainer[Outage]
     def __init__(self, replicas_serving: _Optional[int] = ..., outages: _Optional[_Iterable[_Union[Outage, _Mapping]]] = ...) -> None: ...
 
+class CallerReport(_message.Message):
+    __slots__ = ("caller", "work_seconds", "work_share", "refusals", "reasons")
+    class ReasonsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+    CALLER_FIELD_NUMBER: _ClassVar[int]
+    WORK_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    WORK_SHARE_FIELD_NUMBER: _ClassVar[int]
+    REFUSALS_FIELD_NUMBER: _ClassVar[int]
+    REASONS_FIELD_NUMBER: _ClassVar[int]
+    caller: str
+    work_seconds: float
+    work_share: float
+    refusals: int
+    reasons: _containers.ScalarMap[str, int]
+    def __init__(self, caller: _Optional[str] = ..., work_seconds: _Optional[float] = ..., work_share: _Optional[float] = ..., refusals: _Optional[int] = ..., reasons: _Optional[_Mapping[str, int]] = ...) -> None: ...
+
 class GetReportResponse(_message.Message):
-    __slots__ = ("snapshot_time", "volume", "replicas", "redis", "incidents_unresolved", "locks_held", "locks_waiting", "restores_active", "window_start_time", "activity", "methods", "kinds", "step", "series", "incidents", "warnings", "availability")
+    __slots__ = ("snapshot_time", "volume", "replicas", "redis", "incidents_unresolved", "locks_held", "locks_waiting", "restores_active", "window_start_time", "activity", "methods", "kinds", "step", "series", "incidents", "warnings", "availability", "busiest_callers", "refused_callers")
     class IncidentsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -317,6 +338,8 @@ class GetReportResponse(_message.Message):
     INCIDENTS_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
     AVAILABILITY_FIELD_NUMBER: _ClassVar[int]
+    BUSIEST_CALLERS_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_CALLERS_FIELD_NUMBER: _ClassVar[int]
     snapshot_time: _timestamp_pb2.Timestamp
     volume: VolumeReport
     replicas: _containers.RepeatedCompositeFieldContainer[ReplicaReport]
@@ -334,7 +357,9 @@ class GetReportResponse(_message.Message):
     incidents: _containers.ScalarMap[str, int]
     warnings: _containers.RepeatedScalarFieldContainer[str]
     availability: Availability
-    def __init__(self, snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., volume: _Optional[_Union[VolumeReport, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaReport, _Mapping]]] = ..., redis: _Optional[_Iterable[_Union[RedisReport, _Mapping]]] = ..., incidents_unresolved: _Optional[int] = ..., locks_held: _Optional[int] = ..., locks_waiting: _Optional[int] = ..., restores_active: _Optional[int] = ..., window_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., methods: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., kinds: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., step: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., series: _Optional[_Iterable[_Union[ActivityStep, _Mapping]]] = ..., incidents: _Optional[_Mapping[str, int]] = ..., warnings: _Optional[_Iterable[str]] = ..., availability: _Optional[_Union[Availability, _Mapping]] = ...) -> None: ...
+    busiest_callers: _containers.RepeatedCompositeFieldContainer[CallerReport]
+    refused_callers: _containers.RepeatedCompositeFieldContainer[CallerReport]
+    def __init__(self, snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., volume: _Optional[_Union[VolumeReport, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaReport, _Mapping]]] = ..., redis: _Optional[_Iterable[_Union[RedisReport, _Mapping]]] = ..., incidents_unresolved: _Optional[int] = ..., locks_held: _Optional[int] = ..., locks_waiting: _Optional[int] = ..., restores_active: _Optional[int] = ..., window_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., methods: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., kinds: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., step: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., series: _Optional[_Iterable[_Union[ActivityStep, _Mapping]]] = ..., incidents: _Optional[_Mapping[str, int]] = ..., warnings: _Optional[_Iterable[str]] = ..., availability: _Optional[_Union[Availability, _Mapping]] = ..., busiest_callers: _Optional[_Iterable[_Union[CallerReport, _Mapping]]] = ..., refused_callers: _Optional[_Iterable[_Union[CallerReport, _Mapping]]] = ...) -> None: ...
 
 class WatchEventsRequest(_message.Message):
     __slots__ = ("volume", "severity_min", "resume_token", "include_audit")

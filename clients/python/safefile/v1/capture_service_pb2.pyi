@@ -258,7 +258,7 @@ class StatusEntry(_message.Message):
     def __init__(self, path: _Optional[str] = ..., state: _Optional[_Union[EntryState, str]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., size_bytes: _Optional[int] = ..., entries_below: _Optional[int] = ..., unsteady: _Optional[bool] = ...) -> None: ...
 
 class StatusSummary(_message.Message):
-    __slots__ = ("entries_examined", "entries_unprotected", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "size_bytes", "room", "gone", "stored_exclude", "entries_unsteady", "protection", "alarm_open", "safe", "directories_unrestorable", "restore_warnings", "exclude_warnings")
+    __slots__ = ("entries_examined", "entries_unprotected", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "size_bytes", "room", "gone", "stored_exclude", "entries_unsteady", "protection", "alarm_open", "safe", "damage_known", "directories_unrestorable", "restore_warnings", "exclude_warnings")
     ENTRIES_EXAMINED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_UNPROTECTED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_CHANGED_FIELD_NUMBER: _ClassVar[int]
@@ -273,6 +273,7 @@ class StatusSummary(_message.Message):
     PROTECTION_FIELD_NUMBER: _ClassVar[int]
     ALARM_OPEN_FIELD_NUMBER: _ClassVar[int]
     SAFE_FIELD_NUMBER: _ClassVar[int]
+    DAMAGE_KNOWN_FIELD_NUMBER: _ClassVar[int]
     DIRECTORIES_UNRESTORABLE_FIELD_NUMBER: _ClassVar[int]
     RESTORE_WARNINGS_FIELD_NUMBER: _ClassVar[int]
     EXCLUDE_WARNINGS_FIELD_NUMBER: _ClassVar[int]
@@ -290,10 +291,11 @@ class StatusSummary(_message.Message):
     protection: Protection
     alarm_open: bool
     safe: bool
+    damage_known: bool
     directories_unrestorable: int
     restore_warnings: _containers.RepeatedScalarFieldContainer[str]
     exclude_warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, entries_examined: _Optional[int] = ..., entries_unprotected: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., size_bytes: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., gone: _Optional[bool] = ..., stored_exclude: _Optional[_Iterable[str]] = ..., entries_unsteady: _Optional[int] = ..., protection: _Optional[_Union[Protection, str]] = ..., alarm_open: _Optional[bool] = ..., safe: _Optional[bool] = ..., directories_unrestorable: _Optional[int] = ..., restore_warnings: _Optional[_Iterable[str]] = ..., exclude_warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, entries_examined: _Optional[int] = ..., entries_unprotected: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., size_bytes: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., gone: _Optional[bool] = ..., stored_exclude: _Optional[_Iterable[str]] = ..., entries_unsteady: _Optional[int] = ..., protection: _Optional[_Union[Protection, str]] = ..., alarm_open: _Optional[bool] = ..., safe: _Optional[bool] = ..., damage_known: _Optional[bool] = ..., directories_unrestorable: _Optional[int] = ..., restore_warnings: _Optional[_Iterable[str]] = ..., exclude_warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class GetStatusResponse(_message.Message):
     __slots__ = ("entry", "problem", "progress", "summary")

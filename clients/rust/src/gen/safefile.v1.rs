@@ -885,8 +885,8 @@ pub enum ErrorReason {
     /// the call with the same request_id. With UNAVAILABLE and RetryInfo, the server could not check the credential, or a
     /// watch has to be opened again so that it is checked: repeat the call as it is.
     Unauthenticated = 12,
-    /// The path was locked for longer than the call may wait. ABORTED when lock_wait ran out, DEADLINE_EXCEEDED when the
-    /// deadline of the call did. Try again later, or wait longer.
+    /// The path was locked for longer than lock_wait, or than the deadline of the call allows. ABORTED. Try again later,
+    /// or wait longer. Up to version 0.6.0, each call that its caller had given up had this reason, with DEADLINE_EXCEEDED.
     LockTimeout = 20,
     /// The call was part of a deadlock and was chosen to end its wait; the metadata names the cycle. ABORTED with
     /// RetryInfo. Release all locks that you hold, then start again, and acquire them in sorted order.
@@ -963,6 +963,12 @@ pub enum ErrorReason {
     NotImplemented = 103,
     /// A bug in the server. INTERNAL. The metadata has the outcome, which may be UNKNOWN. Report it with the trace_id.
     Internal = 104,
+    /// The caller gave up, or its deadline passed, while it waited for the replica. DEADLINE_EXCEEDED. The caller has gone
+    /// by then, so only the report, the metrics and the audit trail show this reason. It counts as a failure of the service.
+    TooSlow = 105,
+    /// The caller gave up for another cause: at once, while it waited for a lock, or while the replica waited for it.
+    /// CANCELLED. It shows where TOO_SLOW does, and is no failure.
+    Cancelled = 106,
 }
 impl ErrorReason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1009,6 +1015,8 @@ impl ErrorReason {
             Self::OutcomeUnknown => "ERROR_REASON_OUTCOME_UNKNOWN",
             Self::NotImplemented => "ERROR_REASON_NOT_IMPLEMENTED",
             Self::Internal => "ERROR_REASON_INTERNAL",
+            Self::TooSlow => "ERROR_REASON_TOO_SLOW",
+            Self::Cancelled => "ERROR_REASON_CANCELLED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1052,6 +1060,8 @@ impl ErrorReason {
             "ERROR_REASON_OUTCOME_UNKNOWN" => Some(Self::OutcomeUnknown),
             "ERROR_REASON_NOT_IMPLEMENTED" => Some(Self::NotImplemented),
             "ERROR_REASON_INTERNAL" => Some(Self::Internal),
+            "ERROR_REASON_TOO_SLOW" => Some(Self::TooSlow),
+            "ERROR_REASON_CANCELLED" => Some(Self::Cancelled),
             _ => None,
         }
     }
@@ -1136,7 +1146,7 @@ pub struct ResultSummary {
     /// How many were rightly refused, such as for a precondition, a missing file, a held lock or a policy, or cancelled.
     #[prost(int64, tag="3")]
     pub rejected: i64,
-    /// How many failed because of the service, its volume or Redis.
+    /// How many failed because of the service, its volume or Redis, or because the service was too slow for their callers.
     #[prost(int64, tag="4")]
     pub failed: i64,
     /// succeeded / (succeeded + failed), from 0 to 1. Unset when both are zero.
@@ -1386,6 +1396,26 @@ pub struct Availability {
     #[prost(message, repeated, tag="2")]
     pub outages: ::prost::alloc::vec::Vec<Outage>,
 }
+/// What one caller has cost within the window. Each replica keeps only the 20 callers with the most work and the 20 with
+/// the most refusals of each minute, so the figures of a small caller may be too low.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CallerReport {
+    /// Its identity. For calls without one it is "address" and the host that they came from, or empty.
+    #[prost(string, tag="1")]
+    pub caller: ::prost::alloc::string::String,
+    /// An estimate of the replicas' time that its calls took, from their number, entries, bytes and parser time, in seconds.
+    #[prost(double, tag="2")]
+    pub work_seconds: f64,
+    /// Its share of the work of all callers, from 0 to 1.
+    #[prost(double, tag="3")]
+    pub work_share: f64,
+    /// How many of its calls were refused for their credentials, a policy, a content rule, a limit or a full volume.
+    #[prost(int64, tag="4")]
+    pub refusals: i64,
+    /// Those refusals by the name of their ErrorReason.
+    #[prost(map="string, int64", tag="5")]
+    pub reasons: ::std::collections::HashMap<::prost::alloc::string::String, i64>,
+}
 /// The state of the service.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetReportResponse {
@@ -1440,6 +1470,12 @@ pub struct GetReportResponse {
     /// Which parts work now, whatever the window is. Unset when a replica before 0.5.0 answers.
     #[prost(message, optional, tag="17")]
     pub availability: ::core::option::Option<Availability>,
+    /// The callers with the most work within the window, the largest first; at most 10. Replicas before 0.7.0 count none.
+    #[prost(message, repeated, tag="18")]
+    pub busiest_callers: ::prost::alloc::vec::Vec<CallerReport>,
+    /// The callers with the most refusals, likewise.
+    #[prost(message, repeated, tag="19")]
+    pub refused_callers: ::prost::alloc::vec::Vec<CallerReport>,
 }
 /// The events to watch.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2165,9 +2201,14 @@ pub struct StatusSummary {
     /// True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
     #[prost(bool, tag="31")]
     pub alarm_open: bool,
-    /// True if `protection` is COMPLETE or FILES, no alarm is open, and no tree of the path's coverage has a problem.
+    /// True if `protection` is COMPLETE or FILES, no alarm is open, no damage is known, and no tree of the path's coverage
+    /// has a problem.
     #[prost(bool, tag="32")]
     pub safe: bool,
+    /// True while the store has damage that is not repaired, and that concerns the path or may concern any path. It ends
+    /// when VerifyStore no longer finds that damage. A replica before 0.7.0 does not set it.
+    #[prost(bool, tag="33")]
+    pub damage_known: bool,
     /// How many directories have files that the service could not restore in place. With any, `safe` is false.
     #[prost(int64, tag="60")]
     pub directories_unrestorable: i64,
@@ -3783,6 +3824,10 @@ pub struct GetUsageResponse {
     /// because the service may not list them.
     #[prost(int64, tag="3")]
     pub left_out: i64,
+    /// With `store_bytes`: the space of all else in ".safefile" and the history root, by the topmost name there, such as
+    /// "uploads", "reserve" or "audit". Names that take no space are left out. Empty from a replica before 0.7.0.
+    #[prost(map="string, int64", tag="4")]
+    pub overhead_bytes: ::std::collections::HashMap<::prost::alloc::string::String, i64>,
 }
 /// How to bring back a deleted file or directory.
 #[derive(Clone, PartialEq, ::prost::Message)]
