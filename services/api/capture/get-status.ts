@@ -3,6 +3,7 @@ import { EntryState, type GetStatusResponseSchema } from "#gen/capture_service_p
 import { FileType } from "#gen/common_pb.js";
 import type { StatusCounts, StatusEvent } from "../../capture/status.js";
 import { meaningOf } from "../../errors/index.js";
+import { concerns, openDamageOf } from "../../integrity/verify/known-damage.js";
 import { codeOf } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { refuse } from "../grpc/fields.js";
@@ -21,6 +22,8 @@ function unlessVolumeFails(error: unknown): undefined {
   return undefined;
 }
 const ROOT_BEHIND = "the history root is behind, so the newest changes would be lost with the disk of the files";
+const DAMAGED =
+  "a revision or a file has damage that is not repaired; `safefile verify` lists it, and ends this warning once it is gone";
 
 /**
  * Handles GetStatus, which compares a live tree with its history. The RPC requires read access to the whole tree, and
@@ -45,10 +48,13 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
       if ("summary" in event) {
         const { summary, isGone: gone, room, outlook } = event;
         const judged = verdict.of(summary, gone, await on.history.snapshots());
+        const damageKnown = (await openDamageOf(on.incidents)).some((each) => concerns(each, tree));
+        const troubles = [...(damageKnown ? [DAMAGED] : []), ...(on.rootLag?.isBehind ? [ROOT_BEHIND] : [])];
         const restorable = {
-          safe: judged.safe && outlook.directoriesUnrestorable === 0 && !on.rootLag?.isBehind,
+          safe: judged.safe && outlook.directoriesUnrestorable === 0 && troubles.length === 0,
+          damageKnown,
           directoriesUnrestorable: BigInt(outlook.directoriesUnrestorable),
-          restoreWarnings: [...(on.rootLag?.isBehind ? [ROOT_BEHIND] : []), ...outlook.warnings],
+          restoreWarnings: [...troubles, ...outlook.warnings],
         };
         const value = {
           ...toCounts(summary),

@@ -164,7 +164,13 @@ export async function* checkPublished({ volume, resolver, tree }: VerifyScope): 
       if (!(error instanceof UnpublishedError)) throw error;
       const message = `This revision is committed, but the path does not show it. ${obstacleAndRemedyOf(error)} It is published once that is corrected.`;
       for (const path of error.paths.filter((each) => isWithin(each, tree)))
-        yield { problem: "MISSING", path, revision: changeOf(error.record, path)?.revision ?? 0, message };
+        yield {
+          problem: "MISSING",
+          path,
+          revision: changeOf(error.record, path)?.revision ?? 0,
+          message,
+          isWaiting: true,
+        };
     }
   }
 }

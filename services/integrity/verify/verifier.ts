@@ -1,10 +1,10 @@
 import { OverloadedError } from "../../errors/index.js";
 import { merged } from "../../model/async/merged.js";
 import { pause } from "../../model/async/waiting.js";
-import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { isOnDuty } from "../../scheduler/duty.js";
 import { type Bookmark, readBookmark, type VerifyCounts, writeBookmark } from "./bookmark.js";
 import type { Finding } from "./finding.js";
+import { type DamageIncidents, KnownDamage } from "./known-damage.js";
 import type { VerifyDependencies } from "./scope.js";
 import { Verification, type VerificationOptions } from "./verification.js";
 
@@ -52,7 +52,7 @@ export class Verifier {
   constructor(
     private readonly dependencies: VerifyDependencies,
     private readonly limits: VerifyLimits,
-    private readonly incidents: Pick<Incidents, "report">,
+    private readonly incidents: DamageIncidents,
     private readonly listener: { verified(counts: VerifyCounts): void; warn(what: string, error: unknown): void },
   ) {}
 
@@ -103,6 +103,10 @@ export class Verifier {
     const { verifyBytesPerSecond, recordBytesMax } = this.limits;
     const bytesPerSecond = request.bytesPerSecond || verifyBytesPerSecond;
     const run = new Verification(this.dependencies, { ...request, bytesPerSecond, recordBytesMax }, from);
+    const unrecorded = (error: unknown): void => this.listener.warn("damage cannot be recorded", error);
+    const damage = request.dryRun ? undefined : new KnownDamage(this.incidents);
+    // An unreadable incident must not stop the verification, which may be about to salvage it.
+    await damage?.begin().catch(unrecorded);
     let bookmark: Bookmark = { endedMs, soundMs, beatMs: 0, unfinished: run.progress };
     let savedMs = Number.NEGATIVE_INFINITY;
     for (const finding of from?.findings ?? []) yield { finding };
@@ -112,43 +116,21 @@ export class Verifier {
           savedMs = performance.now();
           await this.save(this.held(bookmark));
         }
-        if (finding && !request.dryRun) this.record(finding);
+        if (finding) await damage?.add(finding).catch(unrecorded);
         yield finding ? { finding } : { progress: { ...run.counts, bytesTotal: run.bytesTotal } };
       }
       bookmark = { endedMs: Date.now(), soundMs: run.counts.damaged === 0 ? Date.now() : 0, beatMs: 0 };
     } finally {
       if (isWhole) await this.save(bookmark);
     }
+    // A resumed run has checked some parts before the damage of an open incident may have been met.
+    if (!from) await damage?.settle(request.tree).catch(unrecorded);
     if (isWhole) {
       this.endedMs = bookmark.endedMs;
       this.listener.verified(run.counts);
     }
     yield { progress: { ...run.counts, bytesTotal: run.counts.bytes } };
     yield { summary: { ...run.counts, resumed: from !== undefined } };
-  }
-
-  /**
-   * Reports a finding as an incident. Repaired damage is reported too, because the disk that caused it may fail again.
-   * Damage that is left stays open.
-   */
-  private record({ problem, path = "", revision = 0, storeName, message, repaired }: Finding): void {
-    const kind = problem === "LIVE_DIFFERS" ? "EXTERNAL_CHANGE" : "CORRUPTION";
-    // Incidents with the same key are recorded once a minute. Each damaged file has its own key, while all changes by
-    // other programs share one.
-    const key = problem === "LIVE_DIFFERS" ? problem : (storeName ?? path);
-    // A change that waits for its publication is "MISSING", too. It has its own incident, which ends with the wait.
-    const isDamage = problem === "CORRUPT" || storeName !== undefined;
-    const open = isDamage && !repaired && { resolveTimeMs: undefined };
-    this.incidents.report(
-      {
-        ...open,
-        kind,
-        path,
-        revision,
-        message: `${path && `${path}: `}${message} \`safefile verify\` lists all findings.`,
-      },
-      `verify ${open ? "left " : ""}${key}`,
-    );
   }
 
   private held(bookmark: Bookmark): Bookmark {

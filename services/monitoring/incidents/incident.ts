@@ -57,6 +57,8 @@ export const Incident = z.object({
    * uses the key to check whether the problem is over. Versions up to 0.4.0 did not store it.
    */
   condition: z.string().optional(),
+  /** Set for damage that a verification has left: the damaged file of the store, if it is known. */
+  damage: z.string().optional(),
   /** The details for the kind ALARM (mass deletion or damage). An alarm stays open until a person closes it. */
   alarm: z
     .object({

@@ -146,7 +146,7 @@ export class Ledger {
     return leaf;
   }
 
-  /** Removes stale temporary files, and the oldest incidents if there are too many. Open alarms are kept. */
+  /** Removes stale temporary files, and the oldest incidents if there are too many. Open alarms and damage stay. */
   private async prune(): Promise<void> {
     const names = (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
     for (const name of names) {
@@ -158,7 +158,7 @@ export class Ledger {
     if (names.filter((name) => ID.test(name)).length <= this.incidentsMax) return;
     const entries = lastWrittenFirst(await this.readAll());
     for (const { incident } of entries.slice(Math.floor(this.incidentsMax * KEPT_PART))) {
-      if (incident.alarm && incident.resolveTimeMs === undefined) continue;
+      if ((incident.alarm || incident.damage !== undefined) && incident.resolveTimeMs === undefined) continue;
       // Remove the incident first. Without its second file, it would count as open again.
       await succeeded(this.volume.unlink(this.name(incident.id)), ["ENOENT"]);
       await succeeded(this.volume.unlink(this.name(`${incident.id}${RESOLVED}`)), ["ENOENT"]);

@@ -24,7 +24,8 @@ const LINE = Buffer.from("a line that was appended");
 const { signal } = new AbortController();
 const LIMITS = { ...SMALL, verifyMs: 0, verifyBytesPerSecond: 0, incarnationDeadMs: 60_000 };
 
-const verifierOf = (core: Core) => new Verifier(core, LIMITS, { report() {} }, { verified() {}, warn: assert.fail });
+const NO_INCIDENTS = { report() {}, all: async () => [], keep: async () => true, end: async () => undefined };
+const verifierOf = (core: Core) => new Verifier(core, LIMITS, NO_INCIDENTS, { verified() {}, warn: assert.fail });
 const toAppend = (path: string): Intent => ({
   ...toWrite(path, ""),
   kind: "APPEND",

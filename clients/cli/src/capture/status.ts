@@ -52,12 +52,14 @@ export async function status(context: CommandContext, typed: string | undefined,
   const safety = await safetyOf(context, path);
   // An alarm means that a capture has found signs of damage, such as a mass deletion. Once the capture has stored the
   // damaged state, the tree matches its history again. Calling it "protected" would mislead, so name the alarm instead.
-  const verdict = summary.alarmOpen || safety.document.alarms?.length ? "has an open alarm" : "is protected";
+  const hasAlarm = summary.alarmOpen || safety.document.alarms?.length;
+  const verdict = hasAlarm ? "has an open alarm" : summary.damageKnown ? "has known damage" : "is protected";
   await output.item(
     {
       ...summaryDocument(summary),
       protected: isProtected,
       ...(isJudged && { safe: summary.safe }),
+      ...(summary.damageKnown && { damageKnown: true }),
       ...safety.document,
       ...(summary.directoriesUnrestorable > 0n && { directoriesUnrestorable: Number(summary.directoriesUnrestorable) }),
       ...(summary.restoreWarnings.length > 0 && { restoreWarnings: summary.restoreWarnings }),

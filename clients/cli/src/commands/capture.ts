@@ -51,7 +51,7 @@ export function addCapture(program: Command, invocation: Invocation): void {
     .option("--check", "end with exit code 8 unless every entry is in the history")
     .option(
       "--check-safe",
-      "end with exit code 8 unless every file is in the history, no alarm is open, and no capture is late or failed",
+      "end with exit code 8 unless every file is in the history, no alarm is open, no damage is known, and no capture is late or failed",
     )
     .action(
       connected(async (context, path: string | undefined, flags: StatusFlags) => {
