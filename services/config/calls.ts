@@ -51,7 +51,7 @@ export const callSettings = {
     24 * 3_600_000,
     60_000,
     30 * 24 * 3_600_000,
-    "How long an unfinished upload is kept after its last byte, so that the client can resume it.",
+    "How long an unfinished upload is kept after its last byte, so that the client can resume it. It goes sooner when the volume runs short of space.",
   ),
   uploadCleanMs: number(
     300_000,

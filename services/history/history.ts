@@ -29,7 +29,7 @@ import type { PackCounts } from "./manifest/manifest.js";
 import type { Manifests } from "./manifest/manifests.js";
 import type { Policy } from "./manifest/policy.js";
 import type { Packs } from "./packs/packs.js";
-import { prune, type Retained, type RetentionRequest, retained } from "./prune.js";
+import { mayHaveExpired, prune, type Retained, type RetentionRequest, retained } from "./prune.js";
 import { Purge, type Purged } from "./purge/purge.js";
 import type { PurgeTarget } from "./purge/selection.js";
 import { StoredDrops } from "./purge/stored-drops.js";
@@ -241,6 +241,16 @@ export class History {
       }),
     );
     return incomplete ? { ...done, incomplete } : done;
+  }
+
+  /** Prunes the whole volume for a write that lacks space. Returns whether any revision was removed. */
+  async removeExpired(): Promise<boolean> {
+    // Without a manifest the volume has format 1, which has no retention. A write must not upgrade it.
+    if (!this.manifests.known.name) return false;
+    return await this.dependencies.scheduler.start("prune or purge", async () => {
+      if (!(await this.maintain("prune", undefined, (run) => mayHaveExpired(this.dependencies, run)))) return false;
+      return (await this.applyRetention({ path: "", dryRun: false })).revisionsRemoved > 0;
+    });
   }
 
   /** The newest packed change of each path at and below `tree`. */

@@ -72,6 +72,23 @@ export async function prune(
   return done;
 }
 
+/**
+ * Whether a prune could remove anything. It writes nothing, while a prune of a full volume draws on the reserve, and
+ * so holds up other changes even if it frees nothing.
+ */
+export async function mayHaveExpired({ limits }: HistoryDependencies, run: Maintenance): Promise<boolean> {
+  const policies = (await run.manifest()).policies.filter(({ keepAll }) => !keepAll);
+  // A survey sees only packs. These policies can also give up what is still in a journal, or a whole deleted path.
+  const isHasty = ({ withinMs, bytesMax }: Policy): boolean => bytesMax > 0 || withinMs <= 2 * limits.compactMs;
+  if (policies.some(isHasty) || forgetsAny((await run.manifest()).policies)) return true;
+  if (policies.length === 0) return false;
+  return await run.withRetries(async () => {
+    const plan = await run.plan("");
+    await run.survey(plan);
+    return plan.tallies.size > 0;
+  });
+}
+
 /** For a dry run: adds all revisions of the deleted paths whose tombstones have expired, and returns those paths. */
 async function findLapsed(dependencies: HistoryDependencies, plan: RetentionPlan, found: Removals) {
   const { manifest, tree } = plan;

@@ -1,11 +1,13 @@
 import type { OperationId } from "../model/operation.js";
-import type { Volume } from "../volume/volume.js";
+import { unless, type Volume } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import type { ListedPack, Manifest, PackCounts } from "./manifest/manifest.js";
 import { HISTORY } from "./manifest/manifests.js";
 import { Throttle } from "./packs/throttle.js";
 import { packedPaths, revisionsIn } from "./retention/retention.js";
 import { recordSizeOf } from "./writers/new-pack.js";
+
+const STORE = ["journal", "objects", HISTORY];
 
 export interface Usage {
   /** Paths with a history, deleted ones included. */
@@ -62,8 +64,33 @@ export async function usageOf(dependencies: HistoryDependencies, counted?: Map<s
 
 export async function storeBytesOf(volume: Volume): Promise<number> {
   let sizeBytes = 0;
-  for (const directory of ["journal", "objects", HISTORY]) sizeBytes += await bytesIn(volume, directory);
+  for (const directory of STORE) sizeBytes += await bytesIn(volume, directory);
   return Math.round(sizeBytes);
+}
+
+/** The space of all that `storeBytesOf` leaves out, by the topmost name in `.safefile` or the history root. */
+export async function overheadOf(volume: Volume, signal: AbortSignal): Promise<Map<string, number>> {
+  const found = new Map<string, number>();
+  for (const root of volume.roots ? [volume.roots.tree, volume.roots.history] : [volume]) {
+    const space = root.space?.();
+    const sizeOf = async (path: string): Promise<number> => {
+      signal.throwIfAborted();
+      // A name without its `controlPath` is listed in full, with the files of other programs.
+      const name = { at: root.control(path).at };
+      const stats = await root.stat(name);
+      if (!stats) return 0;
+      // Count blocks, since the reserve's files have no size, and directories take space, too.
+      let bytes = (await space?.heldBytes(name)) ?? stats.sizeBytes;
+      if (stats.type !== "directory") return bytes / Math.max(1, stats.links);
+      for (const leaf of (await unless(["EACCES"], root.list(name))) ?? []) bytes += await sizeOf(`${path}/${leaf}`);
+      return bytes;
+    };
+    for (const name of (await root.list({ at: root.control(".").at })) ?? []) {
+      const bytes = STORE.includes(name) ? 0 : Math.round(await sizeOf(name));
+      if (bytes > 0) found.set(name, (found.get(name) ?? 0) + bytes);
+    }
+  }
+  return found;
 }
 
 async function countsOf(

@@ -87,6 +87,7 @@ export class BackgroundWork {
       "the incidents of ended replicas": () => leftIncidents.check(),
       "cleaning of archives": () => imports.clean(restores),
       "cleaning of uploads": () => this.cleanUploads(),
+      "the check of free space": () => engine.reclaimer.poll(),
       "cleaning of locks": () => this.cleanLocks(),
       verification: (signal) => components.headRepairs.run(signal).finally(() => verifier.runIfDue(signal)),
       "packing for the history root": rootLag && ((signal) => this.packForRoot(rootLag, signal)),

@@ -196,6 +196,7 @@ export const PERIODIC = {
     every: ["uploadCleanMs"],
     from: "serving",
   },
+  "the check of free space": { does: "removes abandoned uploads while the volume is nearly full", ...beat },
   "cleaning of locks": { does: "removes the files of expired locks", every: ["lockCleanMs"], from: "serving" },
   verification: {
     does: "checks the store once in `verifyMs`, and the paths at which a change has met damage; stops for a caller's *verify*, and resumes later",

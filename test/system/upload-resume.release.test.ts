@@ -142,11 +142,13 @@ test("I6: a stream that is cancelled before its size_bytes never counts as compl
   await until(async () => ((await uploadNames(volume)).length >= 45 ? true : undefined));
   const whole = async () => (await keptFiles(volume)).filter(({ sizeBytes }) => sizeBytes === 300_000).length;
   await until(async () => ((await whole()) === 15 ? true : undefined));
+  const idle = async () => (await uploadNames(volume)).filter((name) => name.endsWith(".idle")).length;
   await Promise.all(streams.map(({ before }) => before.cut()));
   const { client } = cluster.running[0]!;
   // An upload that starts later completes only after the server has handled the cancelled ones.
   await client.upload("last.bin", BYTES);
-  await until(async () => ((await uploadNames(volume)).length === 30 ? true : undefined));
+  // Each kept upload has its bytes, its state, and the mark that its stream has ended.
+  await until(async () => ((await uploadNames(volume)).length === 45 && (await idle()) === 15 ? true : undefined));
   const found = (await readdir(volume)).sort();
   assert.deepEqual(found, [".safefile", "last.bin"]);
   assert.deepEqual(

@@ -1,4 +1,5 @@
 import { drawFor } from "../../access/call-memory.js";
+import { overheadOf } from "../../history/usage.js";
 import { batchesOf } from "../../model/async/each.js";
 import { TreeUsage, type UsageRow } from "../../past/tree-usage.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -24,8 +25,11 @@ export const getUsage = ({ volumeName, past }: ApiDependencies): Handler<"getUsa
     const seesStore = context.rights.mayReadAll("");
     for await (const rows of batchesOf(await usage.measure(), ROWS))
       yield { usages: rows.map((row) => toUsage(row, seesStore)) };
-    const storeBytes = seesStore && tree === "" ? BigInt(await usage.storeBytes()) : undefined;
-    yield { storeBytes, leftOut: BigInt(usage.leftOut) };
+    const leftOut = BigInt(usage.leftOut);
+    if (!seesStore || tree !== "") return yield { leftOut };
+    const overhead = [...(await overheadOf(past.volume, context.signal))];
+    const overheadBytes = Object.fromEntries(overhead.map(([name, bytes]) => [name, BigInt(bytes)]));
+    yield { storeBytes: BigInt(await usage.storeBytes()), overheadBytes, leftOut };
   };
 
 const toUsage = (row: UsageRow, seesStore: boolean) => ({

@@ -54,6 +54,7 @@ import { LargeTransactions } from "../../trees/large-transactions.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { VolumeFiller } from "../../volume/fill/filler.js";
 import type { Host } from "../../volume/process.js";
+import { Reclaimer } from "../../volume/reserve/reclaimer.js";
 import { Reserve } from "../../volume/reserve/reserve.js";
 import type { Volume } from "../../volume/volume.js";
 import type { ContentRules } from "../../write/content-rules/content-rules.js";
@@ -61,7 +62,7 @@ import { Backup } from "../../write/pipeline/backup.js";
 import { Commit } from "../../write/pipeline/commit.js";
 import { Contents } from "../../write/pipeline/contents.js";
 import { Execute } from "../../write/pipeline/execute.js";
-import { withReserve } from "../../write/pipeline/freeing.js";
+import { withReclaiming, withReserve } from "../../write/pipeline/freeing.js";
 import { Grouping } from "../../write/pipeline/grouping.js";
 import { Appending } from "../../write/pipeline/in-place/appending.js";
 import { ExternalDeltas } from "../../write/pipeline/in-place/external-deltas.js";
@@ -318,7 +319,15 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
   const resender = new Resender(index, journals, incarnation.id, announcer, tails);
   const replay = new Replay({ ...storage, volume, incarnation }, survivor, config.recoverParallel);
-  const uploads = new Uploads(volume, incarnation, config);
+  const reclaimer: Reclaimer = new Reclaimer(
+    volume,
+    {
+      removeUploads: (bytes, idleMs) => uploads.removeAbandoned(bytes, idleMs),
+      applyRetention: () => history.removeExpired(),
+    },
+    listener.warn,
+  );
+  const uploads = new Uploads(volume, incarnation, config, reclaimer.withRoom);
   const scheduler = new Scheduler();
   const historyParts: HistoryDependencies & typeof storage & { limits: Config } = {
     ...storage,
@@ -355,10 +364,12 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     { isOn: () => store.allows("leanCommits"), enable: () => tryFeature(historyParts, "leanCommits") },
     contents,
   );
+  const withSpace = withReclaiming(reclaimer, withReserve(reserve, large.beside(submit), compact));
   return {
     ...storage,
     volume,
     reserve,
+    reclaimer,
     history,
     captures,
     scheduler,
@@ -375,9 +386,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     pipeline,
     pauses,
     large,
-    submit: withLinks(withNewNames(withReserve(reserve, large.beside(submit), compact), history), (signal) =>
-      history.upgrade(signal),
-    ),
+    submit: withLinks(withNewNames(withSpace, history), (signal) => history.upgrade(signal)),
     files,
     listing,
     revisions,

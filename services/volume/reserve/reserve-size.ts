@@ -12,6 +12,7 @@ const SMALL_BYTES = 16 * KIB;
  */
 export const MEDIUM_BYTES = 320 * KIB;
 const STEP_BYTES_MAX = 2.25 * GIB;
+export const HEADROOM_BYTES_MAX = 64 * MIB;
 /** The usual minimum size of the large reserve file, which takes the output of one compaction step. */
 const STEP_BYTES_USUAL = 8 * MIB;
 /**
@@ -34,6 +35,9 @@ const within = (least: number, value: number, most: number): number => Math.max(
 /** The most that one step of compaction may write: a sixteenth of the volume, or up to a twelfth of a tiny volume. */
 export const stepBytesOf = ({ sizeBytes }: Capacity): number =>
   Math.floor(within(MIB, Math.max(sizeBytes / 16, Math.min(sizeBytes / 12, STEP_BYTES_USUAL)), STEP_BYTES_MAX));
+
+/** The free space below which the volume counts as nearly full. */
+export const headroomOf = (capacity: Capacity): number => Math.min(stepBytesOf(capacity), HEADROOM_BYTES_MAX);
 
 /** The size of the reserve file for the largest compaction step; 0 while the volume is far from full. */
 export function largeBytesOf(capacity: Capacity, neededBytes: number): number {

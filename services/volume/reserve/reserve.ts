@@ -5,11 +5,11 @@ import { joinRoots } from "../store/two-roots.js";
 import { threadVolumes } from "../thread/thread.js";
 import type { Capacity, Space, Volume } from "../volume.js";
 import { ReserveCalls } from "./reserve-calls.js";
-import { largeBytesOf, slotsOf, stepBytesOf } from "./reserve-size.js";
+import { HEADROOM_BYTES_MAX, largeBytesOf, slotsOf, stepBytesOf } from "./reserve-size.js";
 import { afterReserveUse, mayUseReserve, withoutReserve } from "./reserve-use.js";
 import { Spares } from "./spares.js";
 
-const NEARLY_FULL = { freeBytes: 64 * 1024 * 1024, inodesFree: 64 };
+const NEARLY_FULL = { freeBytes: HEADROOM_BYTES_MAX, inodesFree: 64 };
 
 /** The preallocated space in one root directory: `.safefile`, or a separate history root. */
 interface Part {

@@ -1,5 +1,6 @@
 import { SingleFlight } from "../../model/async/serial.js";
 import type { Intent } from "../../model/operation-request.js";
+import type { Reclaimer } from "../../volume/reserve/reclaimer.js";
 import type { Reserve } from "../../volume/reserve/reserve.js";
 import { isFull, orFromReserve } from "../../volume/reserve/reserve-use.js";
 import type { Submission, Submit } from "./submit.js";
@@ -42,3 +43,13 @@ export function withReserve(reserve: Reserve, submit: Submit, compact: () => Pro
     }
   };
 }
+
+/** Wraps `submit` so that a change which meets a full volume is repeated after unwanted bytes were removed. */
+export const withReclaiming =
+  (reclaimer: Reclaimer, submit: Submit): Submit =>
+  (wanted, onBegin) => {
+    if (wanted.validateOnly || isFreeing(wanted)) return submit(wanted, onBegin);
+    // A failed operation has consumed the file of its upload.
+    const mayRepeat = !wanted.intents.some(({ source }) => source?.from === "upload");
+    return reclaimer.repeating(() => submit(wanted, onBegin), mayRepeat, wanted.signal);
+  };

@@ -4,11 +4,13 @@
  */
 import { z } from "zod";
 import { type Permit, Shares } from "../../access/shares.js";
-import type { OperationId } from "../../model/operation.js";
-import { uploadName } from "../../storage/protocol/names.js";
+import { type OperationId, partsOf } from "../../model/operation.js";
+import { closedName, uploadName } from "../../storage/protocol/names.js";
 import { renameOnce } from "../../volume/network/repeats.js";
+import type { WithRoom } from "../../volume/reserve/reclaimer.js";
 import { type Handle, type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import {
+  idleLeaf,
   isOneShot,
   type KeptName,
   keptLeaf,
@@ -62,6 +64,7 @@ export class KeptFiles {
   constructor(
     private readonly volume: Volume,
     uploadsKeptMax: number,
+    readonly withRoom: WithRoom = (_, write) => write(),
   ) {
     this.shares = new Shares("uploads", { uploadsKeptMax });
   }
@@ -88,7 +91,7 @@ export class KeptFiles {
   async expire(name: KeptName): Promise<void> {
     // If the removal fails, `removeOlder` tries again.
     this.broken.set(name, setTimeout(() => this.removeUnused(name).catch(() => undefined), BROKEN_KEEP_MS).unref());
-    await this.removeBroken(this.shares.share);
+    for (const oldest of this.broken.keys()) if (this.broken.size > this.shares.share) await this.remove(oldest);
   }
 
   /** A stream that is copying the upload keeps touching it. That stream removes it then, or else `removeOlder` does. */
@@ -97,9 +100,52 @@ export class KeptFiles {
     if (((await this.changedMs(stateLeaf(name))) ?? 0) < Date.now() - IN_USE_MS) await this.remove(name);
   }
 
-  /** Removes the one-shot uploads that broke at this replica, except for the newest `keptCount`. */
-  async removeBroken(keptCount: number): Promise<void> {
-    for (const name of this.broken.keys()) if (this.broken.size > keptCount) await this.remove(name);
+  /** Shows that the stream of this file has ended, so that any replica may remove the file when space runs short. */
+  markIdle(name: KeptName): Promise<void> {
+    return this.volume.link(this.control(stateLeaf(name)), this.control(idleLeaf(name)));
+  }
+
+  /**
+   * Removes uploads that have had no stream since `beforeMs`, the oldest first, until they add up to `bytes`. Returns
+   * whether it has removed any. A stream has ended if its file is marked, or its replica is closed. `hasEnded` answers
+   * for the streams of this replica, and is undefined for others. In doubt, an upload is under way and stays.
+   */
+  async removeAbandoned(
+    bytes: number,
+    beforeMs: number,
+    hasEnded: (name: KeptName) => boolean | undefined,
+  ): Promise<boolean> {
+    const leaves = new Set(await this.leaves());
+    const isIdle = async (name: KeptName): Promise<boolean> =>
+      hasEnded(name) ??
+      (leaves.has(idleLeaf(name)) ||
+        (await this.volume.stat(this.volume.control(closedName(partsOf(name.operation).incarnation)))) !== undefined);
+    const abandoned: { names: KeptName[]; sizeBytes: number; usedMs: number }[] = [];
+    const all = [...leaves].flatMap((leaf) => parseKept(leaf) ?? []);
+    for (const names of Map.groupBy(all, ({ key }) => key).values()) {
+      // A stream that resumes copies from the file of the one before it, so all files of its upload stay.
+      if (!(await Promise.all(names.map(isIdle))).every(Boolean)) continue;
+      const upload = { names, sizeBytes: 0, usedMs: 0 };
+      for (const name of names) {
+        const stats = await this.volume.stat(this.control(keptLeaf(name)));
+        upload.sizeBytes += stats?.sizeBytes ?? 0;
+        upload.usedMs = Math.max(upload.usedMs, Number(stats?.mtimeNs ?? 0n) / 1e6);
+      }
+      if (upload.usedMs < beforeMs) abandoned.push(upload);
+    }
+    let removedBytes = 0;
+    let hasRemoved = false;
+    for (const { names, sizeBytes } of abandoned.sort((left, right) => left.usedMs - right.usedMs)) {
+      if (removedBytes >= bytes) break;
+      // Look again, because a client may have resumed the upload since the listing.
+      const known = new Set(names.map(keptLeaf));
+      if ((await this.of(names[0]!.key)).some((name) => !known.has(keptLeaf(name)) || hasEnded(name) === false))
+        continue;
+      for (const name of names) await this.remove(name);
+      removedBytes += sizeBytes;
+      hasRemoved = true;
+    }
+    return hasRemoved;
   }
 
   /** Shows that a stream is still open. It touches the state, because the data file may be published already. */
@@ -186,7 +232,7 @@ export class KeptFiles {
   async remove(name: KeptName): Promise<void> {
     clearTimeout(this.broken.get(name));
     this.broken.delete(name);
-    for (const leaf of [keptLeaf(name), stateLeaf(name), stateDraftLeaf(name)])
+    for (const leaf of [keptLeaf(name), stateLeaf(name), stateDraftLeaf(name), idleLeaf(name)])
       await succeeded(this.volume.unlink(this.control(leaf)), ["ENOENT"]);
   }
 

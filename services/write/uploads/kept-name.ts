@@ -25,7 +25,7 @@ export const ONE_SHOT_GENERATION = 500_000_000;
 export const isOneShot = ({ generation }: KeptName): boolean => generation > ONE_SHOT_GENERATION;
 
 const KEPT = /^r-([0-9a-f]{40})\.([1-9][0-9]{0,8})\.([0-9A-Z]+\.[0-9]+)$/;
-const STATE = /\.state(\.new)?$/;
+const STATE = /\.state(\.new|\.idle)?$/;
 
 /** Hashes the identity of an upload to 160 bits, so that no two uploads share a key. */
 export const keptKey = (volume: string, path: string, uploadId: string): string =>
@@ -43,6 +43,8 @@ export const keptLeaf = ({ key, generation, operation }: KeptName): string => `r
  */
 export const stateLeaf = (name: KeptName): string => `${keptLeaf(name)}.state`;
 export const stateDraftLeaf = (name: KeptName): string => `${stateLeaf(name)}.new`;
+/** A second name of the state file, which tells other replicas that the stream has ended. A link needs no free space. */
+export const idleLeaf = (name: KeptName): string => `${stateLeaf(name)}.idle`;
 
 export function parseKept(leaf: string): KeptName | undefined {
   const [, key, generation, operation] = KEPT.exec(leaf) ?? [];
@@ -50,7 +52,7 @@ export function parseKept(leaf: string): KeptName | undefined {
   return { key, generation: Number(generation), operation };
 }
 
-/** Parses the name of a state file or its temporary form, and returns the name of the data file that it describes. */
+/** Parses any name of a state file, and returns the name of the data file that it describes. */
 export const parseState = (leaf: string): KeptName | undefined =>
   STATE.test(leaf) ? parseKept(leaf.replace(STATE, "")) : undefined;
 

@@ -113,7 +113,7 @@ export class KeptUpload implements AsyncDisposable {
   private async claim(fill: (handle: Handle) => Promise<void>): Promise<void> {
     const { key, operation, permit, isOneShot } = this.facts;
     const name = await this.files.next(key, operation, permit, isOneShot);
-    const handle = await this.files.create(name);
+    const handle = await this.files.withRoom(0, () => this.files.create(name));
     this.file = { name, handle };
     if (isOneShot) this.touching = this.keepInUse(name);
     try {
@@ -142,7 +142,7 @@ export class KeptUpload implements AsyncDisposable {
       const part = buffer.subarray(0, Math.min(buffer.length, trustedBytes - this.received));
       const read = await source.read(part, this.received);
       if (read === 0) break;
-      await appendWithHoles(target, part.subarray(0, read), this.received);
+      await this.writeTo(target, part.subarray(0, read));
       this.digest?.update(part.subarray(0, read));
       this.received += read;
     }
@@ -173,11 +173,11 @@ export class KeptUpload implements AsyncDisposable {
     const end = this.received + bytes.length;
     checkUploadBytes(end, this.limits);
     if (!this.file && end > this.limits.inlineBytesMax)
-      await this.claim((handle) => handle.write(Buffer.concat(this.small.splice(0)), 0));
+      await this.claim((handle) => this.writeTo(handle, Buffer.concat(this.small.splice(0)), 0));
     if (!this.file) this.small.push(bytes);
     // Hash the bytes while the I/O thread writes them. If the write fails, the digest is wrong, but the stream then
     // ends and never uses it.
-    const written = this.file && appendWithHoles(this.file.handle, bytes, this.received);
+    const written = this.file && this.writeTo(this.file.handle, bytes);
     this.digest?.update(bytes);
     await written?.catch((error: unknown) => {
       // Do not fsync after a failed write. On a full volume the fsync could fail, too, which would end the
@@ -187,6 +187,10 @@ export class KeptUpload implements AsyncDisposable {
     });
     this.received = end;
     if (this.received - this.flushedBytes >= this.limits.uploadSyncBytes) await this.flush();
+  }
+
+  private writeTo(handle: Handle, bytes: Uint8Array, position = this.received): Promise<void> {
+    return this.files.withRoom(bytes.length, () => appendWithHoles(handle, bytes, position));
   }
 
   /** Starts a flush while more bytes are received. At most one flush runs at a time. */
@@ -214,7 +218,13 @@ export class KeptUpload implements AsyncDisposable {
 
   private async remember(name: KeptName, syncedBytes: number): Promise<void> {
     // ENOENT means that another stream has taken over, and has removed the temporary state file before its rename.
-    if (!(await succeeded(this.files.remember(name, syncedBytes), ["ENOENT"]))) throw this.takenOver();
+    if (
+      !(await succeeded(
+        this.files.withRoom(0, () => this.files.remember(name, syncedBytes)),
+        ["ENOENT"],
+      ))
+    )
+      throw this.takenOver();
   }
 
   /** Turns off hashing, for a caller that verifies the data itself. `finish` must not be called afterwards. */
@@ -276,6 +286,10 @@ export class KeptUpload implements AsyncDisposable {
   private async putDown(name: KeptName): Promise<void> {
     if (!this.worthKeeping || !(await this.files.exists(name))) return await this.files.remove(name);
     if (this.facts.isOneShot) await this.files.expire(name);
-    if (this.canSync && this.received > this.syncedBytes) await this.sync();
+    try {
+      if (this.canSync && this.received > this.syncedBytes) await this.sync();
+    } finally {
+      await this.files.markIdle(name);
+    }
   }
 }

@@ -3,6 +3,7 @@ import { LimitExceededError } from "../../errors/index.js";
 import type { Source } from "../../model/operation-request.js";
 import { uploadName } from "../../storage/protocol/names.js";
 import { appendWithHoles } from "../../volume/holes.js";
+import type { WithRoom } from "../../volume/reserve/reclaimer.js";
 import type { Handle, Volume } from "../../volume/volume.js";
 
 export interface UploadLimits {
@@ -38,6 +39,7 @@ export class Upload implements AsyncDisposable {
     private readonly volume: Volume,
     private readonly uploadId: string,
     private readonly limits: UploadLimits,
+    private readonly withRoom: WithRoom = (_, write) => write(),
   ) {}
 
   get sizeBytes(): number {
@@ -54,16 +56,20 @@ export class Upload implements AsyncDisposable {
     const end = this.received + chunk.length;
     checkUploadBytes(end, this.limits);
     if (!this.handle && end > this.limits.inlineBytesMax) {
-      this.handle = await this.volume.create(this.volume.control(uploadName(this.uploadId)));
-      await this.handle.write(Buffer.concat(this.small.splice(0)), 0);
+      this.handle = await this.withRoom(0, () => this.volume.create(this.volume.control(uploadName(this.uploadId))));
+      await this.writeTo(this.handle, Buffer.concat(this.small.splice(0)), 0);
     }
     if (!this.handle) this.small.push(chunk);
     // Another thread writes the chunk while this one digests it.
-    const written = this.handle && appendWithHoles(this.handle, chunk, this.received);
+    const written = this.handle && this.writeTo(this.handle, chunk, this.received);
     this.digest.update(chunk);
     await written;
     this.received = end;
     if (end - this.flushedBytes >= this.limits.uploadSyncBytes) await this.flush();
+  }
+
+  private writeTo(handle: Handle, bytes: Uint8Array, position: number): Promise<void> {
+    return this.withRoom(bytes.length, () => appendWithHoles(handle, bytes, position));
   }
 
   /**

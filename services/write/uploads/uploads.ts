@@ -1,10 +1,12 @@
 import type { Permit } from "../../access/shares.js";
 import { CallEndedError, DrainingError, SafeOperationError } from "../../errors/index.js";
+import { type OperationId, partsOf } from "../../model/operation.js";
 import { givenId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { uploadName } from "../../storage/protocol/names.js";
+import type { WithRoom } from "../../volume/reserve/reclaimer.js";
 import { UnnamedEntry } from "../../volume/unnamed-entry.js";
 import type { Volume } from "../../volume/volume.js";
 import { KeptFiles } from "./kept-files.js";
@@ -44,19 +46,21 @@ const FINAL_STATUSES: ReadonlySet<string> = new Set(["FAILED_PRECONDITION", "ALR
 export class Uploads {
   private readonly files: KeptFiles;
   private readonly leaver = new AbortController();
-  private underWay = 0;
+  /** The key of the upload of each stream that is open at this replica. */
+  private readonly underWay = new Map<OperationId, string>();
 
   constructor(
     private readonly volume: Volume,
     private readonly incarnation: Incarnation,
     private readonly limits: UploadsLimits,
+    private readonly withRoom: WithRoom,
   ) {
-    this.files = new KeptFiles(volume, limits.uploadsKeptMax);
+    this.files = new KeptFiles(volume, limits.uploadsKeptMax, withRoom);
   }
 
   /** Begins an upload that cannot be resumed. */
   begin(): Upload {
-    return new Upload(this.volume, this.incarnation.nextOperation(), this.limits);
+    return new Upload(this.volume, this.incarnation.nextOperation(), this.limits, this.withRoom);
   }
 
   /**
@@ -91,26 +95,24 @@ export class Uploads {
     const stepBytes = isOneShot ? Math.max(SYNC_BYTES_MIN, replayBytes / 4) : Infinity;
     const uploadSyncBytes = Math.min(this.limits.uploadSyncBytes, stepBytes);
     const limits = { ...this.limits, uploadBytesMax, uploadSyncBytes };
-    this.underWay += 1;
+    this.underWay.set(facts.operation, key);
     try {
       await using upload = new KeptUpload(this.files, { ...facts, isOneShot }, limits);
       await upload.takeOver(signal);
-      return await work(upload).catch(async (error: unknown) => {
+      return await work(upload).catch((error: unknown) => {
         const { reason = "", status = "" } = (error instanceof SafeOperationError ? error : volumeError(error)) ?? {};
-        // A broken call has the reason LOCK_TIMEOUT, too.
         if (signal.aborted || error instanceof CallEndedError) throw error;
         if (isOneShot && (FINAL_REASONS.has(reason) || FINAL_STATUSES.has(status))) upload.drop();
-        if (reason === "VOLUME_FULL") await this.files.removeBroken(0).catch(() => undefined);
         throw error;
       });
     } finally {
-      this.underWay -= 1;
+      this.underWay.delete(facts.operation);
     }
   }
 
   /** The number of resumable uploads in progress. At shutdown, the replica waits until they have stored their bytes. */
   get size(): number {
-    return this.underWay;
+    return this.underWay.size;
   }
 
   /** Fires when this replica begins to shut down, so that clients resume their uploads on another replica at once. */
@@ -120,6 +122,15 @@ export class Uploads {
 
   leave(): void {
     this.leaver.abort(new DrainingError());
+  }
+
+  /** Frees up to `bytes` for a write, by removing the uploads of all replicas that have had no stream for `idleMs`. */
+  removeAbandoned(bytes: number, idleMs: number): Promise<boolean> {
+    // Without a waiting time, no clock is compared: that of the volume may be ahead.
+    return this.files.removeAbandoned(bytes, idleMs > 0 ? Date.now() - idleMs : Infinity, ({ key, operation }) => {
+      if ([...this.underWay.values()].includes(key)) return false;
+      return partsOf(operation).incarnation === this.incarnation.id || undefined;
+    });
   }
 
   /** Removes uploads that were not resumed in time. Streams under way are safe, since they keep writing. */
