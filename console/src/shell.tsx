@@ -28,9 +28,8 @@ const PAGES = [
 export function Shell({ onSignIn, onSignOut }: { onSignIn(): void; onSignOut(): void }) {
   const session = useSession();
   const route = useRoute();
-  // Administrators reach the locks from the cluster. Others would be refused the cluster and the audit trail.
-  const hidden = session.mayAdminister ? ["locks"] : ["cluster", "audit"];
-  const current = session.mayAdminister && route.page === "locks" ? "cluster" : route.page;
+  // Other callers would be refused the cluster and the audit trail.
+  const hidden = session.mayAdminister ? [] : ["cluster", "audit"];
   const hrefOf = (name: string) => linkTo(name, name === "files" ? { path: session.readablePaths[0] } : {});
   const main = useRef<HTMLElement>(null);
   // Another location is another page: it starts afresh, at its top, and a screen reader begins there.
@@ -58,7 +57,7 @@ export function Shell({ onSignIn, onSignOut }: { onSignIn(): void; onSignOut(): 
         </div>
         <nav aria-label="Pages">
           {PAGES.filter(({ name }) => !hidden.includes(name)).map(({ name, title, Icon }) => (
-            <a key={name} href={hrefOf(name)} aria-current={name === current ? "page" : undefined}>
+            <a key={name} href={hrefOf(name)} aria-current={name === route.page ? "page" : undefined}>
               <Icon />
               {title}
             </a>

@@ -128,19 +128,18 @@ export class InternalError extends RecoveryError {
 }
 
 /**
- * The caller cancelled the call or its deadline passed. This error aborts the work in progress. The caller has usually
- * gone, and rarely sees it.
+ * The caller cancelled the call or its deadline passed. This error aborts the work in progress. The caller has gone, so
+ * only the report, the metrics and the audit trail show it.
  */
 export class CallEndedError extends RecoveryError {
-  /**
-   * Cancelling is the normal way to end a watch. So with `isWatch` the status is CANCELLED, which traces do not show as
-   * an error.
-   */
-  constructor(isWatch = false) {
+  /** `isTooSlow` says that the caller was waiting for the replica, which makes the call a failure of the service. */
+  constructor(readonly isTooSlow = false) {
     super(
-      "LOCK_TIMEOUT",
-      isWatch ? "CANCELLED" : "DEADLINE_EXCEEDED",
-      "The call was cancelled, or its deadline passed, before it was done. Nothing was changed; allow it more time.",
+      isTooSlow ? "TOO_SLOW" : "CANCELLED",
+      isTooSlow ? "DEADLINE_EXCEEDED" : "CANCELLED",
+      isTooSlow
+        ? "The replica was too slow: the caller gave up before the answer. Nothing was changed; `safefile report` names the callers with the most work."
+        : "The call was cancelled before it was done. Nothing was changed.",
     );
   }
 }

@@ -187,10 +187,9 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     const { acquireLock, releaseLock } = LockService.method;
     const targets = [{ path: "config", scope: LockScope.SUBTREE }];
     await deploy.call(acquireLock, { targets, ownerName: "release 2.4.1", ttl: { seconds: 300n } });
-    await tab.follow("Cluster");
     await tab.follow("Locks");
     const waiting = eventually(() => ci.call(acquireLock, { targets: [{ path: GATEWAY }], ownerName: "nightly sync" }));
-    await tab.row(/nightly sync.*release 2.4.1.*gateway.yaml/).waitFor();
+    await tab.row(/nightly sync.*release 2.4.1.*gateway.yaml.*Stands by/).waitFor();
     await tab.inspect("locks", "dark");
     await tab
       .row(/release 2.4.1.*token:deploy/)

@@ -1,4 +1,3 @@
-import { Lock } from "lucide-preact";
 import {
   type GetReportResponse,
   type ReplicaReport,
@@ -14,6 +13,7 @@ import { Card, Figure, PageHead, Tabs } from "../parts/layout.js";
 import { Loaded, Notice } from "../parts/status.js";
 import { Table } from "../parts/table.js";
 import { Badge, Time, type Tone } from "../parts/text.js";
+import { Callers } from "./callers.js";
 import { Charts } from "./charts.js";
 import { MirrorCard } from "./mirror.js";
 import { OutageText } from "./outage.js";
@@ -35,17 +35,7 @@ export function Cluster({ args }: { args: Arguments }) {
   const links = Object.fromEntries(WINDOW_MINUTES.map(([text, each]) => [text, linkTo("cluster", { minutes: each })]));
   return (
     <>
-      <PageHead
-        title="Cluster"
-        actions={
-          <>
-            <a class="button" href={linkTo("locks")}>
-              <Lock /> Locks
-            </a>
-            <Tabs label="Window" current={name} links={links} />
-          </>
-        }
-      >
+      <PageHead title="Cluster" actions={<Tabs label="Window" current={name} links={links} />}>
         All replicas of this volume{query.data && " · "}
         <Time at={query.data?.snapshotTime} />
       </PageHead>
@@ -72,6 +62,7 @@ export function Cluster({ args }: { args: Arguments }) {
             <Figures report={report} />
             <MirrorCard />
             <Charts report={report} />
+            <Callers report={report} />
             <Replicas replicas={report.replicas} />
             <div class="pair">
               <RedisServers report={report} />
@@ -89,6 +80,7 @@ function Results({ title, results }: { title: string; results: ResultSummary | u
   return (
     <Figure title={title} value={count(succeeded + rejected + failed)}>
       {count(failed)} failed, {count(rejected)} rejected
+      {results?.reasons.TOO_SLOW !== undefined && <div>{count(results.reasons.TOO_SLOW)} got no answer in time</div>}
       {successRate !== undefined && <div>{percent(successRate)} success</div>}
     </Figure>
   );

@@ -16,6 +16,7 @@ export function useActivity(isWanted: boolean, everyMs: number): Record<string, 
   const query = useQuery(String(isWanted), load, everyMs);
   return {
     Changes: findingsOf(query, (report) => (report ? [changesIn(report)] : [])),
+    Calls: query.data ? lateCallsIn(query.data) : [],
     Locks: findingsOf(query, (report) => (report ? [locksIn(report)] : [])),
   };
 }
@@ -26,6 +27,19 @@ function changesIn({ activity }: GetReportResponse): Finding {
     level: successRate < SUCCESS_RATE_MIN ? "warn" : "good",
     text: `${count(succeeded)} made, ${count(rejected)} rejected and ${count(failed)} failed in ${WINDOW_MINUTES} minutes.`,
   };
+}
+
+/** Reads are no changes, so only this row shows that the service was too slow for them. */
+function lateCallsIn({ activity }: GetReportResponse): Finding[] {
+  const { succeeded = 0n, failed = 0n, reasons } = activity?.calls ?? {};
+  const late = reasons?.TOO_SLOW;
+  if (!late) return [];
+  return [
+    {
+      level: Number(late) > (1 - SUCCESS_RATE_MIN) * Number(succeeded + failed) ? "warn" : "info",
+      text: <a href={linkTo("cluster")}>{`${count(late)} got no answer in time in ${WINDOW_MINUTES} minutes.`}</a>,
+    },
+  ];
 }
 
 function locksIn({ locksHeld, locksWaiting, redis }: GetReportResponse): Finding {

@@ -8,6 +8,7 @@ import {
   type LockOwner,
   LockScope,
   type LockTarget,
+  type WaitEdge,
 } from "#gen/lock_service_pb.js";
 import { useAction } from "../data/action.js";
 import { locks } from "../data/api.js";
@@ -82,19 +83,24 @@ function Waits({ graph, held }: { graph: GetWaitGraphResponse; held: readonly Lo
   const owners = new Map(parties.map(({ partyId, owner }) => [partyId, owner]));
   const holder = (owner: LockOwner | undefined) => <Owner owner={owner} lock={lockOf(owner, held)} />;
   const deadlocked = new Set(cycles.flatMap(({ partyIds }) => partyIds));
+  // A client that waits for its turn at a lock, as the standby of a leader does all day, holds up no change.
+  const isStandby = (edge: WaitEdge): boolean =>
+    !deadlocked.has(edge.waiterPartyId) && !owners.get(edge.waiterPartyId)?.operationId;
+  const toneOf = (edge: WaitEdge) => (isStandby(edge) ? "plain" : deadlocked.has(edge.waiterPartyId) ? "bad" : "warn");
   return (
     <>
       {truncated && <Notice tone="warn">More calls wait than fit into this list.</Notice>}
       {cycles.length > 0 && <Notice tone="warn">Callers wait for each other. Safefile ends one of their waits.</Notice>}
       <Table
-        rows={edges}
+        rows={[...edges.filter((edge) => !isStandby(edge)), ...edges.filter(isStandby)]}
         keyOf={(edge) => `${edge.waiterPartyId} ${edge.holderPartyId} ${edge.target?.path}`}
         columns={{
           Caller: (edge) => <Owner owner={owners.get(edge.waiterPartyId)} />,
           "Waits for": (edge) => holder(owners.get(edge.holderPartyId)),
           "To get": (edge) => edge.target && <Target target={edge.target} />,
           "So far": (edge) => (
-            <Badge tone={deadlocked.has(edge.waiterPartyId) ? "bad" : "warn"}>
+            <Badge tone={toneOf(edge)}>
+              {isStandby(edge) && "Stands by, "}
               {deadlocked.has(edge.waiterPartyId) && "Deadlock, "}
               {duration(Math.max(0, msOf(snapshotTime) - msOf(edge.waitStartTime)))}
             </Badge>

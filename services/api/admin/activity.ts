@@ -1,7 +1,10 @@
 /** Converts collected metrics (`Figures`: counters, peaks and latency histograms) into the messages of GetReport. */
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "#gen/admin_service_pb.js";
+import { type NamedCaller, refusalsOf } from "../../monitoring/telemetry/caller-figures.js";
 import { Durations, type Family, type Figures } from "../../monitoring/telemetry/figures.js";
+
+const CALLERS_MAX = 10;
 
 const shareOf = (part: number, whole: number): number | undefined => (whole > 0 ? part / whole : undefined);
 
@@ -25,6 +28,22 @@ export function toActivity(figures: Figures): v1.Activity {
     eventLoopDelayMsMax: peaks.get("eventLoopDelayMs") ?? 0,
     uptimeSeconds: (sums.get("uptimeMs") ?? 0) / 1000,
   });
+}
+
+/** The callers with the most work, and those with the most refusals. */
+export function toCallers({ callers, sums }: Figures): Pick<v1.GetReportResponse, "busiestCallers" | "refusedCallers"> {
+  const toCaller = ([caller, figure]: NamedCaller): v1.CallerReport =>
+    create(v1.CallerReportSchema, {
+      caller,
+      workSeconds: figure.work / 1e6,
+      workShare: Math.min(1, shareOf(figure.work, sums.get("work") ?? 0) ?? 0),
+      refusals: BigInt(refusalsOf(figure)),
+      reasons: Object.fromEntries(Object.entries(figure.refusals).map(([reason, count]) => [reason, BigInt(count)])),
+    });
+  return {
+    busiestCallers: callers.busiest(CALLERS_MAX).map(toCaller),
+    refusedCallers: callers.mostRefused(CALLERS_MAX).map(toCaller),
+  };
 }
 
 /** One summary for each RPC or kind of operation, the most frequent first. */

@@ -8,7 +8,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
-import { toActivity, toMembers } from "./activity.js";
+import { toActivity, toCallers, toMembers } from "./activity.js";
 
 export const getReport =
   ({ volumeName, reports }: ApiDependencies): Handler<"getReport"> =>
@@ -62,6 +62,7 @@ export const getReport =
       activity: toActivity(window.total),
       methods: toMembers(window.total, "call"),
       kinds: toMembers(window.total, "operation"),
+      ...toCallers(window.total),
       step: toDuration(window.stepMs),
       series: (request.includeSeries ? window.steps : []).map((figures, at) => ({
         startTime: timestampFromMs(window.startMs + at * window.stepMs),

@@ -7,6 +7,8 @@ import {
   WriteFilesResponseSchema,
 } from "#gen/file_ops_service_pb.js";
 import type { Config } from "../../config/config.js";
+import { figures } from "../../monitoring/telemetry/figures.js";
+import { isRefusal } from "../../monitoring/telemetry/reason.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { refuse } from "../grpc/fields.js";
@@ -144,6 +146,7 @@ export class WriteFiles {
     } catch (error) {
       const failure = toSafeOperationError(error);
       call.audit?.failed(failure, facts);
+      if (isRefusal(failure)) figures.callers.refuse(call.caller.identity, failure.reason);
       const status = toStatus(shownError(failure, call.rights), facts);
       return create(WriteFilesResponseSchema, { requestId, answer: { case: "error", value: status } });
     }

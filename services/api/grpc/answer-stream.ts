@@ -3,6 +3,7 @@ import { yieldIfDue } from "../../model/async/event-loop.js";
 import { within } from "../../model/async/waiting.js";
 import type { Admission } from "./admission.js";
 import type { Allowance } from "./caller-limits.js";
+import type { CallerWait } from "./caller-wait.js";
 import type { Ended } from "./ended.js";
 import type { Wire } from "./wire.js";
 
@@ -13,6 +14,7 @@ const isComplete = <T>(messages: Several<T>): messages is readonly [T, ...T[]] =
 
 interface Sending {
   readonly ended: Ended;
+  readonly wait?: CallerWait;
   readonly admission: Admission | undefined;
   readonly idleMs: number | undefined;
   readonly onSent: (message: object) => void;
@@ -22,7 +24,7 @@ interface Sending {
 export async function sendStream(
   output: Several<object>,
   call: Wire,
-  { ended, admission, idleMs, onSent }: Sending,
+  { ended, wait, admission, idleMs, onSent }: Sending,
 ): Promise<void> {
   if (isComplete(output)) {
     if (ended.reason !== undefined) throw ended.reason;
@@ -38,14 +40,21 @@ export async function sendStream(
     if (verifying) await verifying;
     signal.throwIfAborted();
     onSent(message);
+    wait?.restart();
     if (call.write(message)) continue;
-    await within(idleMs ?? Infinity, new Promise<void>((resolve) => call.once("drain", resolve)), signal, stalled);
+    const drained = new Promise<void>((resolve) => call.once("drain", resolve));
+    const taken = within(idleMs ?? Infinity, drained, signal, stalled);
+    await (wait?.excuse(taken) ?? taken);
   }
 }
 
-export async function* paced(messages: Several<object>, pace: NonNullable<Allowance["pace"]>, signal: AbortSignal) {
+export async function* paced(
+  messages: Several<object>,
+  pace: NonNullable<Allowance["pace"]>,
+  { ended, wait }: Required<Pick<Sending, "ended" | "wait">>,
+) {
   for await (const message of messages) {
-    await pace(message, signal);
+    await wait.excuse(pace(message, ended.signal));
     yield message;
   }
 }

@@ -25,11 +25,13 @@ import { type CallQuotaLimits, CallQuotas } from "./call-quotas.js";
 import { decode, decodeEarly, noteFailed } from "./call-request.js";
 import { countingWork, unitsOf } from "./call-work.js";
 import { type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
+import { CallerWait } from "./caller-wait.js";
 import { credentialsOf, peerOf } from "./connection.js";
 import type { Request } from "./definition.js";
 import { Ended } from "./ended.js";
 import { hasManyChanges, isWatch, streamsAnswers, streamsRequests, worksWithoutVolume } from "./method-kind.js";
-import { endReasonOf, isChange, type OpenCall, turnOf } from "./open-call.js";
+import { cancellationOf, endReasonOf, isChange, type OpenCall, turnOf } from "./open-call.js";
+import { countRefusal } from "./refusals.js";
 import { readable, readableOne } from "./requests.js";
 import { ALL_RIGHTS, CallerRights, type Rights, rowOf } from "./rights.js";
 import { shownError, withoutUnread } from "./shown.js";
@@ -245,6 +247,7 @@ export class Calls {
       audit: auditing && new AuditedCall(auditing, method, peerOf(wire), span),
       facts: new Map(),
       ended: new Ended(),
+      wait: new CallerWait(Number(wire.getDeadline?.() ?? Infinity) - Date.now()),
       drained: streamsRequests(method) || isWatch(method) ? new AbortController() : undefined,
       caller: NO_NAME,
       allowance: undefined,
@@ -257,7 +260,7 @@ export class Calls {
     this.open.add(call);
     // grpc-js emits "cancelled" at the end of every call, even a successful one. So abort only calls that are still
     // open.
-    wire.on("cancelled", () => this.open.has(call) && call.ended.abort(new CallEndedError(isWatch(method))));
+    wire.on("cancelled", () => this.open.has(call) && call.ended.abort(cancellationOf(call)));
     return call;
   }
 
@@ -316,16 +319,20 @@ export class Calls {
     call.allowance?.charge(message);
     call.work?.charge(unitsOf(message));
     call.audit?.succeeded(message);
+    // A handler need not notice that its caller has given up. The answer then comes too late, although the work is done.
+    const { reason } = call.ended;
+    if (reason instanceof CallEndedError && reason.isTooSlow) call.span.fail(reason);
     if (this.open.delete(call)) call.callback?.(null, withoutUnread(message, call.rights));
   }
 
   private async answerWithStream(call: OpenCall, messages: Several<object>): Promise<void> {
-    const { method, wire, ended, admission } = call;
+    const { method, wire, ended, wait, admission } = call;
     const isDownload = !streamsRequests(method) && !isWatch(method);
     const pace = isDownload ? call.allowance?.pace : undefined;
     const idleMs = isDownload ? this.limits.readIdleMs : undefined;
-    await sendStream(pace ? paced(messages, pace, ended.signal) : messages, wire, {
+    await sendStream(pace ? paced(messages, pace, call) : messages, wire, {
       ended,
+      wait,
       admission,
       idleMs,
       onSent: (message) => {
@@ -350,6 +357,7 @@ export class Calls {
     if (!isAnswer) {
       this.dependencies.failed(failure, span.traceId);
       span.fail(failure);
+      countRefusal(call, failure);
     }
     const status = toServiceError(shownError(failure, call.rights), facts.set("trace_id", span.traceId));
     if (call.callback) call.callback(status, null);
@@ -395,6 +403,7 @@ function inputOf(call: OpenCall): unknown {
   if (!drained || !streamsRequests(method)) return readableOne(wire.request);
   return readable(wire as RequestStream, method.input, drained.signal, (message) => {
     call.work?.charge(unitsOf(message));
+    call.wait.restart();
     const pace = () => allowance?.pace?.(message, AbortSignal.any([ended.signal, drained.signal]));
     const goOn = () => {
       if (!holdings?.isTaken) holdings?.take(hasManyChanges(method) ? rights.tried(message) : rights);

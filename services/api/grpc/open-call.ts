@@ -1,15 +1,17 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
 import type { CallWork } from "../../access/work.js";
+import { CallEndedError } from "../../errors/index.js";
 import { pause } from "../../model/async/waiting.js";
 import type { RpcSpan } from "../../monitoring/telemetry/rpc.js";
 import type { Admission } from "./admission.js";
 import type { AuditedCall } from "./audited-call.js";
 import type { CallHoldings } from "./call-quotas.js";
 import type { Allowance } from "./caller-limits.js";
+import type { CallerWait } from "./caller-wait.js";
 import type { Ended } from "./ended.js";
-import { isWatch } from "./method-kind.js";
-import type { Rights } from "./rights.js";
+import { hasManyChanges, isWatch, streamsRequests } from "./method-kind.js";
+import { type Rights, rowOf } from "./rights.js";
 import type { UnaryCallback, Wire } from "./wire.js";
 
 /** A call that has not been answered yet. The steps of `Calls.handle` fill in the fields that are not read-only. */
@@ -22,6 +24,7 @@ export interface OpenCall {
   readonly audit: AuditedCall | undefined;
   readonly facts: Map<string, string>;
   readonly ended: Ended;
+  readonly wait: CallerWait;
   /**
    * Aborted to stop a watch, or to stop reading a request stream, when the replica drains or the caller loses its
    * rights. Unlike `ended`, it does not cancel a change that was fully received. Undefined for other kinds of call.
@@ -42,9 +45,19 @@ export interface OpenCall {
  * Delays the call by `waitMs`. Throws if the call ends meanwhile. The client may then have been told that nothing was
  * changed, so the handler must not run.
  */
-export async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): Promise<void> {
-  await pause(waitMs, signal);
+export async function turnOf({ ended: { signal }, wait }: OpenCall, waitMs: number): Promise<void> {
+  await wait.excuse(pause(waitMs, signal));
   signal.throwIfAborted();
+}
+
+/** The error for a call whose caller has just cancelled it, or whose deadline has passed. */
+export function cancellationOf(call: OpenCall): CallEndedError {
+  const { method } = call;
+  // A stream of requests goes at its caller's pace until its one change begins.
+  const isSending = streamsRequests(method) && (hasManyChanges(method) || !isChange(call));
+  // Only the console's calls cannot have a deadline. It cancels them whenever a person leaves a page.
+  if (isWatch(method) || isSending || !call.wire.getDeadline) return new CallEndedError();
+  return call.wait.ending(rowOf(method).task !== undefined);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis, type RedisOptions } from "ioredis";
-import { LockLostError, LockUnavailableError, redisFailureIn } from "../../errors/index.js";
+import { CallEndedError, LockLostError, LockUnavailableError, redisFailureIn } from "../../errors/index.js";
 import { Emitter } from "../../model/async/emitter.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -217,6 +217,8 @@ export class Leases {
       else await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
       if (mayAsk && this.askers > ASKERS_MAX)
         await this.polls.turnOf(waiter, Math.min(2 * pollMs, waiter.sinceMs + waitMs - performance.now()), signal);
+      // A caller that gives up behind another holder, as a standby does when it stops, has not met a slow replica.
+      if (signal.reason instanceof CallEndedError && !waiter.failure) throw new CallEndedError();
       waiter.arm();
     }
   }

@@ -66,6 +66,9 @@ export const ReportPage = z.object({
         sums: z.record(z.string(), count),
         peaks: z.record(z.string(), amount),
         durations: z.record(z.string(), z.object({ sumMs: amount, maxMs: amount, buckets })),
+        callers: z
+          .array(z.tuple([z.string(), z.object({ work: amount, refusals: z.record(z.string(), count) })]).readonly())
+          .optional(),
       }),
     ]),
   ),

@@ -1,5 +1,6 @@
 import { metrics } from "@opentelemetry/api";
 import { rowNamed } from "../../access/rpc-table.js";
+import { work } from "../../access/work.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";
 import { reasonOf, resultOf, statusOf } from "./reason.js";
@@ -19,6 +20,13 @@ meter
   .addCallback((observed) => {
     for (const [result, count] of Object.entries(results)) observed.observe(count, { result });
   });
+
+work.charged.subscribe((identity, units) => {
+  // A page of the report with a fraction in a sum would not be readable.
+  const whole = Math.round(units);
+  figures.add("work", whole);
+  figures.callers.charge(identity, whole);
+});
 
 /** Counts a call that has ended. `error` is undefined when it succeeded. */
 export function called(service: string, method: string, ms: number, error: unknown): void {

@@ -1,3 +1,5 @@
+import { CallerFigures, type NamedCaller } from "./caller-figures.js";
+
 /**
  * The resolution of the logarithmic histograms. With eight buckets for each doubling, the middle of a bucket is within
  * 4.5 % of every value in it.
@@ -56,6 +58,8 @@ export interface StoredFigures {
   readonly sums: Readonly<Record<string, number>>;
   readonly peaks: Readonly<Record<string, number>>;
   readonly durations: Readonly<Record<string, StoredDurations>>;
+  /** Missing before version 0.7.0. */
+  readonly callers?: NamedCaller[] | undefined;
 }
 
 /**
@@ -64,7 +68,7 @@ export interface StoredFigures {
 export type Family = "call" | "operation";
 type SumName =
   | `${Family} ${string} ${"rejected" | "failed"} ${string}`
-  | `${"locksContended" | "recoveries" | "recoveriesInDoubt" | "writtenBytes" | "processorMs" | "uptimeMs"}`;
+  | `${"locksContended" | "recoveries" | "recoveriesInDoubt" | "writtenBytes" | "processorMs" | "uptimeMs" | "work"}`;
 type PeakName = "memoryBytes" | "eventLoopDelayMs";
 type DurationsName = `${Family} ${string}` | "lockWait" | "lockHold";
 
@@ -73,6 +77,7 @@ export class Figures {
   readonly sums = new Map<SumName, number>();
   readonly peaks = new Map<PeakName, number>();
   readonly durations = new Map<DurationsName, Durations>();
+  readonly callers = new CallerFigures();
 
   add(name: SumName, amount = 1): void {
     this.sums.set(name, (this.sums.get(name) ?? 0) + amount);
@@ -98,7 +103,8 @@ export class Figures {
       .map(([name, durations]) => [name.slice(family.length + 1), durations]);
   }
 
-  merge({ sums, peaks, durations }: StoredFigures): this {
+  merge({ sums, peaks, durations, callers = [] }: StoredFigures): this {
+    this.callers.merge(callers);
     for (const [name, amount] of Object.entries(sums)) this.add(name as SumName, amount);
     for (const [name, value] of Object.entries(peaks)) this.raise(name as PeakName, value);
     for (const [name, each] of Object.entries(durations)) this.durationsOf(name as DurationsName).merge(each);
@@ -110,6 +116,7 @@ export class Figures {
       sums: Object.fromEntries(this.sums),
       peaks: Object.fromEntries(this.peaks),
       durations: Object.fromEntries([...this.durations].map(([name, each]) => [name, each.toJSON()])),
+      callers: this.callers.toJSON(),
     };
   }
 }

@@ -1,4 +1,4 @@
-import { OverloadedError, SafeOperationError } from "../../errors/index.js";
+import { CredentialsEndedError, OverloadedError, SafeOperationError, WatchRenewedError } from "../../errors/index.js";
 
 /**
  * The reason code for a change that has dropped out of a group commit. The change is retried, so the code appears only
@@ -20,13 +20,27 @@ export function reasonOf(error: unknown): string {
 }
 
 const FAILED_STATUSES = new Set(["UNKNOWN", "INTERNAL", "UNAVAILABLE", "DATA_LOSS"]);
-const FAILED_REASONS = new Set(["VOLUME_FULL", "VOLUME_READ_ONLY", "LOCK_FENCED"]);
+const FAILED_REASONS = new Set(["VOLUME_FULL", "VOLUME_READ_ONLY", "LOCK_FENCED", "TOO_SLOW"]);
+const REFUSAL_STATUSES = new Set(["UNAUTHENTICATED", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED"]);
+const REFUSAL_REASONS = new Set(["LIMIT_EXCEEDED", "CONTENT_REJECTED"]);
+
+/** Whether the status is UNAVAILABLE only so that the client calls again with its present credentials. */
+export const isRenewal = (error: unknown): boolean =>
+  error instanceof CredentialsEndedError || error instanceof WatchRenewedError;
+
+/**
+ * Whether a guard or a full volume has refused the call. Ordinary answers, such as a missing file, a failed
+ * precondition or a held lock, are no refusals: they would hide the caller that an operator looks for.
+ */
+export const isRefusal = ({ status, reason }: SafeOperationError): boolean =>
+  REFUSAL_STATUSES.has(status) || REFUSAL_REASONS.has(reason);
 
 /**
  * Returns "failed" if the service is at fault, and "rejected" if it has rightly refused the request. Only "failed"
  * lowers the reported success rate.
  */
 export function resultOf(error: unknown): "failed" | "rejected" {
+  if (isRenewal(error)) return "rejected";
   const isFault = FAILED_STATUSES.has(statusOf(error)) || FAILED_REASONS.has(reasonOf(error));
   return isFault || error instanceof OverloadedError ? "failed" : "rejected";
 }

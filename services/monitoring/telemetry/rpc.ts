@@ -12,7 +12,7 @@ import {
 import { rowNamed } from "../../access/rpc-table.js";
 import { called } from "./calls.js";
 import { nowMs } from "./clock.js";
-import { reasonOf, statusOf } from "./reason.js";
+import { isRenewal, reasonOf, statusOf } from "./reason.js";
 import { isTraced } from "./register.js";
 import type { OwnAttributes } from "./stage-span.js";
 
@@ -115,7 +115,7 @@ class MeasuredCall implements RpcSpan {
     this.status = status;
     this.count(error);
     this.span?.setAttribute("error.type", reason);
-    if (FAULTS.has(status)) this.span?.setStatus({ code: SpanStatusCode.ERROR, message: reason });
+    if (FAULTS.has(status) && !isRenewal(error)) this.span?.setStatus({ code: SpanStatusCode.ERROR, message: reason });
   }
 
   end(): void {

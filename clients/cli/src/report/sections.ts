@@ -1,6 +1,7 @@
 /** The parts of a report as lines for people. */
 import { type Duration, durationMs } from "@bufbuild/protobuf/wkt";
 import {
+  type CallerReport,
   type DurationSummary,
   type GetReportResponse,
   type Outage,
@@ -143,6 +144,17 @@ export function resultLines({ activity, methods, kinds }: GetReportResponse): st
   const head = ["", "OK", "REJECTED", "FAILED", "SUCCESS", "P50", "P99", "MAX"];
   const calls = [row("Calls", activity?.calls), ...methods.map(member)];
   return table([head, ...calls, row("Operations", activity?.operations), ...kinds.map(member)], 1);
+}
+
+/** The callers with the most work and the most refusals. */
+export function callerLines({ busiestCallers, refusedCallers }: GetReportResponse): string[] {
+  const name = ({ caller }: CallerReport): string => shownName(caller) || "(no identity)";
+  const busiest = busiestCallers.map((each) => [name(each), time(each.workSeconds * 1000), percent(each.workShare)]);
+  const refused = refusedCallers.map((each) => [name(each), counts(each.reasons)]);
+  return [
+    ...(busiest.length > 0 ? ["", ...table([["MOST WORK", "TIME", "SHARE"], ...busiest], 1)] : []),
+    ...(refused.length > 0 ? ["", ...table([["MOST REFUSALS", "REASONS"], ...refused], 2)] : []),
+  ].slice(1);
 }
 
 /** What each replica did within the window. */
