@@ -106,7 +106,7 @@ test("I7: a process that dies at any step of taking over an upload leaves the st
     }
     assert.ok((await committed(String(calls))).equals(BYTES));
     // State files without their upload may be left. The cleaner removes them later.
-    const left = (await names()).filter((name) => !/\.state(\.new)?$/.test(name));
+    const left = (await names()).filter((name) => !/\.state(\.new|\.idle)?$/.test(name));
     assert.deepEqual(left, [], `after ${calls} calls bytes are left`);
     await files.removeOlder(Date.now() + 60_000, 0);
     assert.deepEqual(await names(), [], `after ${calls} calls something is left`);
