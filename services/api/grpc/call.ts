@@ -319,7 +319,8 @@ export class Calls {
     call.allowance?.charge(message);
     call.work?.charge(unitsOf(message));
     call.audit?.succeeded(message);
-    // A handler need not notice that its caller has given up. The answer then comes too late, although the work is done.
+    // A handler need not notice that its caller has given up. The answer then comes too late, although the work is
+    // done.
     const { reason } = call.ended;
     if (reason instanceof CallEndedError && reason.isTooSlow) call.span.fail(reason);
     if (this.open.delete(call)) call.callback?.(null, withoutUnread(message, call.rights));

@@ -1,6 +1,8 @@
 import { CallEndedError } from "../../errors/index.js";
 
-/** A caller that cancels after a shorter silence has changed its mind. Many time limits arrive only as a cancellation. */
+/**
+ * A caller that cancels after a shorter silence has changed its mind. Many time limits arrive only as a cancellation.
+ */
 const SILENCE_MS_MIN = 250;
 /** A shorter deadline is the caller's mistake, and must not fire the alert of the whole service. */
 const DEADLINE_MS_MIN = 50;
@@ -10,7 +12,9 @@ const DEADLINE_PART = 0.8;
 /** Knows whether a caller is waiting for the replica, and so whose fault it is when the caller gives up. */
 export class CallerWait {
   private readonly beganMs: number;
-  /** Since when the replica has owed the next message. Infinite while the call waits for its caller, or for its rates. */
+  /**
+   * Since when the replica has owed the next message. Infinite while the call waits for its caller, or for its rates.
+   */
   private sinceMs: number;
 
   constructor(

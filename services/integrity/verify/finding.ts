@@ -10,7 +10,9 @@ export const Finding = z.object({
   offset: z.number().optional(),
   message: z.string(),
   repaired: z.boolean().optional(),
-  /** Set for a change that waits for its publication. That is no damage, and has an incident that ends with the wait. */
+  /**
+   * Set for a change that waits for its publication. That is no damage, and has an incident that ends with the wait.
+   */
   isWaiting: z.boolean().optional(),
 });
 export type Finding = z.infer<typeof Finding>;

@@ -49,7 +49,9 @@ export class Reclaimer {
     private readonly warn: (what: string, error: unknown) => void,
   ) {}
 
-  /** Keeps the headroom free for writes that are not repeated, such as those of other programs. Call it periodically. */
+  /**
+   * Keeps the headroom free for writes that are not repeated, such as those of other programs. Call it periodically.
+   */
   async poll(): Promise<void> {
     const { missingBytes } = await this.measure(0);
     if (missingBytes > 0) await this.removeUploads(missingBytes, RESUME_MS);
@@ -77,7 +79,9 @@ export class Reclaimer {
     return await this.repeating(write, this.volume.kind === "local");
   };
 
-  /** Makes room for `bytes` and the headroom, and removes at least `bytesMin`. The write reports a volume that fails. */
+  /**
+   * Makes room for `bytes` and the headroom, and removes at least `bytesMin`. The write reports a volume that fails.
+   */
   private async free(bytes: number, bytesMin: number, signal?: AbortSignal): Promise<void> {
     const { removals } = this;
     try {

@@ -43,7 +43,9 @@ export const keptLeaf = ({ key, generation, operation }: KeptName): string => `r
  */
 export const stateLeaf = (name: KeptName): string => `${keptLeaf(name)}.state`;
 export const stateDraftLeaf = (name: KeptName): string => `${stateLeaf(name)}.new`;
-/** A second name of the state file, which tells other replicas that the stream has ended. A link needs no free space. */
+/**
+ * A second name of the state file, which tells other replicas that the stream has ended. A link needs no free space.
+ */
 export const idleLeaf = (name: KeptName): string => `${stateLeaf(name)}.idle`;
 
 export function parseKept(leaf: string): KeptName | undefined {
