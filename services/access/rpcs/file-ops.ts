@@ -62,6 +62,7 @@ export const FILE_OPS_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "follow",
+    isDirect: true,
   },
   WriteFile: {
     needs: at("write"),

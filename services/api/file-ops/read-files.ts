@@ -7,6 +7,7 @@ import type { Reservation } from "../../read/query/state/state-memory.js";
 import { fromResumeToken } from "../../read/watch/token.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, canonicalPath, checkVolume, refuse } from "../grpc/fields.js";
+import type { Encoded } from "../grpc/frames.js";
 import type { Handler } from "../grpc/services.js";
 import { stateMessages } from "./state-messages.js";
 
@@ -14,7 +15,7 @@ import { stateMessages } from "./state-messages.js";
 const GROWTH_WAIT = { msMax: 5_000, pauseMs: 100 };
 
 export const readFiles = ({ volumeName, states }: ApiDependencies): Handler<"readFiles"> =>
-  async function* ({ volume, paths: named, tree, withoutContents, changedSince }, { caller, rights, signal, audit }) {
+  async ({ volume, paths: named, tree, withoutContents, changedSince }, { caller, rights, signal, audit }) => {
     checkVolume(volume, volumeName);
     const isTree = tree !== undefined;
     if (isTree && named.length > 0) refuse("paths", "must be empty when tree is set");
@@ -42,9 +43,22 @@ export const readFiles = ({ volumeName, states }: ApiDependencies): Handler<"rea
       reservation,
       admit,
     });
-    using _held = memory;
-    yield* await stateMessages(volumeName, state);
+    using held = new DisposableStack();
+    held.use(memory);
+    const messages = await stateMessages(volumeName, state);
+    // Most deltas are one message, which leaves at once.
+    return messages.length === 1 ? (messages as [Encoded]) : holding(messages, held.move(), signal);
   };
+
+/** Frees `memory` when the messages are sent or the call has ended, even if the first message was never asked for. */
+function holding(messages: readonly Encoded[], memory: DisposableStack, signal: AbortSignal): AsyncIterable<Encoded> {
+  if (signal.aborted) memory.dispose();
+  signal.addEventListener("abort", () => memory.dispose());
+  return (async function* () {
+    using _held = memory;
+    yield* messages;
+  })();
+}
 
 function reservationOf(permit: Permit, signal: AbortSignal): Reservation {
   let memory: QuotaGrant | undefined;

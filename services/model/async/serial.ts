@@ -59,4 +59,15 @@ export class SingleFlight<T = void> {
   }
 }
 
+/** A `SingleFlight` for each key. */
+export class SingleFlights<T> {
+  private readonly underWay = new Map<string, Promise<T>>();
+
+  run(key: string, work: () => Promise<T>): Promise<T> {
+    const flight = this.underWay.get(key) ?? work().finally(() => this.underWay.delete(key));
+    this.underWay.set(key, flight);
+    return flight;
+  }
+}
+
 const ignore = (): void => undefined;

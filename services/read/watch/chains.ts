@@ -1,5 +1,6 @@
 import { LRUCache } from "lru-cache";
 import { Cache } from "../../memory/cache.js";
+import { SingleFlights } from "../../model/async/serial.js";
 import { until } from "../../model/async/waiting.js";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
@@ -28,6 +29,7 @@ export class ChangeChains {
   /** A cache of operations verified to be part of their path's history. They stay part of it, so entries stay valid. */
   private readonly proven = new Cache<string, true>("provenChanges");
   private readonly receipts = new LRUCache<OperationId, Promise<Required<ChangeKey>[]>>({ max: RECEIPTS_MAX });
+  private readonly searches = new SingleFlights<Head | undefined>();
 
   constructor(
     private readonly revisions: Pick<Revisions, "head">,
@@ -35,8 +37,15 @@ export class ChangeChains {
     private readonly packed: Pick<Packed, "mayHave" | "partsOf"> = NOTHING_PACKED,
   ) {}
 
-  /** The change that made `revision` of `path`; undefined when `operation` is not in the path's history. */
-  async find(path: FilePath, operation: OperationId, revision: number): Promise<Head | undefined> {
+  /**
+   * The change that made `revision` of `path`; undefined when `operation` is not in the path's history. All watches of
+   * the path ask at the same time, and share one search.
+   */
+  find(path: FilePath, operation: OperationId, revision: number): Promise<Head | undefined> {
+    return this.searches.run(`${operation} ${revision} ${path}`, () => this.search(path, operation, revision));
+  }
+
+  private async search(path: FilePath, operation: OperationId, revision: number): Promise<Head | undefined> {
     const found = await this.heads.headAt(path, operation, revision).catch(async (error: unknown) => {
       // A missing record normally means that the announced change never happened. But if retention has removed the
       // revision, it did happen. Rethrow then, so that the watch reports a missed change.

@@ -1,5 +1,6 @@
 import { IndexUnavailableError } from "../../errors/index.js";
-import type { ChangesReader, FeedPosition } from "../../index/redis/changes.js";
+import type { ChangesPage, ChangesReader, FeedPosition } from "../../index/redis/changes.js";
+import { SingleFlights } from "../../model/async/serial.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -13,6 +14,9 @@ const INTERLEAVED_MAX = 256;
 const OVERDUE_MS = 2_000;
 /** With more unfinished operations, the oldest is overdue at once. */
 const OPEN_MAX = 1_000;
+
+/** The followers of a tree begin at the same position, and meet the same operation together. */
+const earlierPages = new SingleFlights<ChangesPage | undefined>();
 
 export type Change = Required<ChangeKey>;
 
@@ -88,7 +92,8 @@ export class OperationEnds {
     if (!start) return;
     try {
       for (let sequence = Math.max(0, start.sequence - count); sequence < start.sequence; ) {
-        const page = await this.log.after({ ...start, sequence }, start.sequence - sequence);
+        const [from, count] = [{ ...start, sequence }, start.sequence - sequence];
+        const page = await earlierPages.run(JSON.stringify([from, count]), () => this.log.after(from, count));
         if (!page || page.position.sequence === sequence) break;
         for (const hint of page.hints)
           if (hint.sequence <= start.sequence && isInScope(this.scope, hint.path)) earlier.keys.add(keyOf(hint));

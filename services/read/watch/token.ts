@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { StatePosition } from "../query/state/states.js";
 
 const VERSION = "1";
@@ -14,7 +14,7 @@ const CHECK_DIGITS = 8;
  */
 const BEFORE_VIEW = "/view/";
 
-const checkOf = (body: string): string => createHash("sha256").update(body).digest("hex").slice(0, CHECK_DIGITS);
+const checkOf = (body: string): string => hash("sha256", body).slice(0, CHECK_DIGITS);
 
 /** The token with which a later watch resumes after `position`. Callers treat it as opaque. */
 export function toResumeToken({ generation, run, sequence, view }: StatePosition): string {

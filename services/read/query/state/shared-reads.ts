@@ -2,9 +2,9 @@ import { type LoopOwner, loopOwners } from "../../../model/async/event-loop.js";
 import { pause } from "../../../model/async/waiting.js";
 import { cancellingLeaseWaits } from "../../../volume/kernel-lease.js";
 
-/** While callers keep arriving within this time of each other, the next run waits for them. */
-const QUIET_MS = 2;
-const GATHER_MS_MAX = 20;
+/** The next run waits while callers keep arriving, in steps as long as the last run, and within these bounds. */
+const QUIET_MS_MAX = 15;
+const GATHER_MS_MAX = 60;
 
 /** A caller that waits for a run. */
 export interface Waiter<Request, Answer> {
@@ -69,6 +69,11 @@ class Batch<Request, Answer> implements LoopOwner {
   }
 }
 
+/** A key with a run under way, and the callers of its next run. */
+interface Lane<Request, Answer> {
+  next: Batch<Request, Answer>;
+}
+
 /**
  * Lets callers who ask for the same thing share one run.
  *
@@ -76,8 +81,7 @@ class Batch<Request, Answer> implements LoopOwner {
  * which may have read a file before a write that this caller knows of. All who arrive during one run share the next.
  */
 export class SharedReads<Request, Answer> {
-  /** For each key with a run under way, the callers of the next run. */
-  private readonly lanes = new Map<string, { next: Batch<Request, Answer> }>();
+  private readonly lanes = new Map<string, Lane<Request, Answer>>();
 
   constructor(private readonly run: Run<Request, Answer>) {}
 
@@ -91,25 +95,26 @@ export class SharedReads<Request, Answer> {
     return await answer;
   }
 
-  private async serve(key: string, lane: { next: Batch<Request, Answer> }): Promise<void> {
+  private async serve(key: string, lane: Lane<Request, Answer>): Promise<void> {
     this.lanes.set(key, lane);
     do {
       const batch = lane.next;
       lane.next = new Batch();
       const { signal } = batch.deserted;
       const run = () => this.run([...batch.waiters.keys()], signal);
+      const beganMs = performance.now();
       await cancellingLeaseWaits({ signal }, () => loopOwners.run(batch, run)).catch((error: unknown) => {
         for (const waiter of batch.waiters.keys()) waiter.fail(error);
       });
-      await gather(lane);
+      await gather(lane, Math.min(QUIET_MS_MAX, performance.now() - beganMs));
     } while (lane.next.waiters.size > 0);
     this.lanes.delete(key);
   }
 }
 
 /** One change makes all followers of a tree ask, one after the other. Without this wait, each few would get a run. */
-async function gather(lane: { readonly next: { readonly waiters: { readonly size: number } } }): Promise<void> {
+async function gather<Request, Answer>(lane: Lane<Request, Answer>, quietMs: number): Promise<void> {
   const endMs = performance.now() + GATHER_MS_MAX;
-  for (let size = 0; lane.next.waiters.size > size && performance.now() < endMs; await pause(QUIET_MS))
+  for (let size = 0; lane.next.waiters.size > size && performance.now() < endMs; await pause(quietMs))
     size = lane.next.waiters.size;
 }
