@@ -1513,7 +1513,7 @@ type CallerReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its identity. For calls without one it is "address" and the host that they came from, or empty.
 	Caller string `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
-	// An estimate of the replicas' time that its calls took, from their number, entries, bytes and parser time, in seconds.
+	// An estimate of the replicas' time for its calls, from their number, entries, bytes and parser time, in seconds.
 	WorkSeconds float64 `protobuf:"fixed64,2,opt,name=work_seconds,json=workSeconds,proto3" json:"work_seconds,omitempty"`
 	// Its share of the work of all callers, from 0 to 1.
 	WorkShare float64 `protobuf:"fixed64,3,opt,name=work_share,json=workShare,proto3" json:"work_share,omitempty"`

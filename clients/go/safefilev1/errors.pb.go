@@ -94,7 +94,7 @@ const (
 	// watch has to be opened again so that it is checked: repeat the call as it is.
 	ErrorReason_ERROR_REASON_UNAUTHENTICATED ErrorReason = 12
 	// The path was locked for longer than lock_wait, or than the deadline of the call allows. ABORTED. Try again later,
-	// or wait longer. Up to version 0.6.0, each call that its caller had given up had this reason, with DEADLINE_EXCEEDED.
+	// or wait longer. Up to version 0.6.0, each call that its caller gave up had this reason, with DEADLINE_EXCEEDED.
 	ErrorReason_ERROR_REASON_LOCK_TIMEOUT ErrorReason = 20
 	// The call was part of a deadlock and was chosen to end its wait; the metadata names the cycle. ABORTED with
 	// RetryInfo. Release all locks that you hold, then start again, and acquire them in sorted order.
@@ -172,7 +172,7 @@ const (
 	// A bug in the server. INTERNAL. The metadata has the outcome, which may be UNKNOWN. Report it with the trace_id.
 	ErrorReason_ERROR_REASON_INTERNAL ErrorReason = 104
 	// The caller gave up, or its deadline passed, while it waited for the replica. DEADLINE_EXCEEDED. The caller has gone
-	// by then, so only the report, the metrics and the audit trail show this reason. It counts as a failure of the service.
+	// by then, so only the report, the metrics and the audit trail show this reason. It is a failure of the service.
 	ErrorReason_ERROR_REASON_TOO_SLOW ErrorReason = 105
 	// The caller gave up for another cause: at once, while it waited for a lock, or while the replica waited for it.
 	// CANCELLED. It shows where TOO_SLOW does, and is no failure.

@@ -886,7 +886,7 @@ pub enum ErrorReason {
     /// watch has to be opened again so that it is checked: repeat the call as it is.
     Unauthenticated = 12,
     /// The path was locked for longer than lock_wait, or than the deadline of the call allows. ABORTED. Try again later,
-    /// or wait longer. Up to version 0.6.0, each call that its caller had given up had this reason, with DEADLINE_EXCEEDED.
+    /// or wait longer. Up to version 0.6.0, each call that its caller gave up had this reason, with DEADLINE_EXCEEDED.
     LockTimeout = 20,
     /// The call was part of a deadlock and was chosen to end its wait; the metadata names the cycle. ABORTED with
     /// RetryInfo. Release all locks that you hold, then start again, and acquire them in sorted order.
@@ -964,7 +964,7 @@ pub enum ErrorReason {
     /// A bug in the server. INTERNAL. The metadata has the outcome, which may be UNKNOWN. Report it with the trace_id.
     Internal = 104,
     /// The caller gave up, or its deadline passed, while it waited for the replica. DEADLINE_EXCEEDED. The caller has gone
-    /// by then, so only the report, the metrics and the audit trail show this reason. It counts as a failure of the service.
+    /// by then, so only the report, the metrics and the audit trail show this reason. It is a failure of the service.
     TooSlow = 105,
     /// The caller gave up for another cause: at once, while it waited for a lock, or while the replica waited for it.
     /// CANCELLED. It shows where TOO_SLOW does, and is no failure.
@@ -1403,7 +1403,7 @@ pub struct CallerReport {
     /// Its identity. For calls without one it is "address" and the host that they came from, or empty.
     #[prost(string, tag="1")]
     pub caller: ::prost::alloc::string::String,
-    /// An estimate of the replicas' time that its calls took, from their number, entries, bytes and parser time, in seconds.
+    /// An estimate of the replicas' time for its calls, from their number, entries, bytes and parser time, in seconds.
     #[prost(double, tag="2")]
     pub work_seconds: f64,
     /// Its share of the work of all callers, from 0 to 1.

@@ -856,7 +856,7 @@ export type CallerReport = Message<"safefile.v1.CallerReport"> & {
   caller: string;
 
   /**
-   * An estimate of the replicas' time that its calls took, from their number, entries, bytes and parser time, in seconds.
+   * An estimate of the replicas' time for its calls, from their number, entries, bytes and parser time, in seconds.
    *
    * @generated from field: double work_seconds = 2;
    */

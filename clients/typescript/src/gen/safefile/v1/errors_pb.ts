@@ -152,7 +152,7 @@ export enum ErrorReason {
 
   /**
    * The path was locked for longer than lock_wait, or than the deadline of the call allows. ABORTED. Try again later,
-   * or wait longer. Up to version 0.6.0, each call that its caller had given up had this reason, with DEADLINE_EXCEEDED.
+   * or wait longer. Up to version 0.6.0, each call that its caller gave up had this reason, with DEADLINE_EXCEEDED.
    *
    * @generated from enum value: ERROR_REASON_LOCK_TIMEOUT = 20;
    */
@@ -355,7 +355,7 @@ export enum ErrorReason {
 
   /**
    * The caller gave up, or its deadline passed, while it waited for the replica. DEADLINE_EXCEEDED. The caller has gone
-   * by then, so only the report, the metrics and the audit trail show this reason. It counts as a failure of the service.
+   * by then, so only the report, the metrics and the audit trail show this reason. It is a failure of the service.
    *
    * @generated from enum value: ERROR_REASON_TOO_SLOW = 105;
    */
