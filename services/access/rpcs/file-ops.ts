@@ -68,6 +68,7 @@ export const FILE_OPS_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "follow",
+    isDirect: true,
   },
   WriteFile: {
     needs: at("write"),
