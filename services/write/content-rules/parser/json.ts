@@ -27,10 +27,12 @@ export function parseJson(text: string): Parsed[] {
   };
   if (text.startsWith("\ufeff")) refuse("it begins with a byte-order mark; save it as UTF-8 without one", 0);
   const objects: Set<string>[] = [];
+  let hasEscapedKey = false;
   const visitor: jsonc.JSONVisitor = {
     onObjectBegin: () => void objects.push(new Set()),
     onObjectEnd: () => void objects.pop(),
-    onObjectProperty: (key, offset) => {
+    onObjectProperty: (key, offset, length) => {
+      hasEscapedKey ||= length !== key.length + 2;
       // Reject duplicate keys. Parsers disagree on which value wins, so a consumer might use one that was never
       // validated.
       if (objects.at(-1)?.has(key)) refuse(`the key ${JSON.stringify(key)} is there twice`, offset);
@@ -39,7 +41,14 @@ export function parseJson(text: string): Parsed[] {
     onError: (code, offset) => refuse(PROBLEMS[jsonc.printParseErrorCode(code)] ?? "this is not allowed", offset),
   };
   jsonc.visit(text, visitor, { disallowComments: true });
-  return [{ value: () => JSON.parse(text), positionOf: (keys) => positionAt(text, offsetOf(text, keys)) }];
+  // `JSON.parse` of Node 24 can take a key with an escape for a key of an earlier text.
+  const value = () => (hasEscapedKey ? toValue(jsonc.parseTree(text) as jsonc.Node) : JSON.parse(text));
+  return [{ value, positionOf: (keys) => positionAt(text, offsetOf(text, keys)) }];
+}
+
+function toValue({ type, value, children = [] }: jsonc.Node): unknown {
+  if (type === "array" || type === "property") return children.map(toValue);
+  return type === "object" ? Object.fromEntries(children.map(toValue) as [string, unknown][]) : value;
 }
 
 function offsetOf(text: string, keys: readonly string[]): number {
