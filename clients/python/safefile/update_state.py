@@ -29,7 +29,8 @@ _CONFLICTS = ("PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND")
 _TURN_ROUNDS = 4
 _TURN_SECONDS_MIN = 2.0
 _TURN_SECONDS_MAX = 10.0
-_OF_THE_TURN = ("volume", "cancel", "lock_wait", "priority")
+# A policy may permit the write, and with it the turn, only for a label.
+_OF_THE_TURN = ("volume", "cancel", "lock_wait", "priority", "labels")
 _OF_THE_WRITE = ("volume", "cancel", "lock_wait", "priority", "lock_id", "labels")
 
 

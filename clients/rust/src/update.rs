@@ -197,6 +197,8 @@ impl Client {
             ttl: Some(ttl),
             lock_wait: change.lock_wait,
             priority: change.priority,
+            // A policy may permit the write, and with it the turn, only for a label.
+            labels: change.labels.clone(),
             ..Default::default()
         };
         let locks = self.locks();

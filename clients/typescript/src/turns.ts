@@ -90,7 +90,7 @@ export class Turns {
   async lock(
     path: string,
     roundMs: number,
-    { volume, priority, lockWaitMs, signal }: ChangeOptions,
+    { volume, priority, labels, lockWaitMs, signal }: ChangeOptions,
   ): Promise<TurnLock | undefined> {
     const { channel } = this;
     const requestId = randomUUID();
@@ -99,6 +99,8 @@ export class Turns {
       targets: [{ path, scope: LockScope.PATH, mode: LockMode.EXCLUSIVE }],
       ttl: durationFromMs(Math.min(LOCK_MS_MAX, Math.max(LOCK_MS_MIN, Math.ceil(LOCK_ROUNDS * roundMs)))),
       priority,
+      // A policy may permit the write, and with it the turn, only for a label.
+      labels: { ...labels },
       requestId,
       session: channel.locks.scope[0]?.session ?? requestId,
       processName: ownerName(),

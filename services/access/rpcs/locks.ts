@@ -1,14 +1,37 @@
 import { type At, administer, NEEDS_MAX, need, nothing, SUBTREE } from "./needs.js";
-import type { RpcRow } from "./row.js";
+import type { Need, RpcRow } from "./row.js";
+
+/** The longest turn that the clients ask for, since version 0.6.0. */
+const TURN_MS_MAX = 10_000;
+/** The protobuf value LOCK_MODE_SHARED, repeated here for the same reason as SUBTREE. */
+const SHARED = 2;
+
+interface Wanted {
+  readonly targets: readonly (At & { readonly scope: number; readonly mode: number })[];
+  readonly ttl?: { readonly seconds: bigint; readonly nanos: number } | undefined;
+  readonly firstTtl?: object | undefined;
+}
+
+/**
+ * Whether a request is for the turn of an update: a short exclusive lock of one path. A first term announces a renewal,
+ * which needs `lock`. So a program that wants to hold a lock learns of the missing right before it blocks anybody.
+ */
+function isTurn({ targets, ttl, firstTtl }: Wanted): boolean {
+  const ttlMs = ttl ? Number(ttl.seconds) * 1_000 + ttl.nanos / 1e6 : 0;
+  const isOfOnePath = targets.length === 1 && targets.every(({ scope, mode }) => scope !== SUBTREE && mode !== SHARED);
+  return isOfOnePath && !firstTtl && ttlMs > 0 && ttlMs <= TURN_MS_MAX;
+}
+
+function acquire(request: Wanted): Need[] {
+  const needs = request.targets
+    .slice(0, NEEDS_MAX + 1)
+    .map(({ path, scope }, index) => need("lock", path, `targets[${index}].path`, scope === SUBTREE ? "tree" : "path"));
+  return isTurn(request) ? needs.map((each) => ({ ...each, alternative: "write" })) : needs;
+}
 
 export const LOCK_RPCS = {
   AcquireLock: {
-    needs: ({ targets }: { readonly targets: readonly (At & { readonly scope: number })[] }) =>
-      targets
-        .slice(0, NEEDS_MAX + 1)
-        .map(({ path, scope }, index) =>
-          need("lock", path, `targets[${index}].path`, scope === SUBTREE ? "tree" : "path"),
-        ),
+    needs: acquire,
     uses: { request_id: "own" },
     quotas: ["calls", "lockWaiters"],
     traffic: "plain",

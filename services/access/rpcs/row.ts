@@ -3,6 +3,8 @@ import type { Action } from "../policy-schema.js";
 /** A permission that the caller must have before the handler sees its request. */
 export interface Need {
   readonly action: Action;
+  /** A second action that is enough instead. A denial names only `action`. */
+  readonly alternative?: Action;
   /** The path from the request, not yet validated. "" is the volume. */
   readonly path: string;
   /** The field that holds the path, for errors. */

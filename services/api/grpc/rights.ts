@@ -256,10 +256,12 @@ export class CallerRights extends Rights {
     this.demand({ action, path, field: "path", extent: "tree" });
   }
 
-  private demand({ action, path, extent }: Need): void {
+  private demand({ action, alternative, path, extent }: Need): void {
     const { policies, caller, labels } = this;
     const decide = { path: policies.decide, tree: policies.decideTree, unnamed: policies.decideBelow }[extent];
-    const { isAllowed, rules } = decide.call(policies, caller, action, path, labels);
+    const first = decide.call(policies, caller, action, path, labels);
+    const second = first.isAllowed || !alternative ? first : decide.call(policies, caller, alternative, path, labels);
+    const { isAllowed, rules } = second.isAllowed ? second : first;
     if (!isAllowed)
       throw new AccessDeniedError({ identity: caller.identity, action, path, isTree: extent === "tree", rules });
     for (const rule of rules) if (!this.rules.includes(rule)) this.rules.push(rule);

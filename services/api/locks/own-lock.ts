@@ -24,7 +24,8 @@ export const renewLock =
     const lockId = checkLockId(request.lockId);
     const ttlMs = fromTtl(request.ttl, limits);
     const own = await ownLock(clientLocks.records, lockId, context);
-    // Authorize each renewal. Otherwise a caller whose right to lock was revoked could keep its lock forever.
+    // Authorize each renewal. Otherwise a caller could keep a lock forever after its right was revoked, or keep the
+    // turn of an update, which it got with `write` alone.
     if (own) context.rights.admitNeeds(own.entry.targets.map(needOf), own.labels);
     const lock = await acrossMove(limits.lockWaitMs, context.signal, () =>
       clientLocks.renew(lockId, ttlMs, context.caller.identity),

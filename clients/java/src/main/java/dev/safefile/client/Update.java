@@ -93,6 +93,8 @@ record Update(SafefileClient client, String path, UpdateOptions given) {
             return client.locks().acquireUnrenewed(path, options -> options.volume(given.volume)
                     .ttl(ttl)
                     .lockWait(write.lockWait)
+                    // A policy may permit the write, and with it the turn, only for a label.
+                    .labels(write.labels)
                     .priority(write.priority));
         } catch (SafefileException refused) {
             return null;
