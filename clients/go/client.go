@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net"
 	"runtime"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -155,7 +156,9 @@ func New(address string, options ...ClientOption) (*Client, error) {
 	return connect(address, settings)
 }
 
-func connect(address string, settings clientSettings) (*Client, error) {
+func connect(address string, given clientSettings) (*Client, error) {
+	settings := given
+	settings.dial = slices.Clone(given.dial)
 	if settings.credentials == nil {
 		settings.credentials = insecure.NewCredentials()
 	}
@@ -209,6 +212,7 @@ func connect(address string, settings clientSettings) (*Client, error) {
 		grpc: connection, retry: retry, deadline: settings.deadline, idle: settings.idle,
 		renews: settings.token != nil && !settings.fixedToken, onRefused: settings.onRefused,
 		locks: newOwnLocks(), failover: failover, mayKeepMessages: hasOwnDialOptions,
+		reopen: func() (*Client, error) { return connect(address, given) },
 	}
 	shared.closeDropped = runtime.AddCleanup(shared, func(connection *grpc.ClientConn) {
 		failover.close()
@@ -251,11 +255,11 @@ func (s *clientSettings) check(address string, local bool) error {
 	return nil
 }
 
-// Close closes the connection, and ends all calls, watches and renewals. Held locks count as lost. Those of
-// [Client.Lead] are released, and the others expire.
+// Close closes the connection, and ends all calls, watches and renewals. Held locks count as lost, and expire.
+// [Client.Lead] releases its lock once its work has ended, so wait for Lead before the program exits.
 func (c *Client) Close() error {
 	c.conn.isClosing.Store(true)
-	c.resign()
+	c.conn.endLeads()
 	c.conn.closeDropped.Stop()
 	c.conn.failover.close()
 	return c.conn.grpc.Close()

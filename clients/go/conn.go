@@ -39,9 +39,11 @@ type conn struct {
 	mayKeepMessages bool
 	// Closes the connection when no client, stub or stream refers to this conn any more.
 	closeDropped runtime.Cleanup
-	// Its keys are the *HeldLock of the present leaders, which Close releases.
+	// The *HeldLock of each present leader, by its id.
 	leads     sync.Map
 	isClosing atomic.Bool
+	// Makes another client with the same settings, for a release after Close.
+	reopen func() (*Client, error)
 }
 
 // reusable returns a buffer like one whose message SendMsg has taken. gRPC has encoded the message by then, so the same
@@ -69,7 +71,7 @@ func (c *conn) Invoke(ctx context.Context, method string, request, answer any, o
 		return c.invoke(ctx, method, request, answer, options)
 	}
 	message = underHeldLock(ctx, c.locks, message)
-	return c.locks.explain(c.invoke(ctx, method, message, answer, options), message)
+	return c.locks.explain(c.noticed(c.invoke(ctx, method, message, answer, options)), message)
 }
 
 func (c *conn) invoke(ctx context.Context, method string, request, answer any, options []grpc.CallOption) error {
@@ -200,7 +202,7 @@ func (s *errorStream) typed(err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
 	}
-	return errorFrom(s.Context(), err)
+	return s.conn.noticed(errorFrom(s.Context(), err))
 }
 
 // sentMark records that a request was handed to a connection. Until then it cannot have had any effect.

@@ -20,7 +20,7 @@ import (
 func (c *Client) Follow(ctx context.Context, tree string, options ...StateOption) iter.Seq2[*State, error] {
 	return func(yield func(*State, error) bool) {
 		take := func(state *State) bool {
-			return yield(&State{Files: maps.Clone(state.Files), ResumeToken: state.ResumeToken}, nil)
+			return yield(&State{Files: maps.Clone(state.Files), ResumeToken: state.ResumeToken, tree: tree}, nil)
 		}
 		if err := c.follow(ctx, tree, settingsOf(c, options), take); err != nil {
 			yield(nil, err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/text/unicode/norm"
@@ -63,9 +62,9 @@ func (c *Client) Lead(
 func leadOnce(
 	ctx context.Context, loop *loop, held *HeldLock, work func(context.Context, *HeldLock) error,
 ) (isTrouble bool, _ error) {
-	loop.conn.leads.Store(held, nil)
-	defer loop.conn.leads.Delete(held)
-	defer held.leave(ctx)
+	loop.conn.leads.Store(held.ID(), held)
+	defer loop.conn.leads.Delete(held.ID())
+	defer loop.conn.resign(ctx, held)
 	if err := loop.ended(ctx); err != nil {
 		return false, err
 	}
@@ -84,7 +83,7 @@ func leadOnce(
 	case failure != nil && failure.isOutage():
 		return true, failure
 	case lost != nil:
-		loop.reporter.log("was lost, and then its work failed", "error", err)
+		loop.reporter.workFailed(err)
 		return true, lost
 	}
 	return false, err
@@ -96,33 +95,49 @@ func (e *Error) isOutage() bool {
 		e.Code == codes.DeadlineExceeded && e.Reason != "LOCK_TIMEOUT"
 }
 
-// resign tells the work of each leader to end, and releases its lock. A lock whose release fails expires.
-func (c *Client) resign() {
-	var releases sync.WaitGroup
-	for key := range c.conn.leads.Range {
-		held := key.(*HeldLock)
-		held.lose(lockLost(held.ID(), "The lock was given up, because its client is closed.", nil))
-		releases.Go(func() { c.Locks.leave(withOneAttempt(context.Background()), held.ID()) })
+// resign releases the lock of a leader whose work has ended, also after Close. A lock whose release fails expires.
+func (c *conn) resign(ctx context.Context, held *HeldLock) {
+	if held.leave(ctx); !c.isClosing.Load() {
+		return
 	}
-	releases.Wait()
+	if last, err := c.reopen(); err == nil {
+		defer last.Close()
+		last.Locks.leave(withOneAttempt(ctx), held.ID())
+	}
+}
+
+// endLeads tells the work of each leader to end.
+func (c *conn) endLeads() {
+	for _, value := range c.leads.Range {
+		held := value.(*HeldLock)
+		held.lose(lockLost(held.ID(), "The lock was given up, because its client is closed.", nil))
+	}
+}
+
+// noticed returns the error of a call. If that shows the loss of a lead, the work is told first: it may ignore the error.
+func (c *conn) noticed(err error) error {
+	if failure, ok := errors.AsType[*Error](err); ok && failure.Reason == "LOCK_LOST" {
+		lockID := failure.Metadata["lock_id"]
+		if held, ok := c.leads.Load(lockID); ok {
+			held.(*HeldLock).lose(lockLost(lockID, "The lock "+lockID+" has ended, so another program may lead.", nil))
+		}
+	}
+	return err
 }
 
 func serveTerm(ctx context.Context, held *HeldLock, work func(context.Context, *HeldLock) error) error {
 	ctx, cancel := held.Context(ctx)
 	defer cancel()
 	err := work(ctx, held)
-	// A change may learn of the loss before a renewal does.
-	if failure, ok := errors.AsType[*Error](err); ok && held.Err() == nil {
-		switch lockID := failure.Metadata["lock_id"]; {
-		case failure.Reason == "LOCK_LOST" && lockID == held.ID():
-			held.lose(failure)
-		case failure.Reason == "LOCK_LOST" || failure.Reason == "LOCK_FENCED":
-			// A change that the successor has stopped does not name the lock.
-			_, err := held.locks.Renew(ctx, held.ID(), TTL(held.ttl))
-			if IsReason(err, safefilev1.ErrorReason_ERROR_REASON_LOCK_LOST) {
-				held.lose(err)
-			}
-		}
+	failure, _ := errors.AsType[*Error](err)
+	switch {
+	case failure == nil || held.Err() != nil:
+	case failure.Reason == "LOCK_LOST" && failure.Metadata["lock_id"] == held.ID():
+		// Another client has made this change.
+		held.lose(failure)
+	case failure.Reason == "LOCK_LOST" || failure.Reason == "LOCK_FENCED":
+		// A change that the successor has stopped does not name the lock. The error of a renewal does, and is noticed.
+		_, _ = held.locks.Renew(ctx, held.ID(), TTL(held.ttl))
 	}
 	return err
 }

@@ -3,8 +3,12 @@ package safefile
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
+	"unicode"
 	"unicode/utf8"
 
+	"golang.org/x/text/unicode/norm"
 	"google.golang.org/grpc/codes"
 
 	"github.com/safefile/safefile/clients/go/safefilev1"
@@ -19,14 +23,18 @@ type State struct {
 	Missing []string
 	// ResumeToken is the argument of [ResumeAfter] for a watch that misses no later change.
 	ResumeToken string
+
+	// What was read: named paths, or else this tree.
+	isNamed bool
+	tree    string
 }
 
-// Text returns the content of a file, which must be UTF-8. A path that the state lacks is PATH_NOT_FOUND, and a link or
-// directory is PATH_INVALID.
+// Text returns the content of a file, which must be UTF-8. A missing file is PATH_NOT_FOUND. A link, a directory, and a
+// path that the read did not cover are PATH_INVALID.
 func (s *State) Text(path string) (string, error) {
 	switch file, ok := s.Files[path]; {
 	case !ok:
-		return "", entryError(codes.NotFound, "PATH_NOT_FOUND", path, "is not in the state")
+		return "", s.whyAbsent(path)
 	case file.Info.GetType() != safefilev1.FileType_FILE_TYPE_FILE || int64(len(file.Data)) != file.Info.GetSizeBytes():
 		return "", noContent(path, file.Info)
 	case !utf8.Valid(file.Data):
@@ -34,6 +42,43 @@ func (s *State) Text(path string) (string, error) {
 	default:
 		return string(file.Data), nil
 	}
+}
+
+// whyAbsent is PATH_NOT_FOUND only if the read has shown that nothing is at the path.
+func (s *State) whyAbsent(path string) error {
+	problem := spellingProblem(path)
+	switch {
+	case problem != "" || slices.Contains(s.Missing, path):
+	case s.isNamed:
+		problem = "is not among the paths that were read. Name it in the read"
+	case path != s.tree && !isBelow(path, s.tree):
+		problem = "is outside the tree " + s.tree + " that was read. Give the whole path from the volume's root"
+	}
+	if problem != "" {
+		return entryError(codes.InvalidArgument, "PATH_INVALID", path, problem)
+	}
+	for at, letter := range path {
+		if above := s.Files[path[:at]].Info; letter == '/' && above.GetType() == safefilev1.FileType_FILE_TYPE_SYMLINK {
+			return noContent(path[:at], above)
+		}
+	}
+	return entryError(codes.NotFound, "PATH_NOT_FOUND", path, "is not in the state")
+}
+
+// spellingProblem says why the service would never spell a path so. It is "" if it might.
+func spellingProblem(path string) string {
+	isNoName := func(part string) bool { return part == "" || part == "." || part == ".." }
+	switch {
+	case strings.HasPrefix(path, "/"):
+		return "is absolute; give it relative to the volume's root"
+	case slices.ContainsFunc(strings.Split(path, "/"), isNoName):
+		return "has a component that is empty, . or ..; leave that out"
+	case strings.ContainsFunc(path, unicode.IsControl):
+		return "has a control character"
+	case !norm.NFC.IsNormalString(path):
+		return "is not in Unicode normal form NFC"
+	}
+	return ""
 }
 
 // noContent is the error for an entry that must not pass for an empty file or tree.

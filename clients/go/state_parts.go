@@ -72,7 +72,9 @@ func (p *stateParts) state(base map[string]File) (*State, error) {
 	if p.trailer == nil || !isTree && len(p.entries) != len(p.request.GetPaths()) {
 		return nil, damagedState("was cut short")
 	}
-	state := &State{Files: map[string]File{}, ResumeToken: p.trailer.GetResumeToken()}
+	state := &State{
+		Files: map[string]File{}, ResumeToken: p.trailer.GetResumeToken(), isNamed: !isTree, tree: p.request.GetTree(),
+	}
 	if p.trailer.GetDelta() {
 		maps.Copy(state.Files, base)
 	}

@@ -16,6 +16,8 @@ type Trouble struct {
 	// Since is the time of the first failure.
 	Since time.Time
 	Err   *Error
+	// WorkErr is the error of its own with which a leader's work ended after the lead was lost. Usually nil.
+	WorkErr error
 }
 
 // TroubleOption is taken by [Client.Follow] and [Client.Lead].
@@ -55,6 +57,13 @@ func (r *troubleReporter) failed(failure *Error, isUrgent bool) {
 		r.logsAt, r.isLogged = now.Add(troubleReminder), true
 		r.log("has been failing, and keeps trying", "since", r.trouble.Since, "error", failure)
 	}
+	r.trouble.WorkErr = nil
+}
+
+// workFailed logs the error that a leader's work had after the loss, and adds it to the report of that loss.
+func (r *troubleReporter) workFailed(err error) {
+	r.trouble.WorkErr = err
+	r.log("was lost, and then its work failed", "error", err)
 }
 
 func (r *troubleReporter) recovered() {

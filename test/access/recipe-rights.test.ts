@@ -54,7 +54,7 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   "restore a snapshot": async (client, tree) => {
     await admin.snapshots.create(tree, tree);
     await admin.write(`${tree}/a`, "ruined");
-    await client.runRestore(tree, { tree: true, asOfSnapshot: tree });
+    await client.runRestore(tree, { tree: true, asOf: { snapshot: tree } });
     assert.equal((await admin.readTree(tree)).text(`${tree}/a`), "0");
   },
 };

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import json
 import os
@@ -244,7 +245,8 @@ class Driver:
         ttl, owner = args.seconds("ttlMs"), args.take("owner", "")
         pause, appends = args.seconds("pauseMs") or 0, args.take("appends")
         handle = (name, args.take("handle", ""))
-        last_error = args.take("lastError")
+        last_error, lingers = args.take("lastError"), args.take("lingers")
+        ignored = [SafefileError] if args.take("ignoresErrors") else []
         cancel = self._leads[handle] = args.cancel or Cancellation()
         self._begin(args)
 
@@ -253,9 +255,12 @@ class Driver:
             terms += 1
             with ending_with(last_error):
                 for count in itertools.count(1):
-                    client.append(target, f"{held.fencing_token}\n")
+                    with contextlib.suppress(*ignored):
+                        client.append(target, f"{held.fencing_token}\n")
                     if count == appends or held.cancellation.wait(pause):
-                        return
+                        break
+                if lingers:
+                    cancel.wait(600)
 
         try:
             client.lead(path, work, ttl=ttl, owner=owner, cancel=cancel, on_trouble=self._troubles.recorder(handle))

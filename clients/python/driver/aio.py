@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 import itertools
 import json
@@ -249,7 +250,8 @@ class Driver:
         ttl, owner = args.seconds("ttlMs"), args.take("owner", "")
         pause, appends = args.seconds("pauseMs") or 0, args.take("appends")
         handle = (name, args.take("handle", ""))
-        last_error = args.take("lastError")
+        last_error, lingers = args.take("lastError"), args.take("lingers")
+        ignored = [SafefileError] if args.take("ignoresErrors") else []
         cancel = self._leads[handle] = args.cancel or Cancellation()
         self._begin(args)
 
@@ -257,11 +259,16 @@ class Driver:
             nonlocal terms
             terms += 1
             with ending_with(last_error):
-                for count in itertools.count(1):
-                    await client.append(target, f"{held.fencing_token}\n")
-                    if count == appends:
-                        return
-                    await asyncio.sleep(pause)
+                try:
+                    for count in itertools.count(1):
+                        with contextlib.suppress(*ignored):
+                            await client.append(target, f"{held.fencing_token}\n")
+                        if count == appends:
+                            return
+                        await asyncio.sleep(pause)
+                finally:
+                    if lingers:
+                        await asyncio.to_thread(cancel.wait, 600)
 
         try:
             await client.lead(

@@ -22,12 +22,18 @@ class Troubles:
 
     def recorder(self, handle: tuple[str, str]) -> Callable[[Trouble | None], None]:
         words = self._words.setdefault(handle, [])
-        return lambda trouble: words.append((trouble.error.reason or "unanswered") if trouble else "over")
+        return lambda trouble: words.append(_word_of(trouble))
 
     def value(self, name: str, args: Arguments) -> dict[str, Any]:
         handle = (name, args.needed("handle"))
         args.finish()
         return {"troubles": " ".join(self._words.get(handle, []))}
+
+
+def _word_of(trouble: Trouble | None) -> str:
+    if trouble is None:
+        return "over"
+    return (trouble.error.reason or "unanswered") + ("+work" if trouble.work_error else "")
 
 
 @contextlib.contextmanager
@@ -51,15 +57,19 @@ def change_value(change: FileChange) -> dict[str, Any]:
     return {"path": change.revision.path, "deleted": change.deleted, "endsOperation": change.ends_operation}
 
 
+def _state_or_text(args: Arguments) -> Callable[[State], dict[str, Any]]:
+    path = args.take("textOf")
+    return (lambda state: {} if (text := state.text(path)) is None else {"text": text}) if path else state_value
+
+
 def read_files(args: Arguments) -> Call:
     paths, given, options = args.needed("paths"), args.given(without_contents="withoutContents"), args.call()
-    value = (lambda state: {"text": state.text(paths[0])}) if args.take("asText") else state_value
-    return Call(lambda client: client.read_files(paths, **given, **options), value)
+    return Call(lambda client: client.read_files(paths, **given, **options), _state_or_text(args))
 
 
 def read_tree(args: Arguments) -> Call:
     path, given, options = args.take("path", ""), args.given(without_contents="withoutContents"), args.call()
-    return Call(lambda client: client.read_tree(path, **given, **options), state_value)
+    return Call(lambda client: client.read_tree(path, **given, **options), _state_or_text(args))
 
 
 def leader(args: Arguments) -> Call:

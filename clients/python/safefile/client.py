@@ -129,11 +129,11 @@ class Client(Elections):
     open = open_file
 
     def close(self) -> None:
-        """Closes the connection and ends its calls, watches, waits and renewals. Releases the locks of `lead`."""
-        try:
-            self._resign()
-        finally:
-            self._connection.close()
+        """Closes the connection and ends its calls, watches, waits and renewals.
+
+        `lead` releases its lock once its work has ended, so let it return before the program exits.
+        """
+        self._connection.close()
 
     def __enter__(self) -> Self:
         return self

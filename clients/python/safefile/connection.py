@@ -51,8 +51,8 @@ class Connection:
         self.updates = UpdateQueue()
         self.closing = Cancellation()
         """Cancelled when the client is closed."""
-        self.leads: dict[str, int] = {}
-        """The ids of the locks that `lead` holds, each with the id of its process."""
+        self.reopen = lambda: Connection(address, access, settings)
+        """Makes another connection, for a release after `close`."""
         self._access = access
         channel = Channel(address, access, settings)
         self.channel: grpc.Channel = channel

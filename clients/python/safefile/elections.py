@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import inspect
 import os
 import unicodedata
@@ -56,12 +57,13 @@ class Elections(StateReads):
         options["volume"] = self._settings.volume if volume is None else volume
         while True:
             held = self._elected(name, options, loop)
-            self._connection.leads[held.lock_id] = os.getpid()
+            pid = os.getpid()
             try:
                 with held:
                     bind(stop, held.cancellation.cancel)
                     loop.recovered()
-                    result = work(held)
+                    with held._heeding_calls():
+                        result = work(held)
                     if inspect.iscoroutine(result):
                         result.close()
                         raise TypeError("work returned a coroutine that never ran: it, with safefile")
@@ -74,7 +76,9 @@ class Elections(StateReads):
                     return result
                 pause = 0.0
             finally:
-                self._connection.leads.pop(held.lock_id, None)
+                # A forked child leaves its parent's lock alone.
+                if self._connection.closing.cancelled and pid == os.getpid():
+                    self._release_after_close(held.lock_id)
             self._connection.wait(pause, stop)
 
     def _elected(self, name: StrPath, options: LockOptions, loop: Loop) -> HeldLock:
@@ -87,19 +91,20 @@ class Elections(StateReads):
             except SafefileError as failure:
                 if failure.reason == "LOCK_TIMEOUT":
                     loop.recovered()
-                    pause = self._settings.retry.backoff_min if waits else 0.0
+                    pause = loop.pause_between_waits() if waits else 0.0
                 else:
                     pause = loop.pause_after(failure)
             self._connection.wait(pause, loop.stop)
         raise cancelled(None, None)
 
-    def _resign(self) -> None:
-        """Tells the work of each leader to end, and releases its lock. A forked child leaves its parent's alone."""
-        leads = self._connection.leads.copy()
-        self._connection.closing.cancel()
-        for lock_id, pid in leads.items():
-            if pid == os.getpid():
-                give_back(self._connection, lock_id)
+    def _release_after_close(self, lock_id: str) -> None:
+        # If this fails, as when the files of a certificate are gone, the lock expires.
+        with contextlib.suppress(Exception):
+            last = self._connection.reopen()
+            try:
+                give_back(last, lock_id)
+            finally:
+                last.close()
 
     def leader(self, name: StrPath, **options: Unpack[CallOptions]) -> Lock | None:
         """The lock of the present leader, with its `owner` and `labels`. None when nobody leads."""

@@ -351,7 +351,9 @@ class History:
         attempt = ImportAttempt(header)
         plan, idle_timeout = plan_of(self._settings, options), self._settings.idle_timeout
         cancel = following(plan.cancel, self._connection.closing)
-        return send(self._recovery.ImportTree, Source(archive), attempt, cancel, idle_timeout, plan.timeout)
+        source = Source(archive)
+        with self._connection.own_locks.noticing():
+            return send(self._recovery.ImportTree, source, attempt, cancel, idle_timeout, plan.timeout)
 
     def _start(self, request: v1.StartRestoreRequest, options: CallOptions) -> v1.StartRestoreResponse:
         plan = plan_of(self._settings, options, request.request_id)

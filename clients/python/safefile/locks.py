@@ -81,7 +81,7 @@ class Locks:
             if not is_held and not answer.HasField("ttl"):
                 return self._own.note(answer.lock), renewal
             try:
-                return self._confirm(lock_id, seconds, options, lock_wait), renewal
+                return self._confirm(lock_id, seconds, options, lock_wait, is_once=is_once), renewal
             except BaseException as failure:
                 # No other code knows the id, so without this the lock would stay until it expires.
                 give_back(self._connection, lock_id)
@@ -95,9 +95,10 @@ class Locks:
             lock_wait.again()
             plan = dataclasses.replace(plan, timeout=end - time.monotonic())
 
-    def _confirm(self, lock_id: str, ttl: float, options: LockOptions, lock_wait: LockWait) -> Lock:
+    def _confirm(self, lock_id: str, ttl: float, options: LockOptions, lock_wait: LockWait, *, is_once: bool) -> Lock:
         """The first renewal is part of the wait, and so outlasts a restart, too."""
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
+        plan = dataclasses.replace(plan, is_once=is_once)
         lock_wait.was_reached = True
         answer = self._connection.unary(self._stub.RenewLock, requests.renew(lock_id, ttl), plan, lock_wait)
         # The answer may have overtaken the cancellation.

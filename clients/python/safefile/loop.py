@@ -32,7 +32,9 @@ class Loop:
         self._failures = 0
         self._recovered = -math.inf
 
-    def pause_after(self, failure: SafefileError, *, is_urgent: bool = False) -> float:
+    def pause_after(
+        self, failure: SafefileError, *, is_urgent: bool = False, work_error: Exception | None = None
+    ) -> float:
         """Reports an error that may pass, and returns the seconds to wait. Raises the error that ends the loop."""
         if self.stop.cancelled:
             raise cancelled(None, None) from failure
@@ -46,7 +48,7 @@ class Loop:
         if is_routine or (is_first and time.monotonic() - self._recovered >= _RECOVERED_SECONDS):
             self._failures = 0
         if not is_routine:
-            self._reporter.failed(failure, is_urgent=is_urgent)
+            self._reporter.failed(failure, is_urgent=is_urgent, work_error=work_error)
         self._failures += 1
         # The sum keeps the jitter when the server gives all callers the same delay.
         return backoff_of(self._policy, self._failures, random.random()) + (failure.retry_after or 0.0)
@@ -65,7 +67,10 @@ class Loop:
             raise error
         if not is_told:
             self._reporter.log(f"was lost, and then its work failed: {error!r}")
-        return self.pause_after(loss, is_urgent=True)
+        return self.pause_after(loss, is_urgent=True, work_error=None if is_told else error)
+
+    def pause_between_waits(self) -> float:
+        return backoff_of(self._policy, 1, random.random())
 
     def recovered(self) -> None:
         if self.is_failing:

@@ -6,7 +6,7 @@ import dataclasses
 import threading
 import time
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from weakref import WeakValueDictionary
@@ -15,6 +15,7 @@ from safefile import forks
 from safefile.errors import SafefileError
 from safefile.identity import Identity
 from safefile.options import Change
+from safefile.renewal import deposed
 from safefile.v1 import file_ops_service_pb2 as files
 from safefile.v1 import tree_service_pb2 as trees
 from safefile.v1.common_pb2 import MutationOptions
@@ -37,6 +38,8 @@ class Scope:
     session: str
     is_released: bool = False
     is_lost: bool = False
+    on_loss: Callable[[SafefileError], object] | None = None
+    """Set while a leader works. It is called when a call fails because this lock has ended."""
 
     @property
     def fences(self) -> bool:
@@ -153,10 +156,26 @@ class OwnLocks:
         return self.naming(request.volume, paths, request.options.lock_id)
 
     @contextmanager
+    def noticing(self) -> Iterator[None]:
+        """Tells a leader's work of the loss that an error in the block shows, because the work may catch that error."""
+        try:
+            yield
+        except SafefileError as error:
+            if error.reason == "LOCK_LOST":
+                lock_id = error.metadata.get("lock_id", "")
+                with self._guard:
+                    own = self._scopes.get(lock_id)
+                scope = own or next((each for each in self.enclosing() if each.lock.lock_id == lock_id), None)
+                if scope is not None and not scope.is_released and (tell := scope.on_loss):
+                    tell(deposed())
+            raise
+
+    @contextmanager
     def naming(self, volume: str, paths: Sequence[str], used_id: str = "") -> Iterator[None]:
         """Adds to a LOCK_TIMEOUT in the block that a lock of this same client is in the way, if one is."""
         try:
-            yield
+            with self.noticing():
+                yield
         except SafefileError as error:
             found = self._in_the_way(volume, paths, used_id) if error.reason == "LOCK_TIMEOUT" else None
             if found is None:

@@ -41,11 +41,12 @@ class Snapshots(Service):
         request.lock_id = request.lock_id or self._connection.own_locks.in_scope(request.volume, [request.path])
         breaks_max, made = past_requests.SNAPSHOT_BREAKS_MAX, None
         with self._stream(self._stub.CreateSnapshot, request, options.get("cancel"), breaks_max=breaks_max) as events:
-            for event in events:
-                if event.HasField("snapshot"):
-                    made = event
-                elif on_progress is not None:
-                    on_progress(event.progress)
+            with self._connection.own_locks.noticing():
+                for event in events:
+                    if event.HasField("snapshot"):
+                        made = event
+                    elif on_progress is not None:
+                        on_progress(event.progress)
         return past_requests.present(made)
 
     def get(self, name: str, **options: Unpack[CallOptions]) -> v1.Snapshot:

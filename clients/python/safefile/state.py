@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import unicodedata
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import NamedTuple
@@ -34,17 +35,48 @@ class State:
     """The named paths that hold nothing."""
     resume_token: str = dataclasses.field(compare=False)
     """A watch with this token misses no later change."""
+    _tree: str | None = dataclasses.field(default="", compare=False, repr=False)
+    """The tree that was read, or None for named paths."""
 
     def text(self, path: StrPath) -> str | None:
-        """A content as text; None for a path that the state lacks.
+        """A content as text; None for a missing file.
 
-        A link or directory raises PATH_INVALID, and bytes that are not UTF-8 raise UnicodeDecodeError.
+        A link, a directory, and a path that the read did not cover raise PATH_INVALID. Bytes that are not UTF-8 raise
+        UnicodeDecodeError.
         """
         if (found := self.files.get(name := path_of(path))) is None:
+            self._check_missing(name)
             return None
         if found.file.type != FILE_TYPE_FILE or len(found.data) != found.file.size_bytes:
             raise no_content(name, found.file)
         return found.data.decode()
+
+    def _check_missing(self, path: str) -> None:
+        """Raises unless the read has shown that nothing is at this path."""
+        if path in self.missing:
+            return
+        if problem := _spelling_problem(path):
+            raise _invalid(path, problem)
+        if (tree := self._tree) is None:
+            raise _invalid(path, "is not among the paths that were read. Name it in the read")
+        if tree and not f"{path}/".startswith(f"{tree}/"):
+            raise _invalid(
+                path, f"is outside the tree {tree} that was read. Give the whole path from the volume's root"
+            )
+        while path := path.rpartition("/")[0]:
+            if (above := self.files.get(path)) is not None and above.file.type == FILE_TYPE_SYMLINK:
+                raise no_content(path, above.file)
+
+
+def _spelling_problem(path: str) -> str | None:
+    """Says why the service would never spell a path so."""
+    if path.startswith("/"):
+        return "is absolute; give it relative to the volume's root"
+    if {"", ".", ".."} & set(path.split("/")):
+        return "has a component that is empty, . or ..; leave that out"
+    if any(unicodedata.category(each) == "Cc" for each in path):
+        return "has a control character"
+    return None if unicodedata.is_normalized("NFC", path) else "is not in Unicode normal form NFC"
 
 
 def no_content(path: str, file: FileInfo) -> SafefileError:
@@ -55,6 +87,10 @@ def no_content(path: str, file: FileInfo) -> SafefileError:
         FILE_TYPE_SYMLINK: f"is a symbolic link to {file.link_target.decode(errors='replace')}, "
         "which the service does not resolve. Use the path of its target",
     }.get(file.type, "is a special file, and has no text")
+    return _invalid(path, problem)
+
+
+def _invalid(path: str, problem: str) -> SafefileError:
     details = Details(reason="PATH_INVALID", metadata={"path": path})
     return SafefileError(grpc.StatusCode.INVALID_ARGUMENT, f"{path} {problem}.", details)
 
@@ -99,7 +135,8 @@ class ReceivedState:
         if not named:
             files = {path: files[path] for path in sorted(files)}
         missing = tuple(path for path in dict.fromkeys(named) if path not in files)
-        return State(MappingProxyType(files), missing, self._trailer.resume_token)
+        tree = self._request.tree if self._request.HasField("tree") else None
+        return State(MappingProxyType(files), missing, self._trailer.resume_token, tree)
 
 
 def _broken(what: str) -> SafefileError:

@@ -23,6 +23,8 @@ class Trouble:
     since: datetime
     """The time of the first failure."""
     error: SafefileError
+    work_error: Exception | None = None
+    """The error of its own with which a leader's work ended after the lead was lost."""
 
 
 TroubleHandler = Callable[[Trouble | None], object]
@@ -42,13 +44,13 @@ class TroubleReporter:
         self._logs_at = 0.0
         self._is_logged = False
 
-    def failed(self, error: SafefileError, *, is_urgent: bool = False) -> None:
+    def failed(self, error: SafefileError, *, is_urgent: bool = False, work_error: Exception | None = None) -> None:
         before, self._cause, now = self._cause, (error.code, error.reason), time.monotonic()
         if before is None:
             self._since, self._logs_at = datetime.now(UTC), now + _LASTING_SECONDS
         if self._handler is not None:
             if before != self._cause:
-                self._handler(Trouble(self._since, error))
+                self._handler(Trouble(self._since, error, work_error))
         elif is_urgent or now >= self._logs_at:
             self._logs_at, self._is_logged = now + _REMINDER_SECONDS, True
             self.log(f"has been failing since {self._since.isoformat(timespec='seconds')}, and keeps trying: {error}")

@@ -57,7 +57,8 @@ impl Client {
             unanswered: Outcome::NotCommitted,
         };
         let answer = unless_cancelled(options.cancel.as_ref(), import.run(self, header, archive.into())).await;
-        answer.unwrap_or_else(|| Err(cancelled(Some(&import.request_id), import.unanswered)))
+        let answer = answer.unwrap_or_else(|| Err(cancelled(Some(&import.request_id), import.unanswered)));
+        answer.map_err(|error| self.caller.own_locks.noticed(error))
     }
 }
 

@@ -114,7 +114,7 @@ impl Caller {
             if wait_end.is_some_and(|it| Instant::now() < it) && self.channel.failover.has_connected() {
                 retry.extend();
             }
-            let resume = retry.next(failure, Some(end))?;
+            let resume = retry.next(self.own_locks.noticed(failure), Some(end))?;
             if unless_cancelled(cancel, sleep_until(resume)).await.is_none() {
                 return Err(cancelled(request_id, retry.outcome_between()));
             }

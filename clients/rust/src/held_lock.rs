@@ -138,6 +138,11 @@ impl HeldLock {
         released
     }
 
+    /// From now on the lock is also lost when a call fails because it has ended.
+    pub(crate) fn heed_calls(&self) {
+        self.scoped.lead_lost.get_or_init(|| self.state.lost.clone());
+    }
+
     fn stop(&self) {
         self.renewing.abort();
         self.scoped.is_dropped.store(true, SeqCst);

@@ -1,5 +1,7 @@
 //! Leader election by an exclusive lock.
 
+use std::io;
+use std::iter::successors;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +14,7 @@ use crate::acquisition::releasing;
 use crate::call::unless_cancelled;
 use crate::retry_loop::RetryLoop;
 use crate::trouble::{Trouble, TroubleHandler, TroubleReporter};
-use crate::{CallOptions, Client, Error, HeldLock, LockOptions, Locks, LocksOptions, Result, v1};
+use crate::{CallOptions, Client, Error, HeldLock, LockOptions, Locks, LocksOptions, Result, ServiceError, v1};
 
 /// One term of a leader.
 #[derive(Clone, Debug)]
@@ -87,6 +89,7 @@ impl Client {
         let mut retries = RetryLoop::new(&self.caller, reporter, cancel.cloned());
         loop {
             let held = self.campaign(name, &options.lock, &mut retries).await?;
+            held.heed_calls();
             retries.recovered();
             let (ended, lock_id) = (held.lost(), held.lock_id().to_string());
             let term =
@@ -109,14 +112,16 @@ impl Client {
                 (error.is_reason("LOCK_LOST") || error.is_reason("LOCK_FENCED"))
                     && (!was_held || named == Some(&lock_id))
             };
-            let trouble = match (done, loss) {
-                (Err(error), _) if is_deposed(&error) || is_outage(&error) => error,
-                (Err(error), Some(loss)) if error.service().is_none_or(|it| it.code != Code::Cancelled) => {
-                    retries.reporter.log(&format!("was lost, and then its work failed: {error}"));
+            let said = done.as_ref().err().and_then(service_error_in).map(Error::from);
+            let is_told = said.as_ref().and_then(Error::service).is_some_and(|it| it.code == Code::Cancelled);
+            let trouble = match (done, said, loss) {
+                (_, Some(said), _) if is_deposed(&said) || is_outage(&said) => said,
+                (Err(error), _, Some(loss)) if !is_told => {
+                    retries.reporter.work_failed(error);
                     loss
                 }
-                (_, Some(loss)) => loss,
-                (done, None) => return done,
+                (_, _, Some(loss)) => loss,
+                (done, _, None) => return done,
             };
             retries.after(trouble, true).await?;
         }
@@ -177,8 +182,39 @@ impl Client {
     }
 }
 
+/// The outermost error of the service among an error and its sources.
+fn service_error_in(error: &Error) -> Option<ServiceError> {
+    let first: &(dyn std::error::Error + 'static) = error;
+    let mut causes = successors(Some(first), |&it| match it.downcast_ref::<io::Error>() {
+        // Its `source` skips the error that it wraps.
+        Some(wrapper) => wrapper.get_ref().map(|inner| inner as _),
+        None => it.source(),
+    });
+    causes.find_map(|it| it.downcast_ref().and_then(Error::service).or_else(|| it.downcast_ref())).cloned()
+}
+
 /// Whether a call has failed because the service, or the issuer of its token, is away.
 fn is_outage(error: &Error) -> bool {
     let codes = [Code::Unavailable, Code::DeadlineExceeded, Code::Unauthenticated];
     error.service().is_some_and(|it| codes.contains(&it.code)) && !error.is_reason("LOCK_TIMEOUT")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_counts_behind_any_wrapper() {
+        let outage = || ServiceError::new(Code::Unavailable, "away");
+        let wrapped = [
+            Error::from(outage()),
+            Error::Function(Box::new(outage())),
+            Error::Function(Box::new(Error::from(outage()))),
+            Error::Source(io::Error::other(Error::from(outage()))),
+        ];
+        for error in &wrapped {
+            assert_eq!(service_error_in(error).map(|it| it.code), Some(Code::Unavailable), "{error}");
+        }
+        assert!(service_error_in(&Error::Function("the program's own".into())).is_none());
+    }
 }

@@ -1,8 +1,9 @@
 //! The held locks that enclose a future.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, OnceLock};
 
+use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use crate::v1;
@@ -24,6 +25,8 @@ pub(crate) struct ScopedLock {
     pub(crate) is_released: AtomicBool,
     /// The `HeldLock` is gone.
     pub(crate) is_dropped: AtomicBool,
+    /// Set for the lock of a leader. Cancelling it marks the lock as lost.
+    pub(crate) lead_lost: OnceLock<CancellationToken>,
 }
 
 /// The locks of all clients, the innermost first.

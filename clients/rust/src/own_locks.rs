@@ -102,6 +102,19 @@ impl OwnLocks {
         Obstacle { locks: self.clone(), lock_id }
     }
 
+    /// Returns the error of a call. If that shows the loss of a lead, the work is told first: it may ignore the error.
+    pub(crate) fn noticed(&self, failure: Error) -> Error {
+        if failure.is_reason("LOCK_LOST")
+            && let Some(lock_id) = failure.service().and_then(|it| it.metadata.get("lock_id"))
+        {
+            let scoped = self.lasting().get(lock_id).and_then(|it| it.scoped.clone());
+            if let Some(lost) = scoped.as_ref().and_then(|it| it.lead_lost.get()) {
+                lost.cancel();
+            }
+        }
+        failure
+    }
+
     fn lasting(&self) -> MutexGuard<'_, HashMap<String, OwnLock>> {
         let mut locks = self.by_id.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
@@ -130,7 +143,7 @@ impl Obstacle {
             );
             error.metadata.insert("own_lock_id".into(), id.clone());
         }
-        failure
+        self.locks.noticed(failure)
     }
 }
 
@@ -148,6 +161,6 @@ fn targets(lock: &v1::Lock) -> impl Iterator<Item = &v1::LockTarget> {
     lock.targets.iter().filter_map(|held| held.target.as_ref())
 }
 
-fn is_within(path: &str, tree: &str) -> bool {
+pub(crate) fn is_within(path: &str, tree: &str) -> bool {
     tree.is_empty() || path.strip_prefix(tree).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }

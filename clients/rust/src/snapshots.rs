@@ -52,7 +52,7 @@ impl Snapshots {
         let cancel = options.cancel.clone();
         let mut events = follow_at_most(&self.client.caller, cancel, Followed::anew(request), stub, BREAKS_MAX);
         let mut made = None;
-        while let Some(event) = events.try_next().await? {
+        while let Some(event) = events.try_next().await.map_err(|it| self.client.caller.own_locks.noticed(it))? {
             if event.snapshot.is_some() {
                 made = Some(event);
             } else if let Some(progress) = event.progress {

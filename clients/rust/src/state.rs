@@ -7,9 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
+use unicode_normalization::is_nfc;
 
 use crate::call::CallContext;
 use crate::connection::files;
+use crate::own_locks::is_within;
 use crate::trouble::{Trouble, TroubleHandler};
 use crate::{CallOptions, Channel, Client, Error, Result, ServiceError, v1};
 
@@ -23,18 +25,58 @@ pub struct State {
     pub missing: Vec<String>,
     /// A watch from this token misses no change after the state.
     pub resume_token: String,
+    /// What was read: named paths, or else `tree`.
+    is_named: bool,
+    tree: String,
 }
 
 impl State {
-    /// A content as text; None for a path that the state lacks. A link or directory is `PATH_INVALID`, and bytes that
-    /// are not UTF-8 are `INVALID_ARGUMENT` without a reason.
+    /// A content as text; None for a missing file. A link, a directory, and a path that the read did not cover are
+    /// `PATH_INVALID`. Bytes that are not UTF-8 are `INVALID_ARGUMENT` without a reason.
     pub fn text(&self, path: &str) -> Result<Option<&str>> {
-        let Some(StateFile { info, content }) = self.files.get(path) else { return Ok(None) };
+        let Some(StateFile { info, content }) = self.files.get(path) else {
+            return self.check_missing(path).map(|()| None);
+        };
         if info.r#type() != v1::FileType::File || info.size_bytes != content.len() as i64 {
             return Err(no_content(path, info));
         }
         let not_text = |_| ServiceError::new(Code::InvalidArgument, format!("{path} is not UTF-8. Use its content."));
         Ok(Some(str::from_utf8(content).map_err(not_text)?))
+    }
+
+    /// Fails unless the read has shown that nothing is at this path.
+    fn check_missing(&self, path: &str) -> Result<()> {
+        if self.missing.iter().any(|it| it == path) {
+            return Ok(());
+        }
+        if let Some(problem) = spelling_problem(path) {
+            return Err(invalid(path, problem));
+        }
+        if self.is_named {
+            return Err(invalid(path, "is not among the paths that were read. Name it in the read"));
+        }
+        if !is_within(path, &self.tree) {
+            let advice = "Give the whole path from the volume's root";
+            return Err(invalid(path, &format!("is outside the tree {} that was read. {advice}", self.tree)));
+        }
+        let mut above = path.match_indices('/').filter_map(|(end, _)| self.files.get_key_value(&path[..end]));
+        match above.find(|(_, it)| it.info.r#type() == v1::FileType::Symlink) {
+            Some((path, link)) => Err(no_content(path, &link.info)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Says why the service would never spell a path so.
+fn spelling_problem(path: &str) -> Option<&'static str> {
+    if path.starts_with('/') {
+        Some("is absolute; give it relative to the volume's root")
+    } else if path.split('/').any(|part| matches!(part, "" | "." | "..")) {
+        Some("has a component that is empty, . or ..; leave that out")
+    } else if path.contains(char::is_control) {
+        Some("has a control character")
+    } else {
+        (!is_nfc(path)).then_some("is not in Unicode normal form NFC")
     }
 }
 
@@ -49,6 +91,10 @@ pub(crate) fn no_content(path: &str, info: &v1::FileInfo) -> Error {
         ),
         _ => "is a special file, and has no text",
     };
+    invalid(path, problem)
+}
+
+fn invalid(path: &str, problem: &str) -> Error {
     let mut error = ServiceError::new(Code::InvalidArgument, format!("{path} {problem}."));
     error.reason = Some("PATH_INVALID".into());
     error.metadata.insert("path".into(), path.into());
@@ -168,8 +214,9 @@ async fn receive(
     if asked.tree.is_none() && entries.len() != asked.paths.len() {
         return Err(broken("did not have one entry for each path"));
     }
-    let mut state =
-        State { files: if delta { base.files.clone() } else { BTreeMap::new() }, missing: Vec::new(), resume_token };
+    let files = if delta { base.files.clone() } else { BTreeMap::new() };
+    let (is_named, tree) = (asked.tree.is_none(), asked.tree.unwrap_or_default());
+    let mut state = State { files, missing: Vec::new(), resume_token, is_named, tree };
     let mut spellings = asked.paths.into_iter();
     for (path, info, content) in entries {
         let path = spellings.next().unwrap_or(path);
@@ -179,7 +226,7 @@ async fn receive(
         }
         match info {
             Some(info) => drop(state.files.insert(path, StateFile { info, content: content.into() })),
-            None if asked.tree.is_some() => drop(state.files.remove(&path)),
+            None if !is_named => drop(state.files.remove(&path)),
             None => state.missing.push(path),
         }
     }

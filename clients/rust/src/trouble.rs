@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use tokio::time::Instant;
 
-use crate::ServiceError;
+use crate::{Error, ServiceError};
 
 /// A restart or failover is over sooner, and needs no line in the log.
 const LASTING: Duration = Duration::from_secs(10);
@@ -20,6 +20,8 @@ pub struct Trouble {
     pub since: SystemTime,
     /// The last failure.
     pub error: ServiceError,
+    /// The error of its own with which a leader's work ended after the lead was lost.
+    pub work_error: Option<Arc<Error>>,
 }
 
 #[derive(Clone)]
@@ -38,17 +40,18 @@ pub(crate) struct TroubleReporter {
     trouble: Option<Box<Trouble>>,
     logs_at: Instant,
     is_logged: bool,
+    work_error: Option<Arc<Error>>,
 }
 
 impl TroubleReporter {
     pub(crate) fn new(subject: String, handler: Option<TroubleHandler>) -> Self {
-        TroubleReporter { subject, handler, trouble: None, logs_at: Instant::now(), is_logged: false }
+        TroubleReporter { subject, handler, trouble: None, logs_at: Instant::now(), is_logged: false, work_error: None }
     }
 
     pub(crate) fn failed(&mut self, error: &ServiceError, is_urgent: bool) {
         let (before, now) = (self.trouble.take(), Instant::now());
-        let trouble =
-            Trouble { since: before.as_ref().map_or_else(SystemTime::now, |it| it.since), error: error.clone() };
+        let since = before.as_ref().map_or_else(SystemTime::now, |it| it.since);
+        let trouble = Trouble { since, error: error.clone(), work_error: self.work_error.take() };
         if before.is_none() {
             self.logs_at = now + LASTING;
         }
@@ -73,7 +76,13 @@ impl TroubleReporter {
         }
     }
 
-    pub(crate) fn log(&self, text: &str) {
+    /// Logs the error that a leader's work had after the loss, and adds it to the report of that loss.
+    pub(crate) fn work_failed(&mut self, error: Error) {
+        self.log(&format!("was lost, and then its work failed: {error}"));
+        self.work_error = Some(Arc::new(error));
+    }
+
+    fn log(&self, text: &str) {
         log::warn!(target: "safefile", "safefile: {} {text}", self.subject);
     }
 }

@@ -199,7 +199,7 @@ export class Channel {
       try {
         return await this.once(method, message, endMs, context);
       } catch (failure) {
-        await retry.after(failure, context.signal, endMs);
+        await retry.after(this.locks.noticed(failure), context.signal, endMs);
       }
     }
   }

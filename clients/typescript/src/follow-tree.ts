@@ -57,7 +57,7 @@ async function stateAfter(
   if (!before || !isDelta) return state;
   const files = new Map([...before.files, ...state.files]);
   for (const path of state.missing) files.delete(path);
-  return new State(files, [], state.resumeToken);
+  return new State(files, [], state.resumeToken, tree);
 }
 
 function areEqual(one: State, other: State): boolean {

@@ -101,7 +101,7 @@ export async function importTree(
     if (failure instanceof SafefileError || !isServiceError(failure)) throw failure;
     const outcome = hasAsked ? "UNKNOWN" : "NOT_COMMITTED";
     if (signal?.aborted) throw cancelled(signal, requestId, outcome);
-    if (!idle.expired) throw failed(failure, requestId, outcome);
+    if (!idle.expired) throw channel.locks.noticed(failed(failure, requestId, outcome));
     const facts = { outcome, metadata: { request_id: requestId } } as const;
     throw new SafefileError(Code.DEADLINE_EXCEEDED, "The server took too long for the import.", facts);
   } finally {

@@ -42,7 +42,9 @@ export async function lead<T>(
     const serve = async (held: HeldLock): Promise<void> => {
       term.lockId = held.lockId;
       loop.recovered();
-      term.ending = await serveTerm(held, work, signal, reporter);
+      using lost = new LinkedAbort(held.signal);
+      using _told = channel.locks.onLoss(held.lockId, (loss) => lost.abort(loss));
+      term.ending = await serveTerm(held, work, { lost: lost.signal, stop: signal }, reporter);
     };
     const refusal = await locks
       .withLock(name, serve, { ...options, ...ONE_ATTEMPT, lockWaitMs, signal })
@@ -64,28 +66,29 @@ export async function lead<T>(
 async function serveTerm<T>(
   held: HeldLock,
   work: (term: Term) => T | Promise<T>,
-  stop: AbortSignal,
+  { lost, stop }: { readonly lost: AbortSignal; readonly stop: AbortSignal },
   reporter: TroubleReporter,
 ): Promise<Ending<T>> {
-  using term = new LinkedAbort(held.signal, stop);
+  using term = new LinkedAbort(lost, stop);
+  const isLost = (): boolean => hasEnded(held) || lost.aborted;
   try {
     term.signal.throwIfAborted();
     const value = await work({ signal: term.signal, lockId: held.lockId, fencingToken: held.fencingToken });
-    return isLost(held) ? { trouble: held.signal.reason } : { value };
+    return isLost() ? { trouble: lost.reason } : { value };
   } catch (error) {
     const said = causesOf(error).find((cause) => cause instanceof SafefileError);
     const isTold = term.signal.aborted && (error === term.signal.reason || isCancellation(error));
     if (stop.aborted) return isTold ? { trouble: error } : { error };
     const isOver = said && ((AWAY.has(said.code) && said.reason !== "LOCK_TIMEOUT") || (await isLossOf(held, said)));
-    if (!isOver && !isLost(held)) return { error };
-    if (!isOver && !isTold) reporter.log(`was lost, and then its work failed: ${error}`);
+    if (!isOver && !isLost()) return { error };
+    if (!isOver && !isTold) reporter.workFailed(error);
     // Tasks that the work has left behind must end before the next term.
     term.abort(error);
-    return { trouble: isOver ? said : held.signal.reason };
+    return { trouble: isOver ? said : lost.reason };
   }
 }
 
-function isLost(held: HeldLock): boolean {
+function hasEnded(held: HeldLock): boolean {
   try {
     held.throwIfLost();
     return false;

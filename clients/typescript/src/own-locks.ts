@@ -46,6 +46,8 @@ export class OwnLocks {
   readonly #held = new Map<string, { readonly lock: Lock; readonly endsMs: number }>();
   /** The locks whose `withLock` block is still running, by id. */
   readonly #scoped = new Map<string, ScopedLock>();
+  /** What tells the work of each leader of its loss, by the id of its lock. */
+  readonly #leads = new Map<string, (loss: SafefileError) => void>();
 
   /**
    * `inherited` are the ids of locks held elsewhere, such as by a parent process. They fence every change of this
@@ -88,6 +90,18 @@ export class OwnLocks {
    */
   lose(lockId: string): void {
     this.#held.delete(lockId);
+  }
+
+  /** Calls `tell` when a call fails because this lock has ended, until the result is disposed of. */
+  onLoss(lockId: string, tell: (loss: SafefileError) => void): Disposable {
+    this.#leads.set(lockId, tell);
+    return { [Symbol.dispose]: () => void this.#leads.delete(lockId) };
+  }
+
+  /** Returns the error of a call. If that shows the loss of a lead, the work is told first: it may catch the error. */
+  noticed<E>(error: E): E {
+    if (isReason(error, "LOCK_LOST")) this.#leads.get(error.metadata.lock_id ?? "")?.(error);
+    return error;
   }
 
   /**
@@ -160,7 +174,7 @@ export class OwnLocks {
 
   /** Extends a LOCK_TIMEOUT with a hint if this client itself holds a conflicting lock other than `usedId`. */
   explained<E>(error: E, { volume, paths }: Reach, usedId?: string, advice = ADVICE_CHANGE): E | SafefileError {
-    if (!isReason(error, "LOCK_TIMEOUT")) return error;
+    if (!isReason(error, "LOCK_TIMEOUT")) return this.noticed(error);
     const touches = (lock: Lock, path: string) =>
       targetsOf(lock).some((target) => covers(target, path) || isBelow(target.path, path));
     for (const [lockId, { lock, endsMs }] of this.#held) {

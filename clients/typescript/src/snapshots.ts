@@ -83,8 +83,12 @@ export class Snapshots {
       onInterrupted: () => void interruptions++,
     };
     let last: CreateSnapshotResponse | undefined;
-    for await (last of follow(this.#channel, followed, signal))
-      if (last.progress && !last.snapshot) await onProgress?.(last.progress);
+    try {
+      for await (last of follow(this.#channel, followed, signal))
+        if (last.progress && !last.snapshot) await onProgress?.(last.progress);
+    } catch (error) {
+      throw this.#channel.locks.noticed(error);
+    }
     const { snapshot, progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings } = present(last);
     return { snapshot: present(snapshot), progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings };
   }

@@ -6,6 +6,7 @@ import { crc32c } from "./crc32c.js";
 import { type FileInfo, FileType } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type ReadFilesResponse, type StateTrailer } from "./gen/safefile/v1/file_ops_service_pb.js";
 import { Parts } from "./parts.js";
+import { problemOfPath } from "./paths/path-problem.js";
 import { POLICY, type PolicyOption } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 
@@ -23,6 +24,8 @@ export interface StateFile {
 
 /** Files as they all were at one moment. */
 export class State {
+  readonly #tree: string | null;
+
   constructor(
     /** By path. Named paths are spelled as the caller gave them. */
     readonly files: ReadonlyMap<string, StateFile>,
@@ -30,18 +33,36 @@ export class State {
     readonly missing: readonly string[],
     /** A watch from this token misses no later change. */
     readonly resumeToken: string,
-  ) {}
+    /** The tree that was read, or null for named paths. Default: the whole volume. */
+    tree: string | null = "",
+  ) {
+    this.#tree = tree;
+  }
 
   /**
-   * A content as text; undefined for a path that the state lacks. A link or directory throws PATH_INVALID, and bytes
-   * that are not UTF-8 throw a TypeError.
+   * A content as text; undefined for a missing file. A link, a directory, and a path that the read did not cover throw
+   * PATH_INVALID. Bytes that are not UTF-8 throw a TypeError.
    */
   text(path: string): string | undefined {
     const found = this.files.get(path);
-    if (!found) return undefined;
+    if (!found) return void this.#checkMissing(path);
     const { file, bytes } = found;
     if (file.type !== FileType.FILE || bytes.length !== Number(file.sizeBytes)) throw noContent(path, file);
     return textIn(bytes, path);
+  }
+
+  /** Throws unless the read has shown that nothing is at this path. */
+  #checkMissing(path: string): void {
+    if (this.missing.includes(path)) return;
+    const [problem, tree] = [problemOfPath(path), this.#tree];
+    if (problem) throw invalid(path, problem);
+    if (tree === null) throw invalid(path, "is not among the paths that were read. Name it in the read");
+    if (tree !== "" && !`${path}/`.startsWith(`${tree}/`))
+      throw invalid(path, `is outside the tree ${tree} that was read. Give the whole path from the volume's root`);
+    for (const { index } of path.matchAll(/\//g)) {
+      const above = this.files.get(path.slice(0, index))?.file;
+      if (above?.type === FileType.SYMLINK) throw noContent(path.slice(0, index), above);
+    }
   }
 }
 
@@ -52,9 +73,11 @@ export function noContent(path: string, { type, linkTarget }: FileInfo): Safefil
     [FileType.DIRECTORY]: "is a directory, and has no text. Name a file in it",
     [FileType.SYMLINK]: `is a symbolic link to ${Buffer.from(linkTarget)}, which the service does not resolve. Use the path of its target`,
   };
-  const message = `${path} ${problems[type] ?? "is a special file, and has no text"}.`;
-  return new SafefileError(Code.INVALID_ARGUMENT, message, { reason: "PATH_INVALID", metadata: { path } });
+  return invalid(path, problems[type] ?? "is a special file, and has no text");
 }
+
+const invalid = (path: string, problem: string): SafefileError =>
+  new SafefileError(Code.INVALID_ARGUMENT, `${path} ${problem}.`, { reason: "PATH_INVALID", metadata: { path } });
 
 interface Selection {
   readonly paths?: readonly string[];
@@ -79,7 +102,7 @@ export function readState(
     const call = channel.serverStream(FileOpsService.method.readFiles, request);
     const parts = new Parts(call, { path: tree || "the files", idleMsMax: channel.idleMsMax, signal });
     try {
-      return await receive(parts, request.paths, withoutContents);
+      return await receive(parts, request, withoutContents);
     } finally {
       parts.cancel();
     }
@@ -89,7 +112,7 @@ export function readState(
 
 async function receive(
   parts: Parts<ReadFilesResponse>,
-  named: readonly string[] | undefined,
+  { paths: named, tree }: Selection,
   withoutContents: boolean,
 ): Promise<StateAnswer> {
   const entries: { path: string; file: FileInfo | undefined; pieces: Uint8Array[] }[] = [];
@@ -117,7 +140,7 @@ async function receive(
     if (file) files.set(path, { file, bytes });
     else missing.push(path);
   }
-  return { state: new State(files, missing, trailer.resumeToken), isDelta: trailer.delta };
+  return { state: new State(files, missing, trailer.resumeToken, tree ?? null), isDelta: trailer.delta };
 }
 
 const damaged = (problem: string): SafefileError =>

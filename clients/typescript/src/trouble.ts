@@ -5,6 +5,8 @@ export interface Trouble {
   /** The time of the first failure. */
   readonly since: Date;
   readonly error: SafefileError;
+  /** The error of its own with which a leader's work ended after the lead was lost. */
+  readonly workError?: unknown;
 }
 
 export interface TroubleOptions {
@@ -24,6 +26,7 @@ export class TroubleReporter {
   #trouble: Trouble | undefined;
   #logsAtMs = 0;
   #isLogged = false;
+  #work: Pick<Trouble, "workError"> = {};
 
   constructor(
     private readonly subject: string,
@@ -33,26 +36,33 @@ export class TroubleReporter {
   failed(error: SafefileError, isUrgent = false): void {
     const before = this.#trouble;
     const nowMs = performance.now();
-    this.#trouble = { since: before?.since ?? new Date(), error };
+    this.#trouble = { since: before?.since ?? new Date(), error, ...this.#work };
+    this.#work = {};
     if (!before) this.#logsAtMs = nowMs + LASTING_MS;
     if (this.handler) {
       if (before?.error.code !== error.code || before.error.reason !== error.reason) this.handler(this.#trouble);
     } else if (isUrgent || nowMs >= this.#logsAtMs) {
       this.#logsAtMs = nowMs + REMINDER_MS;
       this.#isLogged = true;
-      this.log(`has been failing since ${this.#trouble.since.toISOString()}, and keeps trying: ${error.message}`);
+      this.#log(`has been failing since ${this.#trouble.since.toISOString()}, and keeps trying: ${error.message}`);
     }
   }
 
   recovered(): void {
     if (!this.#trouble) return;
-    if (this.#isLogged) this.log("works again.");
+    if (this.#isLogged) this.#log("works again.");
     this.#trouble = undefined;
     this.#isLogged = false;
     this.handler?.(undefined);
   }
 
-  log(text: string): void {
+  /** Logs the error that a leader's work had after the loss, and adds it to the report of that loss. */
+  workFailed(workError: unknown): void {
+    this.#work = { workError };
+    this.#log(`was lost, and then its work failed: ${workError}`);
+  }
+
+  #log(text: string): void {
     console.warn(`safefile: ${this.subject} ${text}`);
   }
 }

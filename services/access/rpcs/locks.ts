@@ -6,7 +6,7 @@ const TURN_MS_MAX = 10_000;
 /** The protobuf value LOCK_MODE_SHARED, repeated here for the same reason as SUBTREE. */
 const SHARED = 2;
 
-interface Wanted {
+export interface WantedLock {
   readonly targets: readonly (At & { readonly scope: number; readonly mode: number })[];
   readonly ttl?: { readonly seconds: bigint; readonly nanos: number } | undefined;
   readonly firstTtl?: object | undefined;
@@ -16,13 +16,13 @@ interface Wanted {
  * Whether a request is for the turn of an update: a short exclusive lock of one path. A first term announces a renewal,
  * which needs `lock`. So a program that wants to hold a lock learns of the missing right before it blocks anybody.
  */
-function isTurn({ targets, ttl, firstTtl }: Wanted): boolean {
+function isTurn({ targets, ttl, firstTtl }: WantedLock): boolean {
   const ttlMs = ttl ? Number(ttl.seconds) * 1_000 + ttl.nanos / 1e6 : 0;
   const isOfOnePath = targets.length === 1 && targets.every(({ scope, mode }) => scope !== SUBTREE && mode !== SHARED);
   return isOfOnePath && !firstTtl && ttlMs > 0 && ttlMs <= TURN_MS_MAX;
 }
 
-function acquire(request: Wanted): Need[] {
+function acquire(request: WantedLock): Need[] {
   const needs = request.targets
     .slice(0, NEEDS_MAX + 1)
     .map(({ path, scope }, index) => need("lock", path, `targets[${index}].path`, scope === SUBTREE ? "tree" : "path"));

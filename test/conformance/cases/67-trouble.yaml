@@ -69,13 +69,33 @@
   steps:
     - { do: write, with: { path: t/a, content: { text: x } } }
     - { do: link, with: { path: l, target: { $base64: elsewhere } } }
-    - { do: readFiles, with: { paths: [t/a], asText: true }, expect: { text: x } }
-    - { do: readFiles, with: { paths: [t/a], asText: true, withoutContents: true }, error: { reason: PATH_INVALID } }
-    - { do: readFiles, with: { paths: [t], asText: true }, error: { message: { $matches: is a directory } } }
-    - { do: readFiles, with: { paths: [l], asText: true }, error: { message: { $matches: link to elsewhere } } }
+    - { do: readFiles, with: { paths: [t/a], textOf: t/a }, expect: { text: x } }
+    - { do: readFiles, with: { paths: [t/a], textOf: t/a, withoutContents: true }, error: { reason: PATH_INVALID } }
+    - { do: readFiles, with: { paths: [t], textOf: t }, error: { message: { $matches: is a directory } } }
+    - { do: readFiles, with: { paths: [l], textOf: l }, error: { message: { $matches: link to elsewhere } } }
     - { do: nextState, with: { path: l, handle: f }, error: { reason: PATH_INVALID, message: { $matches: elsewhere } } }
   plants:
     - { on: ReadFiles, set: { entries.0.file.linkTarget: "" } }
+
+- name: trouble-path
+  shows: a state calls a file missing only if its read has shown that
+  steps:
+    - { do: write, with: { path: t/a, content: { text: x } } }
+    - { do: link, with: { path: t/l, target: { $base64: elsewhere } } }
+    - { do: readTree, with: { path: t, textOf: t/a }, expect: { text: x } }
+    - { do: readTree, with: { path: t, textOf: "t/l2/\u00e9" }, expect: { text: { $absent: true } } }
+    - { do: readTree, with: { path: none, textOf: none }, expect: { text: { $absent: true } } }
+    - { do: readFiles, with: { paths: [t/b], textOf: t/b }, expect: { text: { $absent: true } } }
+    - { do: readFiles, with: { paths: [t/b], textOf: t/a }, error: { message: { $matches: is not among the paths } } }
+    - { do: readTree, with: { path: t, textOf: tt/a }, error: { message: { $matches: is outside the tree } } }
+    - { do: readTree, with: { path: t, textOf: t/l/a }, error: { message: { $matches: link to elsewhere } } }
+    - { do: readTree, with: { path: t, textOf: /t/a }, error: { message: { $matches: is absolute } } }
+    - { do: readTree, with: { path: t, textOf: t//a }, error: { reason: PATH_INVALID } }
+    - { do: readTree, with: { path: t, textOf: t/./a }, error: { message: { $matches: component } } }
+    - { do: readTree, with: { path: t, textOf: "t/a\n" }, error: { message: { $matches: control character } } }
+    - { do: readTree, with: { path: t, textOf: "t/e\u0301" }, error: { message: { $matches: NFC } } }
+  plants:
+    - { on: ReadFiles, refuse: { code: INTERNAL } }
 
 - name: trouble-lead
   shows: a leader stands again when its work finds the service away or its token late, and reports that
@@ -104,6 +124,42 @@
     - { do: resign, with: { handle: l } }
     - { join: led, error: { other: { $matches: unsaved } } }
     - { do: leader, with: { path: boss }, expect: { lock: { $absent: true } } }
+  plants:
+    - { on: ReleaseLock, refuse: { code: INTERNAL } }
+
+- name: trouble-caught-loss
+  shows: work that ignores LOCK_LOST is told before the next renewal, and the handler gets its own error after that
+  steps:
+    - do: lead
+      with: { path: boss, ttlMs: 600000, handle: l, target: log, pauseMs: 200, ignoresErrors: true, lastError: unsaved }
+      later: true
+      as: led
+    - { do: stat, with: { path: log }, eventually: true }
+    - { do: leader, with: { path: boss }, as: found }
+    - { do: breakLock, with: { lockId: $found.lock.lockId, reason: a test } }
+    - do: read
+      with: { path: log }
+      expect: { content: { text: { $matches: '^(\d+\n)\1*(?!\1)\d' } } }
+      eventually: true
+    - { do: troubles, with: { handle: l }, expect: { troubles: LOCK_LOST+work over } }
+    - { do: resign, with: { handle: l } }
+    - { join: led, error: { other: { $matches: unsaved } } }
+  plants:
+    - { on: BreakLock, refuse: { code: PERMISSION_DENIED } }
+
+- name: close-awaits-work
+  shows: a leader whose client is closed keeps its lock until its work has ended
+  steps:
+    - do: lead
+      with: { path: boss, owner: first, ttlMs: 120000, handle: l, target: log, pauseMs: 600000, lingers: true }
+      later: true
+      as: led
+    - { do: stat, with: { path: log }, eventually: true }
+    - { do: close }
+    - { do: leader, client: other, with: { path: boss }, expect: { lock: { owner: { name: first } } } }
+    - { do: resign, with: { handle: l } }
+    - { join: led }
+    - { do: leader, client: other, with: { path: boss }, expect: { lock: { $absent: true } } }
   plants:
     - { on: ReleaseLock, refuse: { code: INTERNAL } }
 

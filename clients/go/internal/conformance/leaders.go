@@ -16,13 +16,15 @@ var errResigned = errors.New("the leader has resigned")
 func lead(c *call) (any, error) {
 	var args struct {
 		handleArgs
-		Path      string        `json:"path"`
-		TTLMs     *milliseconds `json:"ttlMs"`
-		Owner     string        `json:"owner"`
-		Target    string        `json:"target"`
-		PauseMs   milliseconds  `json:"pauseMs"`
-		Appends   int           `json:"appends"`
-		LastError string        `json:"lastError"`
+		Path          string        `json:"path"`
+		TTLMs         *milliseconds `json:"ttlMs"`
+		Owner         string        `json:"owner"`
+		Target        string        `json:"target"`
+		PauseMs       milliseconds  `json:"pauseMs"`
+		Appends       int           `json:"appends"`
+		LastError     string        `json:"lastError"`
+		IgnoresErrors bool          `json:"ignoresErrors"`
+		Lingers       bool          `json:"lingers"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
@@ -35,15 +37,18 @@ func lead(c *call) (any, error) {
 	defer cancel()
 	ctx, end := context.WithCancelCause(ctx)
 	c.driver.leads.Store(c.key(args.Handle), end)
-	terms := 0
+	terms, resigned := 0, ctx.Done()
 	err := c.client.Lead(ctx, args.Path, func(ctx context.Context, held *safefile.HeldLock) (err error) {
 		if args.LastError != "" {
 			defer func() { err = errors.New(args.LastError) }()
 		}
+		if args.Lingers {
+			defer func() { <-resigned }()
+		}
 		terms++
 		for appends := 1; ; appends++ {
 			_, err := c.client.Append(ctx, args.Target, fmt.Appendln(nil, held.FencingToken()))
-			if err != nil || appends == args.Appends {
+			if err != nil && !args.IgnoresErrors || appends == args.Appends {
 				return err
 			}
 			select {
@@ -65,6 +70,9 @@ func (c *call) recorder(handle string) safefile.TroubleOption {
 		word := "over"
 		if trouble != nil {
 			word = cmp.Or(trouble.Err.Reason, "unanswered")
+			if trouble.WorkErr != nil {
+				word += "+work"
+			}
 		}
 		words = append(words, word)
 		c.driver.troubles.Store(c.key(handle), strings.Join(words, " "))

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io/fs"
 	"iter"
 	"maps"
 	"slices"
@@ -27,7 +28,7 @@ func readFiles(c *call) (any, error) {
 	var args struct {
 		stateArgs
 		Paths  []string `json:"paths"`
-		AsText bool     `json:"asText"`
+		TextOf string   `json:"textOf"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
@@ -35,24 +36,33 @@ func readFiles(c *call) (any, error) {
 	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	state, err := c.client.ReadFiles(ctx, args.Paths, args.options()...)
-	if err != nil || !args.AsText {
+	return stateOrText(state, args.TextOf, err)
+}
+
+func stateOrText(state *safefile.State, textOf string, err error) (any, error) {
+	if err != nil || textOf == "" {
 		return stateValue(state, err)
 	}
-	text, err := state.Text(args.Paths[0])
+	text, err := state.Text(textOf)
+	if errors.Is(err, fs.ErrNotExist) {
+		return object{}, nil
+	}
 	return object{"text": text}, err
 }
 
 func readTree(c *call) (any, error) {
 	var args struct {
 		stateArgs
-		Path string `json:"path"`
+		Path   string `json:"path"`
+		TextOf string `json:"textOf"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
 	ctx, cancel := args.context(c.ctx)
 	defer cancel()
-	return stateValue(c.client.ReadTree(ctx, args.Path, args.options()...))
+	state, err := c.client.ReadTree(ctx, args.Path, args.options()...)
+	return stateOrText(state, args.TextOf, err)
 }
 
 // follower pulls the states of one Follow.

@@ -130,11 +130,11 @@ class Client(Elections):
     # blocking: open = open_file
 
     async def close(self) -> None:
-        """Closes the connection and ends its calls, watches, waits and renewals. Releases the locks of `lead`."""
-        try:
-            await self._resign()
-        finally:
-            await self._connection.close()
+        """Closes the connection and ends its calls, watches, waits and renewals.
+
+        `lead` releases its lock once its work has ended, so let it return before the program exits.
+        """
+        await self._connection.close()
 
     async def __aenter__(self) -> Self:
         return self

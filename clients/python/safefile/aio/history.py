@@ -354,7 +354,9 @@ class History:
         attempt = ImportAttempt(header)
         plan, idle_timeout = plan_of(self._settings, options), self._settings.idle_timeout
         cancel = following(plan.cancel, self._connection.closing)
-        return await send(self._recovery.ImportTree, AsyncSource(archive), attempt, cancel, idle_timeout, plan.timeout)
+        source = AsyncSource(archive)
+        with self._connection.own_locks.noticing():
+            return await send(self._recovery.ImportTree, source, attempt, cancel, idle_timeout, plan.timeout)
 
     async def _start(self, request: v1.StartRestoreRequest, options: CallOptions) -> v1.StartRestoreResponse:
         plan = plan_of(self._settings, options, request.request_id)

@@ -80,7 +80,7 @@ class Locks:
             if not is_held and not answer.HasField("ttl"):
                 return self._own.note(answer.lock), renewal
             try:
-                return await self._confirm(lock_id, seconds, options, lock_wait), renewal
+                return await self._confirm(lock_id, seconds, options, lock_wait, is_once=is_once), renewal
             except BaseException as failure:
                 # No other code knows the id, so without this the lock would stay until it expires.
                 await shielded(give_back(self._connection, lock_id))
@@ -94,9 +94,12 @@ class Locks:
             lock_wait.again()
             plan = dataclasses.replace(plan, timeout=end - time.monotonic())
 
-    async def _confirm(self, lock_id: str, ttl: float, options: LockOptions, lock_wait: LockWait) -> Lock:
+    async def _confirm(
+        self, lock_id: str, ttl: float, options: LockOptions, lock_wait: LockWait, *, is_once: bool
+    ) -> Lock:
         """The first renewal is part of the wait, and so outlasts a restart, too."""
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
+        plan = dataclasses.replace(plan, is_once=is_once)
         lock_wait.was_reached = True
         answer = await self._connection.unary(self._stub.RenewLock, requests.renew(lock_id, ttl), plan, lock_wait)
         # The answer may have overtaken the cancellation.

@@ -42,11 +42,12 @@ class Snapshots(Service):
         async with self._stream(
             self._stub.CreateSnapshot, request, options.get("cancel"), breaks_max=breaks_max
         ) as events:
-            async for event in events:
-                if event.HasField("snapshot"):
-                    made = event
-                elif on_progress is not None:
-                    on_progress(event.progress)
+            with self._connection.own_locks.noticing():
+                async for event in events:
+                    if event.HasField("snapshot"):
+                        made = event
+                    elif on_progress is not None:
+                        on_progress(event.progress)
         return past_requests.present(made)
 
     async def get(self, name: str, **options: Unpack[CallOptions]) -> v1.Snapshot:

@@ -31,7 +31,9 @@ impl Recipes {
     fn recorder(&self, handle: &str) -> impl Fn(Option<Trouble>) + use<> {
         let (troubles, handle) = (self.troubles.clone(), handle.to_string());
         move |trouble| {
-            let word = trouble.map_or("over".into(), |it| it.error.reason.unwrap_or("unanswered".into()));
+            let word = trouble.map_or("over".into(), |it| {
+                it.error.reason.unwrap_or("unanswered".into()) + it.work_error.map_or("", |_| "+work")
+            });
             lock(&troubles).entry(handle.clone()).or_default().push(word);
         }
     }
@@ -62,16 +64,23 @@ impl Recipes {
         lock(&self.leads).insert(handle.clone(), cancel.clone());
         let options = LeadOptions::default().owner(args.text_or_empty("owner")?).cancel(cancel.clone());
         let options = args.ms("ttlMs")?.into_iter().fold(options, LeadOptions::ttl).on_trouble(self.recorder(&handle));
+        let (ignores_errors, lingers, resigned) = (args.flag("ignoresErrors")?, args.flag("lingers")?, &cancel);
         args.end()?;
         let mut terms = 0;
         let work = |term: Leadership| {
             terms += 1;
             async move {
                 for count in 1..=appends {
-                    client.append(target, format!("{}\n", term.fencing_token), Default::default()).await?;
+                    let appended = client.append(target, format!("{}\n", term.fencing_token), Default::default()).await;
+                    if !ignores_errors {
+                        appended?;
+                    }
                     if count < appends && term.ended.run_until_cancelled(sleep(pause)).await.is_none() {
                         break;
                     }
+                }
+                if lingers {
+                    resigned.cancelled().await;
                 }
                 if last_error.is_empty() { Ok(()) } else { Err(safefile::Error::Function(last_error.clone().into())) }
             }
@@ -96,14 +105,17 @@ impl Recipes {
 pub async fn read(client: &Client, verb: &str, mut args: Args) -> Done {
     let (paths, tree) = (args.texts("paths")?, args.text_or_empty("path")?);
     let options = StateOptions::from(call_options(&mut args)?).without_contents(args.flag("withoutContents")?);
-    let as_text = args.flag("asText")?;
+    let text_of = args.text_or_empty("textOf")?;
     args.end()?;
     let read = if verb == "readTree" {
         client.read_tree(&tree, &options).await
     } else {
         client.read_files(&paths, &options).await
     };
-    if as_text { Ok(json!({"text": read?.text(&paths[0])?})) } else { state(&read?) }
+    if text_of.is_empty() {
+        return state(&read?);
+    }
+    Ok(read?.text(&text_of)?.map_or(json!({}), |text| json!({"text": text})))
 }
 
 pub async fn changes(client: &Client, mut args: Args) -> Done {

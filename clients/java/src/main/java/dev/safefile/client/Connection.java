@@ -51,7 +51,7 @@ final class Connection implements AutoCloseable {
     final OwnLocks locks = new OwnLocks();
     final UpdateQueues updates = new UpdateQueues();
     final Failover failover;
-    /** Set before the locks of leaders are released, so that none stands again. */
+    /** Set before leaders are told of the close, so that none stands again. */
     volatile boolean isClosing;
 
     private final ManagedChannel channel;

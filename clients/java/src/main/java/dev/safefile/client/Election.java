@@ -32,13 +32,16 @@ record Election(SafefileClient client, String name) {
         Loop loop = new Loop(client.connection, new TroubleReporter("lead of \"" + name + "\"", given.onTrouble));
         while (true) {
             HeldLock held = campaign(given, loop);
-            held.isLead = true;
+            client.connection.locks.leads.put(held.lockId(), held);
             Term<T> term;
             SafefileException loss;
             try (held) {
                 loop.recovered();
                 term = serve(held, work);
                 loss = (SafefileException) held.loss().orElse(null);
+            } finally {
+                client.connection.locks.leads.remove(held.lockId());
+                if (client.connection.isClosing) client.locks().releaseAfterClose(held.lockId());
             }
             if (term.failure instanceof Error error) throw error;
             SafefileException said = serviceErrorIn(term.failure);
@@ -50,7 +53,7 @@ record Election(SafefileClient client, String name) {
             }
             if (isDeposed || (said != null && isOutage(said))) loop.after(said, true);
             else if (loss != null) {
-                if (!isTold) loop.reporter.log("was lost, and then its work failed: " + term.failure);
+                if (!isTold) loop.reporter.workFailed(term.failure);
                 loop.after(loss, true);
             } else if (term.failure != null) throw (X) term.failure;
             else return term.result;

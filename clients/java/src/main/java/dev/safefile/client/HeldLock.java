@@ -26,8 +26,6 @@ public final class HeldLock implements AutoCloseable {
 
     final long openSequence = SEQUENCE.incrementAndGet();
     final String session;
-    /** `lead` holds this lock, so closing the client releases it. */
-    volatile boolean isLead;
 
     private final Locks locks;
     private final Clock clock;
@@ -189,7 +187,7 @@ public final class HeldLock implements AutoCloseable {
         }
     }
 
-    private synchronized void lose(RuntimeException why) {
+    synchronized void lose(RuntimeException why) {
         if (loss != null || ending.getCount() == 0) return;
         loss = why;
         context.cancel(loss);

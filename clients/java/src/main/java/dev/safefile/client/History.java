@@ -306,7 +306,11 @@ abstract class History extends Changes {
                 .setVolume(volume(given))
                 .setRequestId(UUID.randomUUID().toString())
                 .mergeFrom(header);
-        return new ImportCall(connection, options, connection.locks.underHeld(sent.build()))
-                .run(archive, deadline(given, null));
+        ImportCall call = new ImportCall(connection, options, connection.locks.underHeld(sent.build()));
+        try {
+            return call.run(archive, deadline(given, null));
+        } catch (SafefileException failure) {
+            throw connection.locks.noticed(failure);
+        }
     }
 }

@@ -132,18 +132,14 @@ public final class Locks {
         return exclusive.isEmpty() ? 0 : exclusive.get(0).getFencingToken();
     }
 
-    /** Tells the work of each leader to end, and releases its lock in one attempt. */
-    void resign() {
-        List<HeldLock> leads =
-                open.values().stream().filter(held -> held.isLead).toList();
-        leads.forEach(HeldLock::clientClosed);
-        Deadline end = Deadline.in(RELEASE_MAX);
-        for (HeldLock held : leads) {
-            var request =
-                    ReleaseLockRequest.newBuilder().setLockId(held.lockId()).build();
-            despiteCancellation(
-                    () -> client.connection.once(LockServiceGrpc.getReleaseLockMethod(), request, end, null));
-        }
+    /** Releases the lock of a leader whose work has ended: in one attempt, on a connection of its own. */
+    void releaseAfterClose(String lockId) {
+        var request = ReleaseLockRequest.newBuilder().setLockId(lockId).build();
+        despiteCancellation(() -> {
+            try (Connection last = new Connection(client.options)) {
+                last.once(LockServiceGrpc.getReleaseLockMethod(), request, Deadline.in(RELEASE_MAX), null);
+            }
+        });
     }
 
     void close() {

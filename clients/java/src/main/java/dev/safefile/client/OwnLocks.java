@@ -19,6 +19,9 @@ import java.util.stream.Stream;
 final class OwnLocks {
     private record Own(Lock lock, Deadline end) {}
 
+    /** The locks of the present leaders, by id. */
+    final Map<String, HeldLock> leads = new ConcurrentHashMap<>();
+
     private final Map<String, Own> byId = new ConcurrentHashMap<>();
 
     /** Records a lock that was acquired or renewed, and forgets those that have expired. */
@@ -101,12 +104,20 @@ final class OwnLocks {
         return LockScopes.current().stream().filter(held -> held.isOf(this)).toList();
     }
 
+    /** Returns the error of a call. If that shows the loss of a lead, the work is told first: it may catch the error. */
+    SafefileException noticed(SafefileException failure) {
+        HeldLock held = Failures.isLoss(failure) ? leads.get(failure.metadata().getOrDefault("lock_id", "")) : null;
+        if (held != null) held.lose(Failures.lockLost(held.lockId(), "has ended", null));
+        return failure;
+    }
+
     SafefileException explained(SafefileException failure, Object request) {
         return explained(failure, request, List.of());
     }
 
     /** Adds to a LOCK_TIMEOUT that this client holds a lock on a path of the request. */
     SafefileException explained(SafefileException failure, Object request, List<? extends Message> steps) {
+        noticed(failure);
         if (!failure.is(ErrorReason.ERROR_REASON_LOCK_TIMEOUT) || !(request instanceof Message message)) return failure;
         LockUse use = LockUse.of(message, steps);
         for (Own own : byId.values()) {

@@ -349,13 +349,12 @@ public final class SafefileClient extends History implements AutoCloseable {
     }
 
     /**
-     * Ends watches, reads, lock waits and renewals. Changes under way finish. Held locks are lost. Those of `lead` are
-     * released, and the others expire.
+     * Ends watches, reads, lock waits and renewals. Changes under way finish. Held locks are lost, and expire. `lead`
+     * releases its lock once its work has ended, so let it return before the program exits.
      */
     @Override
     public void close() {
         connection.isClosing = true;
-        locks.resign();
         connection.close();
         locks.close();
     }

@@ -47,6 +47,8 @@ public final class Snapshots {
                 if (event.hasSnapshot()) made = event;
                 else onProgress.accept(event.getProgress());
             }
+        } catch (SafefileException failure) {
+            throw client.connection.locks.noticed(failure);
         }
         if (made != null) return made;
         throw Failures.own(Status.Code.INTERNAL, "The server ended the call without an answer.", Map.of(), null);

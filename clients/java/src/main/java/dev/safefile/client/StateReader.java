@@ -93,7 +93,7 @@ record StateReader(Calls client, StateOptions given) {
             else if (request.hasTree()) files.remove(path);
             else missing.add(path);
         }
-        return new State(files, missing, resumeToken);
+        return new State(files, missing, resumeToken, request.hasTree() ? request.getTree() : null);
     }
 
     private static SafefileException broken(String what) {

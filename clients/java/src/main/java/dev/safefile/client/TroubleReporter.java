@@ -17,6 +17,7 @@ final class TroubleReporter {
     private Trouble trouble;
     private Deadline nextLog;
     private boolean isLogged;
+    private Throwable workError;
 
     /** `handler` may be null. */
     TroubleReporter(String subject, Consumer<Optional<Trouble>> handler) {
@@ -26,7 +27,8 @@ final class TroubleReporter {
 
     void failed(SafefileException error, boolean isUrgent) {
         Trouble before = trouble;
-        trouble = new Trouble(before == null ? Instant.now() : before.since(), error);
+        trouble = new Trouble(before == null ? Instant.now() : before.since(), error, Optional.ofNullable(workError));
+        workError = null;
         if (before == null) nextLog = Deadline.in(LASTING);
         if (handler != null) {
             boolean isSame = before != null
@@ -48,7 +50,13 @@ final class TroubleReporter {
         if (handler != null) handler.accept(Optional.empty());
     }
 
-    void log(String text) {
+    /** Logs the error that a leader's work had after the loss, and adds it to the report of that loss. */
+    void workFailed(Throwable failure) {
+        workError = failure;
+        log("was lost, and then its work failed: " + failure);
+    }
+
+    private void log(String text) {
         System.getLogger("dev.safefile").log(System.Logger.Level.WARNING, "safefile: " + subject + " " + text);
     }
 }

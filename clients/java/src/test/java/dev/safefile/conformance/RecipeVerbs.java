@@ -18,6 +18,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 
 /** The verbs for states, changes and leaders. */
@@ -32,15 +33,23 @@ final class RecipeVerbs {
     }
 
     void add() {
-        verbs.add("readFiles", this::readFiles, "paths", "asText", "withoutContents");
-        verbs.add(
-                "readTree",
-                args -> state(verbs.client(args).readTree(args.textOr("path", ""), options(args))),
-                "path",
-                "withoutContents");
+        verbs.add("readFiles", this::readFiles, "paths", "textOf", "withoutContents");
+        verbs.add("readTree", this::readTree, "path", "textOf", "withoutContents");
         verbs.add("nextState", this::nextState, "path", "handle");
         verbs.add("changes", this::changes, "path", "recursive", "resumeToken", "count");
-        verbs.add("lead", this::lead, "path", "ttlMs", "owner", "handle", "target", "pauseMs", "appends", "lastError");
+        verbs.add(
+                "lead",
+                this::lead,
+                "path",
+                "ttlMs",
+                "owner",
+                "handle",
+                "target",
+                "pauseMs",
+                "appends",
+                "lastError",
+                "ignoresErrors",
+                "lingers");
         verbs.add("troubles", this::troubles, "handle");
         verbs.add("resign", this::resign, "handle");
         verbs.add("leader", this::leader, "path");
@@ -51,10 +60,17 @@ final class RecipeVerbs {
     }
 
     private JsonObject readFiles(Args args) {
-        State state = verbs.client(args).readFiles(args.texts("paths"), options(args));
-        if (!args.flag("asText")) return state(state);
+        return stateOrText(verbs.client(args).readFiles(args.texts("paths"), options(args)), args);
+    }
+
+    private JsonObject readTree(Args args) {
+        return stateOrText(verbs.client(args).readTree(args.textOr("path", ""), options(args)), args);
+    }
+
+    private static JsonObject stateOrText(State state, Args args) {
+        if (args.textOr("textOf", "").isEmpty()) return state(state);
         JsonObject value = new JsonObject();
-        value.addProperty("text", state.text(args.texts("paths").get(0)).orElseThrow());
+        state.text(args.text("textOf")).ifPresent(text -> value.addProperty("text", text));
         return value;
     }
 
@@ -62,6 +78,7 @@ final class RecipeVerbs {
         return trouble -> {
             String word =
                     trouble.map(it -> it.error().reason().orElse("unanswered")).orElse("over");
+            if (trouble.flatMap(Trouble::workError).isPresent()) word += "+work";
             troubles.merge(args.text("handle"), word, (before, last) -> before + " " + last);
         };
     }
@@ -124,9 +141,18 @@ final class RecipeVerbs {
             try {
                 for (long count = 0; count < args.numberOr("appends", Long.MAX_VALUE); count++) {
                     if (count > 0) Thread.sleep(args.numberOr("pauseMs", 0));
-                    client.append(args.text("target"), (held.fencingToken() + "\n").getBytes(StandardCharsets.UTF_8));
+                    byte[] line = (held.fencingToken() + "\n").getBytes(StandardCharsets.UTF_8);
+                    try {
+                        client.append(args.text("target"), line);
+                    } catch (SafefileException failure) {
+                        if (!args.flag("ignoresErrors")) throw failure;
+                    }
                 }
             } finally {
+                while (args.flag("lingers") && leads.containsKey(args.text("handle"))) {
+                    Thread.interrupted();
+                    LockSupport.parkNanos(10_000_000);
+                }
                 args.ifText("lastError", message -> {
                     throw new IllegalStateException(message);
                 });
