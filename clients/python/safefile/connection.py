@@ -51,7 +51,7 @@ class Connection:
         self.updates = UpdateQueue()
         self.closing = Cancellation()
         """Cancelled when the client is closed."""
-        self.reopen = lambda: Connection(address, access, settings)
+        self.reopen: Callable[[], Connection] = lambda: Connection(address, access, settings)
         """Makes another connection, for a release after `close`."""
         self._access = access
         channel = Channel(address, access, settings)

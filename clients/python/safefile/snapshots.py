@@ -40,8 +40,9 @@ class Snapshots(Service):
         request = past_requests.create_snapshot(self._volume(options), path, name, options)
         request.lock_id = request.lock_id or self._connection.own_locks.in_scope(request.volume, [request.path])
         breaks_max, made = past_requests.SNAPSHOT_BREAKS_MAX, None
-        with self._stream(self._stub.CreateSnapshot, request, options.get("cancel"), breaks_max=breaks_max) as events:
-            with self._connection.own_locks.noticing():
+        with self._connection.own_locks.noticing():
+            events = self._stream(self._stub.CreateSnapshot, request, options.get("cancel"), breaks_max=breaks_max)
+            with events:
                 for event in events:
                     if event.HasField("snapshot"):
                         made = event

@@ -14,15 +14,18 @@ import { RECIPE_CALLS } from "./recipe-calls.js";
 /** The clients of the driver, by name. */
 export class Parties {
   readonly #parties = new Map<string, Party>();
+  /** Closed clients that have led. A lead may outlast its client, and still resign. */
+  readonly #closedLeaders = new Map<string, Party>();
 
   async tell(name: string, verb: string, args: Args): Promise<object> {
     if (verb === "golden") return golden(args.kind, await readFile(args.file));
     if (verb === "threads") return { count: process.getActiveResourcesInfo().length };
     if (verb === "open") return this.#open(name, args);
-    const party = this.#parties.get(name);
+    const party = this.#parties.get(name) ?? (verb === "resign" ? this.#closedLeaders.get(name) : undefined);
     if (party === undefined) throw new Error(`no client is called ${name}`);
     if (verb === "close") {
       this.#parties.delete(name);
+      if (party.leads.size > 0) this.#closedLeaders.set(name, party);
       party.end();
       return {};
     }

@@ -52,7 +52,7 @@ var verbs = map[string]func(*call) (any, error){
 	"acquire": acquire, "renew": renew, "release": release, "listLocks": listLocks, "breakLock": breakLock,
 	"hold": hold, "held": isHeld, "unhold": unhold,
 	"readFiles": readFiles, "readTree": readTree, "nextState": nextState, "changes": changes,
-	"lead": lead, "resign": resign, "leader": leader, "troubles": troubles,
+	"lead": lead, "leader": leader, "troubles": troubles,
 }
 
 func (d *driver) run(ctx context.Context, command command) (any, error) {
@@ -67,6 +67,9 @@ func (d *driver) run(ctx context.Context, command command) (any, error) {
 		return object{"count": runtime.NumGoroutine()}, nil
 	case "open":
 		return open(c)
+	case "resign":
+		// A lead may outlast its client.
+		return resign(c)
 	}
 	d.mutex.Lock()
 	c.client = d.clients[command.Client]
