@@ -74,7 +74,7 @@ within their share. Anonymous callers have no strict share, and two identities t
 
 Operations, reads and queries wait for a slot while their queue moves (\`access/quota-queue.ts\`). All other quotas refuse
 at once. An operation that waits for a lock gives its slots up (\`write/pipeline/operation-slots.ts\`). The bytes of large
-requests wait in the client, by flow control (\`api/grpc/intake.ts\`).
+requests wait in the client, by flow control (\`api/grpc/intake.ts\`). Idle uploads narrow no window.
 
 [Rate limits](../security.md#limit-each-caller) apply before quotas. A caller may use one second's worth in a burst, and
 callers take turns with their bursts. Renewals and releases of locks are counted separately, so that a busy caller keeps

@@ -12,11 +12,20 @@ const ADMITTED_BYTES_MAX = 32 * KIB * KIB;
 const BLOCKED_MS = 500;
 /** The same for a request that has not arrived in full, and for all while the memory for calls is short. */
 const STALLED_MS = 10_000;
+/** An upload is idle when it sends fewer bytes in this time, although they would be read. */
+const IDLE_BYTES_MAX = 32 * KIB;
+const IDLE_MS = 1_000;
+/**
+ * Further idle uploads count as senders, since all may wake at once. The default budget for memory reserves a whole
+ * window for about this many.
+ */
+const IDLE_UPLOADS_MAX = 256;
 
 /**
  * Bounds the memory of one connection's requests while they arrive. A client may open thousands of calls, and send a
  * whole window on each. So large requests are read a few at a time, and the windows narrow while many streams
- * send. The bytes of a burst then wait in the client, and small calls such as renewals pass them.
+ * send. The bytes of a burst then wait in the client, and small calls such as renewals pass them. Idle uploads hold no
+ * bytes, so they narrow no window.
  */
 export class Intake {
   /** The large requests that are read or served, and those that wait in order, with their sizes. */
@@ -25,6 +34,11 @@ export class Intake {
   private admittedBytes = 0;
   /** The streams that may still send much: uploads, large requests, and requests of which nothing has arrived. */
   private readonly senders = new Set<ServerHttp2Stream>();
+  /** Each upload, with the bytes that were read of it since the last search for idle ones. */
+  private readonly uploads = new Map<ServerHttp2Stream, { recentBytes: number }>();
+  /** The senders that are idle uploads. */
+  private readonly idle = new Set<ServerHttp2Stream>();
+  private searching: NodeJS.Timeout | undefined;
   private windowBytes: number;
   private isAdjusting = false;
   private ticking: NodeJS.Timeout | undefined;
@@ -37,9 +51,16 @@ export class Intake {
     this.windowBytes = limits.receiveWindowBytes;
   }
 
-  /** Counts a call that streams its requests. Its handler decides when they are read. */
+  /** Counts a call that streams its requests. Call it after the stream has got its reader, which sets the pace. */
   addUpload(stream: ServerHttp2Stream): void {
+    const upload = { recentBytes: 0 };
+    this.uploads.set(stream, upload);
+    stream.on("data", (piece: Buffer) => {
+      upload.recentBytes += piece.length;
+      if (upload.recentBytes >= IDLE_BYTES_MAX && this.idle.delete(stream)) this.adjust();
+    });
     this.addSender(stream);
+    this.searching ??= setTimeout(() => this.findIdle(), IDLE_MS).unref();
     if (this.wantedBytes < this.limits.receiveWindowBytes) stopBuffering(stream);
   }
 
@@ -66,12 +87,26 @@ export class Intake {
   private addSender(stream: ServerHttp2Stream): () => void {
     const remove = (): void => {
       this.senders.delete(stream);
+      this.uploads.delete(stream);
+      this.idle.delete(stream);
       this.adjust();
     };
     stream.on("close", remove);
     this.senders.add(stream);
     this.adjust();
     return remove;
+  }
+
+  /** A paused upload is never idle: its reader waits for memory or the volume, and its bytes gather in the window. */
+  private findIdle(): void {
+    this.idle.clear();
+    for (const [stream, upload] of this.uploads) {
+      const isIdle = upload.recentBytes < IDLE_BYTES_MAX && !stream.isPaused();
+      if (isIdle && this.idle.size < IDLE_UPLOADS_MAX) this.idle.add(stream);
+      upload.recentBytes = 0;
+    }
+    this.searching = this.uploads.size > 0 ? this.searching?.refresh() : undefined;
+    this.adjust();
   }
 
   private admit(): void {
@@ -102,7 +137,7 @@ export class Intake {
   }
 
   private get wantedBytes(): number {
-    const halvings = Math.max(0, Math.ceil(Math.log2(this.senders.size / WIDE_STREAMS_MAX)));
+    const halvings = Math.max(0, Math.ceil(Math.log2((this.senders.size - this.idle.size) / WIDE_STREAMS_MAX)));
     return Math.max(SMALL_BYTES_MAX, this.limits.receiveWindowBytes >> halvings);
   }
 
