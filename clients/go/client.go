@@ -5,9 +5,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"iter"
 	"net"
 	"runtime"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -42,7 +44,7 @@ const (
 	connectTimeout  = 20 * time.Second
 )
 
-// Client is a client of the Safefile service. It holds one connection, which any number of goroutines may share.
+// Client is a client of the Safefile service. Any number of goroutines may share it.
 type Client struct {
 	// Locks holds paths over several calls. A single change needs no lock: the service locks what it changes.
 	Locks *Locks
@@ -175,15 +177,7 @@ func connect(address string, settings clientSettings) (*Client, error) {
 		// Otherwise gRPC would expect the name of each address, which the resolver gives it.
 		settings.dial = append(settings.dial, grpc.WithAuthority(name))
 	}
-	failover := newFailover()
-	// These follow the caller's options, so they see each call as it is sent, with the span of an instrumentation.
-	settings.dial = append(settings.dial,
-		grpc.WithChainUnaryInterceptor(failover.interceptUnary),
-		grpc.WithChainStreamInterceptor(failover.interceptStream),
-		grpc.WithStatsHandler(sentHandler{}),
-		grpc.WithResolvers(resolverBuilder{found, failover, settings.lookupHost}),
-	)
-	connection, err := grpc.NewClient(found.target, append([]grpc.DialOption{
+	options := append([]grpc.DialOption{
 		grpc.WithDefaultServiceConfig(balancerConfig),
 		grpc.WithTransportCredentials(settings.credentials),
 		grpc.WithUserAgent("safefile-go/" + Version),
@@ -201,19 +195,30 @@ func connect(address string, settings clientSettings) (*Client, error) {
 			},
 			MinConnectTimeout: connectTimeout,
 		}),
-	}, settings.dial...)...)
+	}, settings.dial...)
+	seed := maphash.MakeSeed()
+	open := func() (*connection, error) {
+		failover := newFailover()
+		// These follow the caller's options, so they see each call as it is sent, with the span of an instrumentation.
+		channel, err := grpc.NewClient(found.target, append(slices.Clip(options),
+			grpc.WithChainUnaryInterceptor(failover.interceptUnary),
+			grpc.WithChainStreamInterceptor(failover.interceptStream),
+			grpc.WithStatsHandler(sentHandler{}),
+			grpc.WithResolvers(resolverBuilder{found, failover, settings.lookupHost, seed}),
+		)...)
+		return &connection{ClientConn: channel, failover: failover}, err
+	}
+	first, err := open()
 	if err != nil {
 		return nil, err
 	}
+	pool := &connectionPool{first: first, open: open}
 	shared := &conn{
-		grpc: connection, retry: retry, deadline: settings.deadline, idle: settings.idle,
+		pool: pool, retry: retry, deadline: settings.deadline, idle: settings.idle,
 		renews: settings.token != nil && !settings.fixedToken, onRefused: settings.onRefused,
-		locks: newOwnLocks(), failover: failover, mayKeepMessages: hasOwnDialOptions,
+		locks: newOwnLocks(), failover: first.failover, mayKeepMessages: hasOwnDialOptions,
 	}
-	shared.closeDropped = runtime.AddCleanup(shared, func(connection *grpc.ClientConn) {
-		failover.close()
-		go connection.Close()
-	}, connection)
+	shared.closeDropped = runtime.AddCleanup(shared, func(pool *connectionPool) { go pool.close() }, pool)
 	client := &Client{
 		conn:     shared,
 		files:    safefilev1.NewFileOpsServiceClient(shared),
@@ -257,8 +262,7 @@ func (c *Client) Close() error {
 	c.conn.isClosing.Store(true)
 	c.resign()
 	c.conn.closeDropped.Stop()
-	c.conn.failover.close()
-	return c.conn.grpc.Close()
+	return c.conn.pool.close()
 }
 
 // Conn is the connection for the generated stubs: safefilev1.NewAdminServiceClient(client.Conn()). Unary calls have the

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,7 +26,8 @@ import (
 
 // conn adds the client's deadline, repeats and errors to every call. Generated stubs can use it, too.
 type conn struct {
-	grpc     *grpc.ClientConn
+	pool *connectionPool
+	// That of the first connection.
 	failover *failover
 	retry    RetryPolicy
 	deadline time.Duration
@@ -57,7 +59,7 @@ func (c *conn) reusable(sent []byte) []byte {
 func (c *conn) newRetry() *retry {
 	found := newRetry(c.retry)
 	found.renews, found.onRefused = c.renews, c.onRefused
-	found.failover = c.failover
+	found.failover, found.openCalls = c.failover, &c.pool.first.openCalls
 	found.noteMoves()
 	return found
 }
@@ -83,7 +85,9 @@ func (c *conn) invoke(ctx context.Context, method string, request, answer any, o
 	for {
 		var sent sentMark
 		began := time.Now()
-		err := c.grpc.Invoke(context.WithValue(ctx, sentKey{}, &sent), method, request, answer, options...)
+		picked, done := c.pool.pick(method)
+		err := picked.Invoke(context.WithValue(ctx, sentKey{}, &sent), method, request, answer, options...)
+		done()
 		if err == nil {
 			return nil
 		}
@@ -102,8 +106,11 @@ func (c *conn) invoke(ctx context.Context, method string, request, answer any, o
 func (c *conn) NewStream(
 	ctx context.Context, description *grpc.StreamDesc, method string, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	stream, err := c.grpc.NewStream(ctx, description, method, options...)
+	picked, done := c.pool.pick(method)
+	options = append(slices.Clip(options), grpc.OnFinish(func(error) { done() }))
+	stream, err := picked.NewStream(ctx, description, method, options...)
 	if err != nil {
+		done()
 		return nil, errorFrom(ctx, err)
 	}
 	return &errorStream{stream, c}, nil

@@ -45,7 +45,10 @@ func serveMember(t *testing.T, name string, listener net.Listener) *member {
 }
 
 // cluster has members in memory, for tests with a fake clock.
-type cluster struct{ listeners sync.Map }
+type cluster struct {
+	listeners sync.Map
+	dials     atomic.Int64
+}
 
 func (c *cluster) start(t *testing.T, address string) *member {
 	listener := bufconn.Listen(1 << 16)
@@ -61,6 +64,7 @@ func (c *cluster) route(address, to string) {
 
 func (c *cluster) client(t *testing.T, address string, options ...ClientOption) *Client {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		c.dials.Add(1)
 		if listener, ok := c.listeners.Load(address); ok {
 			return listener.(*bufconn.Listener).DialContext(ctx)
 		}
@@ -191,6 +195,61 @@ func TestAConnectionToASilentReplicaIsBegunAgain(t *testing.T) {
 			t.Errorf("the call took %s", time.Since(began))
 		}
 	})
+}
+
+func TestClientsOfOneNameSpread(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c cluster
+		c.start(t, "127.0.0.2:1")
+		c.start(t, "127.0.0.3:1")
+		c.start(t, "[::1]:1")
+		used := map[string]bool{}
+		for range 60 {
+			client := c.client(t, "dns:///replicas:1", lookups([]string{"127.0.0.2", "127.0.0.3", "::1"}))
+			used[must(client.Stat(t.Context(), "")).GetPath()] = true
+		}
+		if len(used) != 2 || used["[::1]:1"] {
+			t.Errorf("the clients used %v", used)
+		}
+	})
+}
+
+func TestAClientThatWaitsOpensNoConnections(t *testing.T) {
+	for hasLeft, dialsWanted := range map[bool]int64{false: 1, true: 3} {
+		synctest.Test(t, func(t *testing.T) {
+			var c cluster
+			a := c.start(t, "a:1")
+			a.isSilent.Store(true)
+			client := c.client(t, "a:1,b:1")
+			time.AfterFunc(time.Second, func() {
+				a.isSilent.Store(false)
+				if hasLeft {
+					// The old connection now takes no check, as after a GOAWAY.
+					c.start(t, "b:1")
+					failover := client.conn.failover
+					failover.mutex.Lock()
+					present := failover.present
+					failover.mutex.Unlock()
+					failover.leave(present)
+				}
+			})
+			_, err := client.Stat(t.Context(), "")
+			if statusOf(err).Code != codes.DeadlineExceeded || c.dials.Load() > dialsWanted {
+				t.Errorf("%d connections, and %v", c.dials.Load(), err)
+			}
+		})
+	}
+}
+
+func TestTheWatchesOfALostReplicaReturnOverASecond(t *testing.T) {
+	for isEndless, wanted := range map[bool]time.Duration{true: 1050 * time.Millisecond, false: 50 * time.Millisecond} {
+		retry := newRetry(RetryPolicy{}.withDefaults())
+		retry.random = func() float64 { return 1 }
+		retry.persist(isEndless)
+		if pause, _ := retry.pause(t.Context(), &Error{Code: codes.Unavailable}); pause != wanted {
+			t.Errorf("the pause is %s, not %s", pause, wanted)
+		}
+	}
 }
 
 func TestSilence(t *testing.T) {

@@ -44,7 +44,7 @@ func (l *loop) after(ctx context.Context, err error, isUrgent bool) error {
 	if !isRoutine {
 		l.reporter.failed(failure, isUrgent)
 	}
-	pause := l.pauses.backoff()
+	pause := l.pauses.backoff() + l.pauses.spread(failure)
 	if failure.RetryAfter != nil {
 		// The sum keeps the jitter when the server gives all callers the same delay.
 		pause += *failure.RetryAfter

@@ -1,11 +1,15 @@
 package safefile
 
 import (
+	"cmp"
 	"context"
+	"hash/maphash"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/attributes"
@@ -27,6 +31,8 @@ type resolverBuilder struct {
 	endpoint   endpoint
 	failover   *failover
 	lookupHost func(ctx context.Context, host string) ([]string, error)
+	// Gives the addresses of one name their order.
+	seed maphash.Seed
 }
 
 func (b resolverBuilder) Scheme() string { return b.endpoint.scheme }
@@ -98,7 +104,7 @@ func (r *replicaResolver) lookUp(ctx context.Context) {
 		found, _ := r.lookupHost(limited, host)
 		cancel()
 		var replicas []string
-		for _, ip := range found {
+		for _, ip := range shuffled(found, r.seed) {
 			replicas = append(replicas, net.JoinHostPort(ip, port))
 		}
 		if len(replicas) > 0 {
@@ -111,6 +117,19 @@ func (r *replicaResolver) lookUp(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// shuffled spreads the clients of one name over its addresses. One seed gives the same order after each lookup. The
+// family of the first address stays in front, because the system may know that the other one has no route.
+func shuffled(ips []string, seed maphash.Seed) []string {
+	key := func(ip string) uint64 {
+		rank := maphash.String(seed, ip) >> 1
+		if strings.Contains(ip, ":") != strings.Contains(ips[0], ":") {
+			rank |= 1 << 63
+		}
+		return rank
+	}
+	return slices.SortedFunc(slices.Values(ips), func(a, b string) int { return cmp.Compare(key(a), key(b)) })
 }
 
 // await returns false when ctx ends before a notification comes.

@@ -3,9 +3,11 @@ package safefile
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -57,6 +59,9 @@ func (e *Error) isTransient() bool {
 // fail would be tried in turn without any pause.
 const recoveredAfter = time.Second
 
+// The longest time over which the watches and loops of a lost replica spread their return.
+const spreadMax = time.Second
+
 // retry counts the attempts of one call, and remembers whether one of them may have committed.
 type retry struct {
 	policy   RetryPolicy
@@ -75,6 +80,9 @@ type retry struct {
 	failover *failover
 	// The client's moves when the last attempt began.
 	moves int
+	// The open calls of the first connection, and their number when the last attempt began. Nil without failover.
+	openCalls  *atomic.Int64
+	callsAhead int64
 	// How many replicas have failed this call in a row, and when the last one did.
 	tried     int
 	triedLast time.Time
@@ -91,6 +99,7 @@ func newRetry(policy RetryPolicy) *retry {
 // after returns nil after a pause when the call may be repeated. Otherwise it returns the error for the caller.
 func (r *retry) after(ctx context.Context, failure *Error, requestID string) error {
 	failure = r.note(failure)
+	r.explain(failure)
 	if failure.Code == codes.Unauthenticated && r.renews && !r.renewed && ctx.Err() == nil {
 		r.renewed = true
 		if r.onRefused != nil {
@@ -115,6 +124,24 @@ func (r *retry) after(ctx context.Context, failure *Error, requestID string) err
 	}
 	// No attempt is running, so only the earlier ones can leave the outcome open.
 	return r.note(endedBy(ctx).settle(requestID, false, NotCommitted))
+}
+
+// explain names a possible cause of a timeout. gRPC does not tell whether a call has waited for a stream.
+func (r *retry) explain(failure *Error) {
+	if failure.Code == codes.DeadlineExceeded && failure.Reason == "" && r.callsAhead >= callsMax {
+		failure.Message += fmt.Sprintf(" The call may never have started: the client had %d others open on one"+
+			" connection, and a proxy may allow no more. Make fewer calls at once, or raise the proxy's limit on streams.",
+			r.callsAhead)
+	}
+}
+
+// spread is the random time that a watch or loop adds to its pause. All those of a replica fail at the same moment, and
+// would arrive together at the next one. The reason UNAUTHENTICATED marks the routine end of a single watch.
+func (r *retry) spread(failure *Error) time.Duration {
+	if r.attempts > 1 || failure.Code != codes.Unavailable || failure.Reason == "UNAUTHENTICATED" {
+		return 0
+	}
+	return time.Duration(min(float64(spreadMax), 10*float64(r.policy.BackoffMin)) * r.random())
 }
 
 // sleep also ends when the client is closed. The next attempt then fails.
@@ -158,6 +185,9 @@ func (r *retry) pause(ctx context.Context, failure *Error) (time.Duration, bool)
 	if r.reachesUntriedReplica(now) {
 		pause = 0
 	}
+	if r.reporter != nil {
+		pause += r.spread(failure)
+	}
 	if r.failed.IsZero() {
 		r.failed = now
 	}
@@ -174,6 +204,7 @@ func (r *retry) pause(ctx context.Context, failure *Error) (time.Duration, bool)
 func (r *retry) noteMoves() {
 	if r.failover != nil {
 		r.moves, _ = r.failover.counts()
+		r.callsAhead = r.openCalls.Load()
 	}
 }
 

@@ -13,6 +13,8 @@ const (
 	silenceTick = 250 * time.Millisecond
 	checkAfter  = 2 * time.Second
 	silentAfter = 5 * time.Second
+	// With several addresses: how long the check on the connection itself may take before another connection gets one.
+	checkApartAfter = 500 * time.Millisecond
 
 	// With one address. A working connection answers its check before the first new connection is made.
 	checkAnewAfter = checkAfter + silenceTick
@@ -158,12 +160,17 @@ func (d *silenceDetector) isSilent(at *subchannel, period *quietPeriod) bool {
 	return true
 }
 
+// check asks on the connection itself first. A healthy replica answers there, so an idle client opens no connections.
 func (d *silenceDetector) check(ctx context.Context, at *subchannel, hasAlternative bool) {
-	if !hasAlternative {
-		// A connection that drains takes no check, and a broken one has ended its calls. Neither is silent.
-		_ = checkHealth(ctx, at.SubConn)
+	if hasAlternative {
+		go func() {
+			if sleep(ctx, checkApartAfter) && at.answers(ctx) {
+				d.heard(at)
+			}
+		}()
 	}
-	if ctx.Err() == nil && (!hasAlternative || at.answers(ctx)) {
+	// A connection that drains takes no check, and a broken one has ended its calls. At one address, neither is silent.
+	if err := checkHealth(ctx, at.SubConn); ctx.Err() == nil && (err == nil || !hasAlternative) {
 		d.heard(at)
 	}
 }
@@ -173,7 +180,8 @@ func (d *silenceDetector) checkAnew(at *subchannel, period *quietPeriod, limit t
 	defer cancel()
 	// A deadline would travel to the server, whose own timeout could pass for an answer.
 	defer time.AfterFunc(limit, cancel).Stop()
-	if at.checkAnew(ctx, at.address) == nil {
+	if own, err := at.checkAnew(ctx, at.address); err == nil {
+		go own.Shutdown()
 		d.mutex.Lock()
 		defer d.mutex.Unlock()
 		period.answeredAnew = cmp.Or(period.answeredAnew, period.length)

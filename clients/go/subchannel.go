@@ -5,6 +5,7 @@ import (
 	"net"
 	"regexp"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/balancer"
@@ -18,6 +19,9 @@ import (
 // A host without power gives these errors, once its neighbours have noticed. gRPC keeps only their text.
 var unreachable = regexp.MustCompile(`no route to host|host is down|unreachable`)
 
+// How long the connection of a health check stays open for the next one.
+const spareKept = 10 * time.Second
+
 // subchannel is the connection to one replica.
 type subchannel struct {
 	balancer.SubConn
@@ -26,6 +30,8 @@ type subchannel struct {
 	hasOwnDialer bool
 	// The IP address behind address. Nil before the first call.
 	peer atomic.Pointer[net.TCPAddr]
+	// The connection of the last health check. After a GOAWAY or a failover, each check needs another than this one.
+	spare atomic.Pointer[balancer.SubConn]
 }
 
 // Shutdown does not wait: gRPC tries for 5 s to send GOAWAY to a silent replica, which would delay the failover.
@@ -34,17 +40,40 @@ func (s *subchannel) Shutdown() { go s.SubConn.Shutdown() }
 // answers reports whether a health check gets any answer, even an error or a refused connection, before ctx ends. The
 // check has its own connection, so that it does not queue behind an upload. The caller's interceptors do not see it.
 func (s *subchannel) answers(ctx context.Context) bool {
+	if spare := s.spare.Swap(nil); spare != nil {
+		if checkHealth(ctx, *spare) == nil {
+			s.keep(*spare)
+			return true
+		}
+		go (*spare).Shutdown()
+	}
 	address := s.address
 	if peer := s.peer.Load(); peer != nil && !s.hasOwnDialer {
 		// A silent DNS server must not look like a silent replica.
 		address.Addr = peer.String()
 	}
-	err := s.checkAnew(ctx, address)
+	own, err := s.checkAnew(ctx, address)
+	if err == nil {
+		s.keep(own)
+	}
 	return ctx.Err() == nil && (err == nil || !unreachable.MatchString(err.Error()))
 }
 
-// checkAnew makes a health check on a new connection. It returns nil when a server has answered, even with an error.
-func (s *subchannel) checkAnew(ctx context.Context, address resolver.Address) error {
+func (s *subchannel) keep(spare balancer.SubConn) {
+	if !s.spare.CompareAndSwap(nil, &spare) {
+		go spare.Shutdown()
+		return
+	}
+	time.AfterFunc(spareKept, func() {
+		if s.spare.CompareAndSwap(&spare, nil) {
+			spare.Shutdown()
+		}
+	})
+}
+
+// checkAnew makes a health check on a new connection. When a server has answered, even with an error, it returns that
+// connection, which the caller must shut down.
+func (s *subchannel) checkAnew(ctx context.Context, address resolver.Address) (balancer.SubConn, error) {
 	connected := make(chan error, 1)
 	listener := func(state balancer.SubConnState) {
 		// gRPC calls listeners one at a time.
@@ -54,19 +83,22 @@ func (s *subchannel) checkAnew(ctx context.Context, address resolver.Address) er
 	}
 	own, err := s.channel.NewSubConn([]resolver.Address{address}, balancer.NewSubConnOptions{StateListener: listener})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer own.Shutdown()
 	own.Connect()
 	select {
 	case <-ctx.Done():
-		return ctx.Err()
-	case err := <-connected:
-		if err != nil {
-			return err
-		}
+		err = ctx.Err()
+	case err = <-connected:
 	}
-	return checkHealth(ctx, own)
+	if err == nil {
+		err = checkHealth(ctx, own)
+	}
+	if err != nil {
+		own.Shutdown()
+		return nil, err
+	}
+	return own, nil
 }
 
 func checkHealth(ctx context.Context, over balancer.SubConn) error {

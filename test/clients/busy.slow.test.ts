@@ -52,14 +52,14 @@ const afterCollecting = (check: () => void) =>
     check();
   });
 
-test("a paused download holds at most 2 MiB and delays no other, and ends when its stream is destroyed", async (t) => {
+test("a paused download holds little more than its window, delays no other, and ends when its stream is destroyed", async (t) => {
   const { client, relay, calls } = await observed(t);
   const paused = await Promise.all([0, 1, 2, 3].map(async () => (await client.download("film")).readable()));
   for (const stream of paused.slice(2)) stream.read(0);
   await client.read("film");
   const heldMiB = (relay.answeredBytes / MIB - 12) / paused.length;
   t.diagnostic(`${heldMiB.toFixed(2)} MiB each`);
-  assert.ok(heldMiB <= 2, `${heldMiB} MiB each`);
+  assert.ok(heldMiB <= 5, `${heldMiB} MiB each`);
   for (const stream of paused) stream.destroy();
   await eventually(() => assert.equal(calls.open, 0));
   assert.ok(paused.every((stream) => stream.closed));

@@ -17,6 +17,8 @@ const callSchema = z.strictObject({
   as: z.string().optional(),
   /** Begins the call and goes on; `join` waits for it. Needs `as`. */
   later: z.boolean().default(false),
+  /** Makes so many such calls at once, each with a `handle` of its own. The answer is the first error, or else any. */
+  times: z.number().default(1),
   expect: expected.default({}),
   /** Repeats the call until the answer is as expected, for results that come at an unknown time. */
   eventually: z.boolean().default(false),
@@ -83,6 +85,8 @@ const caseSchema = z.strictObject({
   shows: z.string(),
   /** The addresses that the client knows, in this order. "nobody" is an address without a server. */
   addresses: z.array(z.enum(["a", "b", "nobody"])).default(["a"]),
+  /** How many calls the proxies allow on one connection. Default: any number. */
+  streamsMax: z.number().optional(),
   /** The settings of the client, besides its addresses. */
   settings: z.record(z.string(), z.unknown()).default({}),
   steps: z.array(stepSchema).min(1),

@@ -27,6 +27,8 @@ export const faultSchema = z.strictObject({
   times: z.number().default(Number.MAX_SAFE_INTEGER),
   /** Waits before anything is passed on. */
   delayMs: z.number().optional(),
+  /** Neither passes the call on nor answers it. */
+  isHeld: z.boolean().optional(),
   /** Waits before each message of the answer. */
   answerDelayMs: z.number().optional(),
   /** Answers with this error; the server never sees the call. */

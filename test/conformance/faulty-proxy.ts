@@ -50,13 +50,14 @@ export class FaultyProxy {
   constructor(
     address: string,
     private readonly tls?: ProxyTls,
+    streamsMax?: number,
   ) {
     const options = {
       "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
       "grpc.max_send_message_length": MESSAGE_BYTES_MAX,
       "grpc.enable_retries": 0,
     };
-    this.#server = new grpc.Server(options);
+    this.#server = new grpc.Server({ ...options, ...(streamsMax && { "grpc.max_concurrent_streams": streamsMax }) });
     this.#upstream = new grpc.Client(address, tls?.upstream ?? grpc.credentials.createInsecure(), {
       ...options,
       ...(tls && { "grpc.ssl_target_name_override": tls.serverName }),
@@ -164,6 +165,7 @@ export class FaultyProxy {
   /** Passes a call on, and returns the status with which it ends. Undefined when it has ended without one. */
   async #pass(method: DescMethod, path: string, call: Raw, seen: Seen): Promise<grpc.StatusObject | undefined> {
     const fault = this.#faultOf(method);
+    if (fault?.isHeld) return void (await either(call, "cancelled"));
     if (fault?.delayMs !== undefined) await sleep(fault.delayMs);
     if (fault?.httpStatus !== undefined) {
       call.resume();

@@ -72,8 +72,8 @@ class Run {
     plant: Case["plants"][number] | undefined,
   ) {
     this.#proxies = {
-      a: new FaultyProxy(service.a, service.proxyTls),
-      b: new FaultyProxy(service.b, service.proxyTls),
+      a: new FaultyProxy(service.a, service.proxyTls, one.streamsMax),
+      b: new FaultyProxy(service.b, service.proxyTls, one.streamsMax),
     };
     this.#golden = plant !== undefined && "golden" in plant ? plant.golden : "";
     if (plant !== undefined && "on" in plant) for (const proxy of this.#both) proxy.misbehave(plant);
@@ -149,8 +149,15 @@ class Run {
 
   async #call(step: CallStep): Promise<void> {
     if (step.do !== "open" && step.do !== "golden") await this.#ensure(step.client);
-    const args = this.#placed(filled(step.with, this.#variables));
-    const ask = () => this.driver.tell({ verb: step.do, client: this.#named(step.client), args });
+    const given = this.#placed(filled(step.with, this.#variables)) as { handle?: string };
+    const tell = (_: unknown, at: number) => {
+      const args = at > 0 && given.handle ? { ...given, handle: `${given.handle}-${at}` } : given;
+      return this.driver.tell({ verb: step.do, client: this.#named(step.client), args });
+    };
+    const ask = async () => {
+      const answers = await Promise.all(Array.from({ length: step.times }, tell));
+      return answers.find(({ error }) => error !== undefined) ?? answers[0]!;
+    };
     if (step.later) {
       this.#later.set(step.as!, { verb: step.do, answer: ask() });
       return;

@@ -85,7 +85,7 @@ class CallState(
         self.report()
         self.inner = None
         self._woken.clear()
-        route = self.route = Route(self._woken.set, self.abort)
+        route = self.route = Route(method.name, self._woken.set, self.abort)
         try:
             if self.error is None and not self._failover.begin(route):
                 timeout, began = options.get("timeout"), time.monotonic()

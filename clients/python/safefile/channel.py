@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextvars
 import threading
 from collections.abc import Sequence
-from typing import Any, Literal, Self
+from typing import Any, Self
 
 import grpc
 
@@ -19,6 +19,7 @@ from safefile.health import CHECK_METHOD
 from safefile.method import Method, Methods
 from safefile.replicas import Endpoint, Replicas
 from safefile.settings import Settings
+from safefile.silence import Progress
 
 _DISCONNECTED = (grpc.ChannelConnectivity.IDLE.value[0], grpc.ChannelConnectivity.TRANSIENT_FAILURE.value[0])
 
@@ -139,8 +140,10 @@ class _Check:
     def __init__(self, channel: Any) -> None:
         self._call = channel.unary_unary(CHECK_METHOD).future(b"")
 
-    def poll(self) -> Literal["answered", "waiting"]:
-        return "answered" if self._call.done() else "waiting"
+    def poll(self) -> Progress:
+        if not self._call.done():
+            return "waiting"
+        return "refused" if self._call.code() is grpc.StatusCode.UNAVAILABLE else "answered"
 
     def close(self) -> None:
         self._call.cancel()

@@ -2,11 +2,15 @@
 
 gRPC for Python takes no load-balancing policy, and does not say which address a call went to. So each chosen replica
 gets a gRPC channel of its own, a subchannel. This module serves both clients: it waits only in threads of its own.
+
+Calls beyond a proxy's limit on streams wait unseen, so watches and calls about locks take further subchannels when the
+first one is busy. Contents stay on the first, where the replica paces them.
 """
 
 from __future__ import annotations
 
 import dataclasses
+import re
 import threading
 import time
 from collections.abc import Callable
@@ -20,10 +24,17 @@ from safefile.certificates import Certificates
 from safefile.errors import SafefileError
 from safefile.probe import Probe, first_accepting
 from safefile.replicas import Endpoint, Replicas
+from safefile.retry import CALLS_MAX
 from safefile.silence import Check, ConnectionExamination, Examination, Patience, ReplicaExamination, SilenceDetector
 
 # The transport takes a message at once while it has room. After a wait, it is the replica that has made room.
 _WAITED_SECONDS = 0.05
+# Watches and calls about locks leave the other half of the first connection to changes and reads.
+_SHARED_CALLS_MAX = CALLS_MAX // 2
+# These carry more watches and waits than a replica takes.
+_CONNECTIONS_MAX = 100
+# The calls that may stay open for long, and those that must never wait behind them. They carry no content.
+_MOVABLE = re.compile(r"/Watch|\.LockService/")
 # The subchannels of the parent process. To free one would wait for calls that no thread here will finish.
 _inherited: list[Subchannel] = []
 
@@ -57,12 +68,15 @@ class Subchannel:
     silence: SilenceDetector | None = None
     has_answered: bool = False
     routes: set[Route] = dataclasses.field(default_factory=set)
+    further: list[Subchannel] = dataclasses.field(default_factory=list)
+    """The subchannels to the same address that take the calls for which this one is too busy."""
 
 
 @dataclasses.dataclass(eq=False)
 class Route:
     """Where one call goes. Any thread may run its callbacks."""
 
+    method: str | bytes
     on_ready: Callable[[], object]
     abort: Callable[[grpc.aio.AioRpcError], object]
     subchannel: Subchannel | None = None
@@ -124,6 +138,12 @@ class Failover:
     def replica_count(self) -> int:
         return len(self._replicas.known)
 
+    @property
+    def open_calls(self) -> int:
+        """How many calls the connection of changes and reads has."""
+        current = self._current
+        return len(self._waiting if current is None else current.routes)
+
     def current(self) -> Subchannel | None:
         """Where a call would go now. None when it would have to wait."""
         with self._lock:
@@ -138,14 +158,14 @@ class Failover:
                 self._leave(old, has_failed=False)
             elif old.endpoint.credentials is not self._certificates.current():
                 self._current = self._add([old.address] if old.address else [])
-                self._discard_if_unused(old)
+                self._discard_unused(old, *old.further)
             return self._current
 
     def begin(self, route: Route) -> bool:
         """Gives a call its subchannel. After False, `on_ready` tells when it has one. Always call `end` later."""
         with self._lock:
             if current := self.current():
-                self._assign(route, current)
+                self._assign(route, self._with_room(current, route))
                 return True
             self._waiting.add(route)
             if not self._is_choosing:
@@ -191,7 +211,7 @@ class Failover:
             self._waiting.discard(route)
             if route.subchannel is not None:
                 route.subchannel.routes.discard(route)
-                self._discard_if_unused(route.subchannel)
+                self._discard_unused(route.subchannel)
 
     def close(self, *, spares_calls: bool = False) -> list[Any]:
         """Returns the channels that the caller must close."""
@@ -228,8 +248,8 @@ class Failover:
             # When no replica has accepted, gRPC tries them all for the waiting calls, and reports why that fails.
             self._current = subchannel if len(addresses) <= 1 else None
             for route in waiting:
-                self._assign(route, subchannel)
-            self._discard_if_unused(subchannel)
+                self._assign(route, self._with_room(subchannel, route, addresses))
+            self._discard_unused(subchannel)
         for route in waiting:
             route.on_ready()
 
@@ -251,12 +271,27 @@ class Failover:
         def connect() -> Probe:
             return Probe(self._endpoint(addresses))
 
-        if quiet.address is not None:
-            return ReplicaExamination(connect())
         with self._lock:
             if quiet.channel is None or quiet not in self._subchannels:
                 return None
-            return ConnectionExamination(self._transport.check(quiet.channel), connect, self._patience)
+            check = self._transport.check(quiet.channel)
+            if quiet.address is not None:
+                return ReplicaExamination(check, connect)
+            return ConnectionExamination(check, connect, self._patience)
+
+    def _with_room(self, first: Subchannel, route: Route, addresses: list[str] | None = None) -> Subchannel:
+        if len(first.routes) < _SHARED_CALLS_MAX or not _MOVABLE.search(str(route.method)):
+            return first
+        for each in first.further:
+            if len(each.routes) < CALLS_MAX:
+                return each
+        if 1 + len(first.further) < _CONNECTIONS_MAX:
+            first.further.append(self._add([first.address] if first.address else addresses or []))
+        return first.further[-1]
+
+    def _takes_calls(self, subchannel: Subchannel) -> bool:
+        current = self._current
+        return current is not None and (subchannel is current or subchannel in current.further)
 
     def _assign(self, route: Route, subchannel: Subchannel) -> None:
         route.subchannel = subchannel
@@ -264,9 +299,10 @@ class Failover:
         if subchannel.silence is not None:
             subchannel.silence.expect()
 
-    def _leave(self, old: Subchannel, *, has_failed: bool) -> None:
+    def _leave(self, failed: Subchannel, *, has_failed: bool) -> None:
         with self._lock:
-            if old is not self._current:
+            old = self._current
+            if old is None or not self._takes_calls(failed):
                 return
             self._current = None
             self._preferred = None if has_failed else old.address
@@ -274,7 +310,7 @@ class Failover:
             if old.address is not None:
                 earlier = [each for each in self._failed if each != old.address and each in self._replicas.known]
                 self._failed = [*earlier, old.address]
-            self._discard_if_unused(old)
+            self._discard_unused(old, *old.further)
 
     def _abandon(self, silent: Subchannel, seconds: float) -> None:
         self._leave(silent, has_failed=True)
@@ -283,14 +319,15 @@ class Failover:
             route.abort(status_of(grpc.StatusCode.UNAVAILABLE, message))
             self.end(route)
 
-    def _discard_if_unused(self, subchannel: Subchannel) -> None:
-        if subchannel.routes or subchannel in (self._current, self._observed) or subchannel not in self._subchannels:
-            return
-        self._subchannels.discard(subchannel)
-        if subchannel.silence is not None:
-            subchannel.silence.reset()
-        if subchannel.channel is not None:
-            self._transport.discard(subchannel.channel)
+    def _discard_unused(self, *subchannels: Subchannel) -> None:
+        for each in subchannels:
+            if each.routes or self._takes_calls(each) or each is self._observed or each not in self._subchannels:
+                continue
+            self._subchannels.discard(each)
+            if each.silence is not None:
+                each.silence.reset()
+            if each.channel is not None:
+                self._transport.discard(each.channel)
 
 
 def status_of(code: grpc.StatusCode, message: str) -> grpc.aio.AioRpcError:

@@ -10,7 +10,7 @@ import grpc
 
 from safefile.cancellation import Cancellation
 from safefile.errors import ClosedError, SafefileError, cancelled
-from safefile.retry import RetryPolicy, backoff_of, is_transient
+from safefile.retry import RetryPolicy, backoff_of, is_transient, spread_of
 from safefile.trouble import TroubleReporter
 
 # A loop that fails again within this time has not recovered, so its pauses keep growing.
@@ -48,8 +48,9 @@ class Loop:
         if not is_routine:
             self._reporter.failed(failure, is_urgent=is_urgent)
         self._failures += 1
+        spread = spread_of(self._policy, failure, self._failures, random.random())
         # The sum keeps the jitter when the server gives all callers the same delay.
-        return backoff_of(self._policy, self._failures, random.random()) + (failure.retry_after or 0.0)
+        return backoff_of(self._policy, self._failures, random.random()) + (failure.retry_after or 0.0) + spread
 
     def pause_after_work(self, error: Exception, *, is_lost: bool, loss: SafefileError) -> float:
         """Like `pause_after`, for the error of a leader's work."""

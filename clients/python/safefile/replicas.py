@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import ipaddress
 import os
+import random
 import socket
 import threading
 from collections.abc import Mapping, Sequence
@@ -49,6 +50,7 @@ class Replicas:
             self._name, self.known, self._listed = None, [], []
         self.may_be_several = self._name is not None or bool(self._listed) or len(self.known) > 1
         self._lookup: threading.Thread | None = None
+        self._seed = os.urandom(8).hex()
 
     def ordered(self, preferred: str | None, failed: Sequence[str]) -> list[str]:
         """Looks the names up again, which blocks. The replicas in `failed` come last, in that order."""
@@ -57,7 +59,21 @@ class Replicas:
                 self._lookup = threading.Thread(target=self._refresh, name="safefile-lookup", daemon=True)
                 self._lookup.start()
             self._lookup.join(_LOOKUP_SECONDS_MAX if self.known else _FIRST_LOOKUP_SECONDS_MAX)
-        return sorted(self.known, key=lambda each: (each != preferred, failed.index(each) if each in failed else -1))
+        found = self.known if self._name is None else self._shuffled(self.known)
+        return sorted(found, key=lambda each: (each != preferred, failed.index(each) if each in failed else -1))
+
+    def _shuffled(self, found: Sequence[str]) -> list[str]:
+        """Spreads the clients of one name over its addresses, also the copies of a client in forked processes.
+
+        A client has the same order after each lookup. The family of the first address stays in front, because the
+        system may know that the other one has no route.
+        """
+
+        def key(address: str) -> tuple[bool, float]:
+            is_other_family = address.startswith("[") != found[0].startswith("[")
+            return is_other_family, random.Random(f"{self._seed} {os.getpid()} {address}").random()
+
+        return sorted(found, key=key)
 
     def endpoint(self, addresses: Sequence[str], credentials: grpc.ChannelCredentials | None) -> Endpoint:
         """For the first of these replicas that accepts. Without any, gRPC resolves the client's address itself."""

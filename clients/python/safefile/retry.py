@@ -12,7 +12,7 @@ from typing import Protocol
 
 import grpc
 
-from safefile.errors import SafefileError
+from safefile.errors import SafefileError, error_of
 from safefile.trouble import TroubleReporter
 
 # With these codes the service may answer before it has looked up the request id.
@@ -30,6 +30,11 @@ _TRANSIENT = (
 )
 # Keeps the power from overflowing in a watch that tries for hours.
 _DOUBLINGS_MAX = 64
+# The longest time over which the watches and loops of a lost replica spread their return.
+_SPREAD_SECONDS_MAX = 1.0
+
+CALLS_MAX = 100
+"""The least limit on streams that HTTP/2 recommends. nginx and AWS's load balancers have 128."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,6 +58,9 @@ class Failovers(Protocol):
     @property
     def replica_count(self) -> int: ...
 
+    @property
+    def open_calls(self) -> int: ...
+
 
 class Retry:
     """Counts the attempts of one call, and remembers whether one of them may have committed."""
@@ -72,6 +80,7 @@ class Retry:
         self._progressed = time.monotonic()
         self._failovers = failovers
         self._failover_count = failovers.count if failovers else 0
+        self._calls_ahead = failovers.open_calls if failovers else 0
         self._policy = policy
         self._chance = chance
         self._now = now
@@ -87,7 +96,7 @@ class Retry:
 
     def pause_after(self, failure: BaseException, end: float = math.inf) -> float:
         """Returns how many seconds to wait before the next attempt. Raises the error to report when there is none."""
-        error = self.settle(failure)
+        error = self.settle(self._explained(failure))
         refused = isinstance(error, SafefileError) and error.code is grpc.StatusCode.UNAUTHENTICATED
         if refused and self._renews_token and not self._has_new_token:
             self._has_new_token = True
@@ -96,6 +105,8 @@ class Retry:
         if not isinstance(error, SafefileError) or not self._repeats(error):
             raise error
         pause = 0.0 if self._moves_to_untried() else max(self._backoff(), error.retry_after or 0.0)
+        if self._reporter is not None:
+            pause += spread_of(self._policy, error, self._attempts, self._chance())
         now = self._now()
         if self._failed is None:
             self._failed = now
@@ -108,6 +119,21 @@ class Retry:
             self._has_new_token, self._progressed = False, time.monotonic()
             self._reporter.failed(error)
         return pause
+
+    def _explained(self, failure: BaseException) -> BaseException:
+        """Names a possible cause of a timeout. gRPC does not tell whether a call has waited for a stream."""
+        if not isinstance(failure, SafefileError) or self._calls_ahead < CALLS_MAX:
+            return failure
+        if failure.code is not grpc.StatusCode.DEADLINE_EXCEEDED or failure.reason is not None:
+            return failure
+        message = (
+            f"{failure.message} The call may never have started: the client had {self._calls_ahead} others open on"
+            " one connection, and a proxy may allow no more. Make fewer calls at once, or raise the proxy's limit on"
+            " streams."
+        )
+        explained = error_of(failure.code, message, failure.details)
+        explained.__cause__ = failure.__cause__
+        return explained
 
     def _repeats(self, error: SafefileError) -> bool:
         if self._reporter is None:
@@ -178,6 +204,16 @@ class Retry:
 def is_transient(error: SafefileError) -> bool:
     """Whether an error may pass by itself. UNAUTHENTICATED has no reason when the token function has failed."""
     return error.code in _TRANSIENT or (error.code is grpc.StatusCode.UNAUTHENTICATED and error.reason is None)
+
+
+def spread_of(policy: RetryPolicy, error: SafefileError, failures: int, chance: float) -> float:
+    """The random time that a watch or loop adds to its pause.
+
+    All those of a replica fail at the same moment, and would arrive together at the next one. The reason
+    UNAUTHENTICATED marks the routine end of a single watch.
+    """
+    is_spread = failures == 1 and error.code is grpc.StatusCode.UNAVAILABLE and error.reason != "UNAUTHENTICATED"
+    return min(_SPREAD_SECONDS_MAX, 10 * policy.backoff_min) * chance if is_spread else 0.0
 
 
 def backoff_of(policy: RetryPolicy, failures: int, chance: float) -> float:

@@ -14,8 +14,8 @@ from safefile.retry import RetryPolicy
 
 # A page of 1,000 long paths fits. A larger message does not come from this service.
 _MESSAGE_BYTES_MAX = 16 * 1024 * 1024
-# How many bytes of a stream the server may send ahead of the reader. With a chunk, a paused download holds 2 MiB.
-_RECEIVE_BYTES = 1536 * 1024
+# How many bytes of a stream the server may send ahead of the reader.
+_RECEIVE_BYTES = 4 * 1024 * 1024
 # A dead connection is noticed after the sum of both times, even by a stream on which the client only listens.
 _KEEPALIVE_MS = 30_000
 _KEEPALIVE_ANSWER_MS_MAX = 15_000

@@ -14,6 +14,8 @@ from safefile.probe import Probe
 _TICK_SECONDS = 0.25
 _CHECK_AFTER_TICKS = 8
 _PATIENCE_TICKS = 12
+# With several addresses: how long the check on the connection itself may take before a new connection gets one.
+_APART_TICKS = 2
 _PATIENCE_TICKS_MAX = 192
 _PATIENCE_RESET_SECONDS = 30.0
 # A balancer may give a new connection to the dead replica, too.
@@ -24,6 +26,7 @@ _HEAD_START_TICKS = 4
 _UNUSED_TICKS_MAX = 40
 
 Verdict = Literal["alive", "silent"] | None
+Progress = Literal["answered", "refused", "waiting", "paused"]
 
 
 class Examination(Protocol):
@@ -37,27 +40,36 @@ class Examination(Protocol):
 class Check(Protocol):
     """A health check on the connection of the calls."""
 
-    def poll(self) -> Literal["answered", "waiting", "paused"]:
-        """It is paused while the event loop that would take the answer stands still."""
+    def poll(self) -> Progress:
+        """It is refused by UNAVAILABLE, and paused while the event loop that would take the answer stands still."""
 
     def close(self) -> None: ...
 
 
 class ReplicaExamination:
-    """For one of several replicas: it is silent when a new connection to it gets no answer."""
+    """For one of several replicas: it is silent when neither its connection nor a new one gets an answer.
 
-    def __init__(self, probe: Probe) -> None:
-        self._probe = probe
+    A healthy replica answers before the new one is made, so an idle client opens no connections.
+    """
+
+    def __init__(self, check: Check, connect: Callable[[], Probe]) -> None:
+        self._check = check
+        self._connect = connect
+        self._probe: Probe | None = None
         self._ticks = 0
 
     def tick(self) -> Verdict:
         self._ticks += 1
-        if self._probe.shows_life:
+        if self._check.poll() == "answered" or (self._probe is not None and self._probe.shows_life):
             return "alive"
+        if self._ticks == _APART_TICKS:
+            self._probe = self._connect()
         return "silent" if self._ticks >= _PATIENCE_TICKS else None
 
     def close(self) -> None:
-        self._probe.close()
+        self._check.close()
+        if self._probe is not None:
+            self._probe.close()
 
 
 class Patience:
@@ -93,7 +105,7 @@ class ConnectionExamination:
 
     def tick(self) -> Verdict:
         if (found := self._check.poll()) != "waiting":
-            return "alive" if found == "answered" else None
+            return None if found == "paused" else "alive"
         if self._probe is not None and self._probe.was_answered:
             self._ticks_behind += 1
         elif self._ticks % _RECONNECT_TICKS == 0:

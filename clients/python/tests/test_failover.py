@@ -53,6 +53,7 @@ def in_order(monkeypatch: pytest.MonkeyPatch) -> None:
     """Even on a busy machine, the second replica does not overtake the first."""
     for name in ("probe._HEAD_START_SECONDS", "probe._ANSWER_SECONDS_MAX", "replicas._LOOKUP_SECONDS_MAX"):
         monkeypatch.setattr(f"safefile.{name}", PATIENCE)
+    monkeypatch.setattr(Replicas, "_shuffled", lambda _, found: found)
 
 
 @both_clients

@@ -12,7 +12,6 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tokio_util::either::Either;
-use tonic::Code;
 use tonic::transport::{self, Endpoint};
 use tower::service_fn;
 
@@ -75,16 +74,15 @@ impl Connector {
     }
 
     /// Returns when a health check shows that the replica lives, even by an error or a refused connection. It has its
-    /// own connection, so that it does not queue behind an upload on a slow link.
-    pub(crate) async fn probe(&self, replica: &Replica) {
-        let is_unanswered = match self.open(replica).await {
-            Ok(connection) => return health_check::answered((*connection.transport).clone()).await,
-            Err(error) => {
-                matches!(error.kind(), ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable | ErrorKind::TimedOut)
+    /// own connection, so that it does not queue behind an upload on a slow link, and returns that.
+    pub(crate) async fn probe(&self, replica: &Replica) -> Option<Connection> {
+        match self.open(replica).await.map_err(|error| error.kind()) {
+            Ok(connection) => {
+                health_check::answered((*connection.transport).clone()).await;
+                Some(connection)
             }
-        };
-        if is_unanswered {
-            pending().await
+            Err(ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable | ErrorKind::TimedOut) => pending().await,
+            Err(_) => None,
         }
     }
 
@@ -92,14 +90,10 @@ impl Connector {
     pub(crate) async fn answering(&self) -> Connection {
         loop {
             let probe = async {
-                if let Ok(connection) = self.pick_first().await {
-                    let answer = health_check::check((*connection.transport).clone(), "", Default::default()).await;
-                    if matches!(
-                        answer.map_err(|status| status.code()),
-                        Ok(_) | Err(Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied)
-                    ) {
-                        return connection;
-                    }
+                if let Ok(connection) = self.pick_first().await
+                    && health_check::reaches_replica((*connection.transport).clone()).await
+                {
+                    return connection;
                 }
                 pending().await
             };

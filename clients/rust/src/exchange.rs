@@ -12,7 +12,7 @@ use tonic::{Code, Status, transport};
 use tower::ServiceExt;
 
 use crate::connector::{Connection, Peer};
-use crate::failover::Failover;
+use crate::failover::{Failover, Permit};
 use crate::transport_error::{broke, classify, deepest};
 
 /// The HTTP statuses of a proxy that gRPC maps to UNAVAILABLE.
@@ -26,11 +26,11 @@ pub(crate) async fn send(failover: Arc<Failover>, request: Request<Body>) -> Res
     let (head, mut body) = request.into_parts();
     let mut may_resend = true;
     let problem = loop {
-        let Connection { transport, peer } = match failover.connection().await {
+        let (Connection { transport, peer }, permit) = match failover.connection(head.uri.path()).await {
             Ok(connection) => connection,
             Err(problem) => break problem,
         };
-        let exchange = Exchange::begin(failover.clone(), peer.clone(), transport.clone());
+        let exchange = Exchange::begin(failover.clone(), peer.clone(), transport.clone(), permit);
         let unread = UnreadBody(Arc::new(Mutex::new(Some(body))));
         let request = Request::from_parts(head.clone(), Body::new(RequestBody { unread: unread.clone(), body: None }));
         let error = match (*transport).clone().oneshot(request).await {
@@ -66,12 +66,13 @@ struct Exchange {
     peer: Arc<Peer>,
     /// Lets a health check use the connection after the client has left it.
     _transport: Arc<transport::Channel>,
+    _permit: Permit,
 }
 
 impl Exchange {
-    fn begin(failover: Arc<Failover>, peer: Arc<Peer>, transport: Arc<transport::Channel>) -> Self {
+    fn begin(failover: Arc<Failover>, peer: Arc<Peer>, transport: Arc<transport::Channel>, permit: Permit) -> Self {
         peer.silence.call_began();
-        Exchange { failover, peer, _transport: transport }
+        Exchange { failover, peer, _transport: transport, _permit: permit }
     }
 
     fn answered(self, response: Response<Body>) -> Response<Body> {

@@ -1,4 +1,7 @@
 //! Keeps a client at one replica while that works, and moves it to the next one when that is unavailable or silent.
+//!
+//! Calls beyond a proxy's limit on streams wait unseen, so watches and calls about locks take further connections when
+//! the first one is busy. Contents stay on the first, where the replica paces them.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -19,6 +22,14 @@ use crate::silence::{PATIENCE, TICK};
 const PATIENCE_KEPT: Duration = Duration::from_secs(30);
 /// The least time between failovers at the only address, so that refused calls cause no flood of connections.
 const LEAVE_PAUSE: Duration = Duration::from_millis(250);
+/// With several addresses: how long the check on the connection itself may take before another connection gets one.
+const CHECK_APART_AFTER: Duration = Duration::from_millis(500);
+/// The least limit on streams that HTTP/2 recommends. nginx and AWS's load balancers have 128.
+pub(crate) const CALLS_MAX: usize = 100;
+/// Watches and calls about locks leave the other half of the first connection to changes and reads.
+const SHARED_CALLS_MAX: usize = CALLS_MAX / 2;
+/// These carry more watches and waits than a replica takes.
+const CONNECTIONS_MAX: usize = 100;
 const CLOSED: &str = "the client was closed";
 
 /// The result of one attempt to connect, which all waiting calls share. None while it is under way.
@@ -32,10 +43,32 @@ pub(crate) struct Failover {
     state: Mutex<State>,
 }
 
+/// Counts a call on its connection until it is dropped.
+pub(crate) type Permit = Arc<()>;
+
+/// The place of one connection, which a new one takes after a failover.
 #[derive(Default)]
-struct State {
+struct Slot {
     /// Where new calls go.
     present: Option<Connecting>,
+    permits: Permit,
+}
+
+impl Slot {
+    fn open_calls(&self) -> usize {
+        Arc::strong_count(&self.permits) - 1
+    }
+
+    fn has(&self, is_meant: impl Fn(&Arc<Peer>) -> bool) -> bool {
+        self.present.as_ref().is_some_and(|present| matches!(&*present.borrow(), Some(Ok(it)) if is_meant(&it.peer)))
+    }
+}
+
+#[derive(Default)]
+struct State {
+    /// For changes and reads.
+    first: Slot,
+    further: Vec<Slot>,
     count: u64,
     has_connected: bool,
     left_at: Option<Instant>,
@@ -44,8 +77,26 @@ struct State {
 }
 
 impl State {
-    fn retire(&mut self, peer: &Arc<Peer>) {
-        self.present.take_if(|present| matches!(&*present.borrow(), Some(Ok(it)) if Arc::ptr_eq(&it.peer, peer)));
+    fn slots(&mut self) -> impl Iterator<Item = &mut Slot> {
+        std::iter::once(&mut self.first).chain(&mut self.further)
+    }
+
+    fn retire(&mut self, is_meant: impl Fn(&Arc<Peer>) -> bool) {
+        self.slots().filter(|slot| slot.has(&is_meant)).for_each(|slot| slot.present = None);
+    }
+
+    fn slot_for(&mut self, method: &str) -> &mut Slot {
+        // The calls that may stay open for long, and those that must never wait behind them. They carry no content.
+        let is_movable = method.contains("/Watch") || method.contains(".LockService/");
+        if !is_movable || self.first.open_calls() < SHARED_CALLS_MAX {
+            return &mut self.first;
+        }
+        let free = self.further.iter().position(|slot| slot.open_calls() < CALLS_MAX);
+        if free.is_none() && 1 + self.further.len() < CONNECTIONS_MAX {
+            self.further.push(Slot::default());
+        }
+        let at = free.unwrap_or(self.further.len() - 1);
+        &mut self.further[at]
     }
 }
 
@@ -61,7 +112,7 @@ impl Failover {
 
     pub(crate) fn close(&self) {
         self.closed.cancel();
-        self.state().present = None;
+        self.state().slots().for_each(|slot| slot.present = None);
     }
 
     /// Whether the client has ever reached a replica.
@@ -74,19 +125,24 @@ impl Failover {
         self.state().count
     }
 
+    /// How many calls the connection of changes and reads has.
+    pub(crate) fn open_calls(&self) -> usize {
+        self.state().first.open_calls()
+    }
+
     /// The connection for a new call. There is no reconnect backoff: a replica that has come back is found at once.
-    pub(crate) async fn connection(self: &Arc<Self>) -> Result<Connection, String> {
+    pub(crate) async fn connection(self: &Arc<Self>, method: &str) -> Result<(Connection, Permit), String> {
         if self.closed.is_cancelled() {
             return Err(CLOSED.into());
         }
-        let mut connecting = self.present();
+        let (mut connecting, permit) = self.present(method);
         let done = connecting.wait_for(Option::is_some).await.ok().and_then(|done| done.clone());
-        done.unwrap_or_else(|| Err("the tokio runtime in which the client was made has ended".into()))
+        Ok((done.ok_or("the tokio runtime in which the client was made has ended")??, permit))
     }
 
     /// Gives new calls another connection, which may lead to the same replica.
     pub(crate) fn retire(&self, peer: &Arc<Peer>) {
-        self.state().retire(peer);
+        self.state().retire(|it| Arc::ptr_eq(it, peer));
     }
 
     /// Sends new calls to the next replica, or to a new connection of the only address. Calls under way go on, and
@@ -98,18 +154,21 @@ impl Failover {
             state.left_at = Some(Instant::now());
             self.connector.replicas.demote(&peer.replica);
             state.count += 1;
-            state.retire(peer);
+            // Behind the only address, the other connections may lead to other replicas.
+            let is_known = self.connector.replicas.count() > 1;
+            state.retire(|it| Arc::ptr_eq(it, peer) || (is_known && it.replica == peer.replica));
         }
     }
 
-    fn present(self: &Arc<Self>) -> Connecting {
+    fn present(self: &Arc<Self>, method: &str) -> (Connecting, Permit) {
         let mut state = self.state();
-        state.present.take_if(|present| match &*present.borrow() {
+        let slot = state.slot_for(method);
+        slot.present.take_if(|present| match &*present.borrow() {
             Some(Ok(connection)) => connection.peer.socket.closed.is_cancelled(),
             Some(Err(_)) => true,
             None => false,
         });
-        state.present.get_or_insert_with(|| self.connect()).clone()
+        (slot.present.get_or_insert_with(|| self.connect()).clone(), slot.permits.clone())
     }
 
     /// Connects in a task, which goes on when a call's short deadline ends.
@@ -159,12 +218,32 @@ impl Failover {
         self.monitor(&connection);
         let mut state = self.state();
         state.patience = Some((patience.saturating_mul(2), Instant::now()));
-        state.retire(silent);
-        state.present.get_or_insert_with(|| watch::channel(Some(Ok(connection))).1);
+        let free = state.slots().find(|slot| slot.present.is_none() || slot.has(|it| Arc::ptr_eq(it, silent)));
+        if let Some(slot) = free {
+            slot.present = Some(watch::channel(Some(Ok(connection))).1);
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns when one of several replicas shows life. A healthy one answers on the `same` connection, so an idle client
+/// opens no others. After a GOAWAY that connection takes no check, so the `spare` one is kept for the next.
+async fn check_replica(connector: &Connector, peer: &Peer, same: transport::Channel, spare: &mut Option<Connection>) {
+    let kept = spare.take();
+    let apart = async {
+        tokio::time::sleep(CHECK_APART_AFTER).await;
+        match kept {
+            Some(kept) if health_check::reaches_replica((*kept.transport).clone()).await => Some(kept),
+            _ => connector.probe(&peer.replica).await,
+        }
+    };
+    tokio::select! {
+        biased;
+        true = health_check::reaches_replica(same) => {}
+        used = apart => *spare = used,
     }
 }
 
@@ -175,10 +254,12 @@ async fn leave_when_silent(
     peer: Arc<Peer>,
     transport: Weak<transport::Channel>,
 ) -> Option<()> {
+    let mut spare = None;
     loop {
         peer.silence.quiet().await;
         if connector.replicas.count() > 1 {
-            if peer.silence.is_silent(connector.probe(&peer.replica)).await {
+            let same = (*transport.upgrade()?).clone();
+            if peer.silence.is_silent(check_replica(&connector, &peer, same, &mut spare)).await {
                 break;
             }
             continue;

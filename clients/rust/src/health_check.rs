@@ -38,6 +38,12 @@ where
     }
 }
 
+/// Whether a replica answers a health check, if only with an error. A closed connection or a proxy alone does not.
+pub(crate) async fn reaches_replica(channel: transport::Channel) -> bool {
+    let answer = check(channel, "", Default::default()).await.map_err(|status| status.code());
+    matches!(answer, Ok(_) | Err(Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied))
+}
+
 /// Returns at any answer to a health check, even an error.
 pub(crate) async fn answered(channel: transport::Channel) {
     // tonic reports the timeout of an endpoint as CANCELLED.

@@ -1,5 +1,6 @@
 //! The replicas of a client, and the order in which it tries them.
 
+use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -38,6 +39,8 @@ impl fmt::Display for Replica {
 pub(crate) struct Replicas {
     names: Vec<String>,
     lookup: Lookup,
+    /// Gives the addresses of one name their order.
+    seed: RandomState,
     state: Mutex<State>,
 }
 
@@ -51,7 +54,7 @@ struct State {
 impl Replicas {
     pub(crate) fn new(names: Vec<String>, lookup: Lookup) -> Arc<Self> {
         let state = Mutex::new(State { found: vec![Vec::new(); names.len()], failed: Vec::new() });
-        Arc::new(Replicas { names, lookup, state })
+        Arc::new(Replicas { names, lookup, seed: RandomState::new(), state })
     }
 
     /// The length of the list, or the number of IP addresses of the only name.
@@ -98,6 +101,11 @@ impl Replicas {
     async fn look_up(self: Arc<Self>, index: usize) -> Result<(), String> {
         let name = &self.names[index];
         let mut addresses = (self.lookup)(name.clone()).await.map_err(|error| format!("{name}: {error}"))?;
+        if let ([_], Some(first)) = (&self.names[..], addresses.first().copied()) {
+            // The clients of one name spread over its addresses, and each has the same order after each lookup. The
+            // family of the first address stays in front, because the system may know that the other has no route.
+            addresses.sort_by_key(|address| (address.is_ipv6() != first.is_ipv6(), self.seed.hash_one(address.ip())));
+        }
         addresses.dedup();
         let replicas = addresses.into_iter().map(|address| Replica { name: name.clone(), address });
         self.state().found[index] = replicas.collect();
@@ -106,5 +114,31 @@ impl Replicas {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::HashSet;
+
+    async fn first_of_each_client(names: &[&str]) -> HashSet<SocketAddr> {
+        let found = ["127.0.0.2:1", "127.0.0.3:1", "[::1]:1"].map(|it| it.parse().unwrap());
+        let lookup: Lookup = Arc::new(move |_| Box::pin(async move { Ok(found.to_vec()) }));
+        let mut firsts = HashSet::new();
+        for _ in 0..100 {
+            let replicas = Replicas::new(names.iter().map(|it| it.to_string()).collect(), lookup.clone());
+            for index in 0..names.len() {
+                replicas.clone().look_up(index).await.unwrap();
+            }
+            firsts.insert(replicas.in_order()[0].address);
+        }
+        firsts
+    }
+
+    #[tokio::test]
+    async fn only_the_clients_of_one_name_spread_over_the_addresses_of_its_first_family() {
+        assert_eq!(first_of_each_client(&["a:1"]).await.len(), 2);
+        assert_eq!(first_of_each_client(&["a:1", "b:1"]).await.len(), 1);
     }
 }

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use crate::access::Token;
 use crate::error::{Error, Outcome, ServiceError};
-use crate::failover::Failover;
+use crate::failover::{CALLS_MAX, Failover};
 use crate::trouble::TroubleReporter;
 
 /// How often, and for how long, an `UNAVAILABLE` call is repeated with the same request id.
@@ -38,6 +38,9 @@ impl Default for RetryPolicy {
 const BEFORE_REQUEST_ID: [Code; 4] =
     [Code::Unavailable, Code::Unauthenticated, Code::PermissionDenied, Code::ResourceExhausted];
 
+/// The longest time over which the watches and loops of a lost replica spread their return.
+const SPREAD_MAX: Duration = Duration::from_secs(1);
+
 /// Counts the attempts of one call, and remembers whether one of them may have committed.
 pub(crate) struct Retry {
     policy: RetryPolicy,
@@ -50,6 +53,8 @@ pub(crate) struct Retry {
     has_new_token: bool,
     /// With its count at the start of the call, or at the last failure.
     failover: Option<(Arc<Failover>, u64)>,
+    /// How many calls were open on the first connection when this one began.
+    calls_ahead: usize,
     /// Set once an endless watch has begun.
     reporter: Option<Box<TroubleReporter>>,
 }
@@ -64,6 +69,7 @@ impl Retry {
             token: None,
             has_new_token: false,
             failover: None,
+            calls_ahead: 0,
             reporter: None,
         }
     }
@@ -74,7 +80,7 @@ impl Retry {
 
     pub(crate) fn failing_over(self, failover: Arc<Failover>) -> Self {
         let count = failover.count();
-        Retry { failover: Some((failover, count)), ..self }
+        Retry { calls_ahead: failover.open_calls(), failover: Some((failover, count)), ..self }
     }
 
     /// A deadline does not end a stream of content, but it limits the repeats.
@@ -86,7 +92,7 @@ impl Retry {
     /// Returns the time of the next attempt when the call may be repeated, or else the error to report.
     pub(crate) fn next(&mut self, failure: Error, end: Option<Instant>) -> Result<Instant, Error> {
         let is_repeated = self.repeats(&failure);
-        let error = match self.settle(failure) {
+        let error = match self.settle(self.explained(failure)) {
             Error::Service(error)
                 if error.code == Code::Unauthenticated && self.token.is_some() && !self.has_new_token =>
             {
@@ -108,6 +114,7 @@ impl Retry {
         } else {
             self.backoff(random_fraction()).max(error.retry_after.unwrap_or_default())
         };
+        let pause = if self.reporter.is_some() { pause.saturating_add(self.spread(&error)) } else { pause };
         let now = Instant::now();
         let failed_at = *self.failed_at.get_or_insert(now);
         let in_time =
@@ -184,6 +191,31 @@ impl Retry {
     /// The outcome when the caller cancels the call between two attempts.
     pub(crate) fn outcome_between(&self) -> Outcome {
         if self.unknown.is_some() { Outcome::Unknown } else { Outcome::NotCommitted }
+    }
+
+    /// The random time that a watch or loop adds to its pause. All those of a replica fail at the same moment, and
+    /// would arrive together at the next one. The reason UNAUTHENTICATED marks the routine end of a single watch.
+    pub(crate) fn spread(&self, error: &ServiceError) -> Duration {
+        if self.attempts > 1 || error.code != Code::Unavailable || error.reason.as_deref() == Some("UNAUTHENTICATED") {
+            return Duration::ZERO;
+        }
+        SPREAD_MAX.min(self.policy.backoff_min.saturating_mul(10)).mul_f64(random_fraction())
+    }
+
+    /// hyper does not tell whether a call has waited for a stream, so the error names that as a possible cause.
+    fn explained(&self, mut failure: Error) -> Error {
+        if let Error::Service(error) = &mut failure
+            && error.code == Code::DeadlineExceeded
+            && error.reason.is_none()
+            && self.calls_ahead >= CALLS_MAX
+        {
+            error.message += &format!(
+                " The call may never have started: the client had {} others open on one connection, and a proxy may \
+                 allow no more. Make fewer calls at once, or raise the proxy's limit on streams.",
+                self.calls_ahead
+            );
+        }
+        failure
     }
 
     fn repeats(&self, error: &Error) -> bool {
@@ -276,6 +308,20 @@ mod tests {
         assert!(retry.next(error.into(), None).is_err());
         let end = Instant::now() + Duration::from_millis(1);
         assert!(retry.next(unavailable().into(), Some(end)).is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_watches_of_a_lost_replica_return_over_a_second() {
+        let longest = |is_endless| {
+            let pauses = (0..100).map(|_| {
+                let mut retry = Retry::new(RetryPolicy::default());
+                retry.persist(is_endless);
+                retry.next(unavailable().into(), None).unwrap() - Instant::now()
+            });
+            pauses.max().unwrap().as_millis()
+        };
+        assert!((500..=1_100).contains(&longest(true)));
+        assert!(longest(false) <= 100);
     }
 
     #[test]

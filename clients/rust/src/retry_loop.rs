@@ -55,7 +55,8 @@ impl RetryLoop {
         if !is_routine {
             self.reporter.failed(failure, is_urgent);
         }
-        let pause = self.pauses.pause(failure.retry_after.unwrap_or_default());
+        let delay = failure.retry_after.unwrap_or_default().saturating_add(self.pauses.spread(failure));
+        let pause = self.pauses.pause(delay);
         unless_cancelled(self.cancel.as_ref(), self.closed.run_until_cancelled(pause)).await;
         self.check_cancelled()
     }

@@ -35,6 +35,9 @@ experimental.registerResolver(SCHEME, AddressList);
 /** The addresses as one text for grpc-js. */
 export const targetOf = (addresses: readonly string[]): string => `${SCHEME}:${addresses.join(",")}`;
 
+/** Whether the caller has listed the addresses of this target, and so has given their order. */
+export const isList = (target: string): boolean => target.includes(",");
+
 function endpointOf(address: string): { host: string; port: number } {
   const { host, port } = experimental.splitHostPort(address)!;
   return { host, port: port! };

@@ -15,9 +15,9 @@ import {
 import * as grpc from "@grpc/grpc-js";
 import type { ClientOptions } from "./client-options.js";
 import type { AnyCall } from "./connection.js";
+import { ConnectionPool } from "./connection-pool.js";
 import { deferred } from "./deferred.js";
 import type { Endpoint } from "./endpoint.js";
-import { Failover } from "./failover.js";
 import { keepPingingAfterGoAway } from "./keepalive.js";
 import { OwnLocks } from "./own-locks.js";
 import { Retry, type RetryPolicy } from "./retry.js";
@@ -65,7 +65,7 @@ const NEVER_SENT =
 const OUTCOME_OPEN: ReadonlySet<string> = new Set<ReasonName>(["OUTCOME_UNKNOWN", "INTERNAL"]);
 
 /** Closes the connection of a client that the program has dropped. */
-const dropped = new FinalizationRegistry<Failover>((failover) => failover.close());
+const dropped = new FinalizationRegistry<ConnectionPool>((pool) => pool.close());
 
 /**
  * The connection to the service. Makes calls by the generated descriptors and turns their errors into SafefileError.
@@ -74,7 +74,7 @@ export class Channel {
   readonly idleMsMax: number;
   readonly locks: OwnLocks;
   readonly policy: RetryPolicy;
-  readonly #failover: Failover;
+  readonly #pool: ConnectionPool;
   readonly #given: ChannelOptions;
   readonly #token: Token | undefined;
   /** The options of every call, with the token if there is one. */
@@ -94,7 +94,7 @@ export class Channel {
     this.#token = token;
     this.#options = { interceptors: [...interceptors], ...(token && { credentials: token.credentials }) };
     keepPingingAfterGoAway("client");
-    this.#failover = new Failover(endpoint, {
+    this.#pool = new ConnectionPool(endpoint, {
       "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
       "grpc-node.flow_control_window": receiveBytes,
       "grpc.keepalive_time_ms": KEEPALIVE_MS,
@@ -117,16 +117,16 @@ export class Channel {
         : { "grpc.ssl_target_name_override": serverName, "grpc.default_authority": serverName }),
       ...channelOptions,
     });
-    dropped.register(this, this.#failover, this);
+    dropped.register(this, this.#pool, this);
   }
 
   close(): void {
     dropped.unregister(this);
     const error = closed(undefined);
-    this.#drained ??= this.#failover.drained();
+    this.#drained ??= this.#pool.drained();
     this.#closing.abort(error);
     for (const call of this.#lasting) call.call?.cancelWithStatus(error.code, error.message);
-    this.#failover.close();
+    this.#pool.close();
   }
 
   /**
@@ -162,15 +162,16 @@ export class Channel {
    * and grpc-js would then throw a plain Error.
    */
   #begin<O extends DescMessage, C extends AnyCall>(
-    output: O,
+    method: DescMethod & { readonly output: O },
     begin: (client: grpc.Client, decode: (bytes: Buffer) => MessageShape<O>) => C,
   ): C {
     if (this.isClosed) throw closed(undefined);
+    const failover = this.#pool.pick(pathOf(method));
     const decode = (bytes: Buffer): MessageShape<O> => {
-      this.#failover.heard(call);
-      return fromBinary(output, bytes);
+      failover.heard(call);
+      return fromBinary<O>(method.output, bytes);
     };
-    const call: C = this.#failover.call((client) => withoutStack(() => begin(client, decode)));
+    const call: C = failover.call((client) => withoutStack(() => begin(client, decode)));
     return call;
   }
 
@@ -180,7 +181,7 @@ export class Channel {
     call._write = (message, encoding, done) => {
       const startMs = performance.now();
       write(message, encoding, (error) => {
-        if (!error && performance.now() - startMs >= WAITED_MS) this.#failover.heard(call);
+        if (!error && performance.now() - startMs >= WAITED_MS) this.#pool.first.heard(call);
         done(error);
       });
     };
@@ -224,7 +225,7 @@ export class Channel {
 
   /** Creates the retry state for a call that runs its own retry loop. */
   retry(policy?: Partial<RetryPolicy>): Retry {
-    return new Retry(policy ? { ...this.policy, ...policy } : this.policy, this.#token, this.#failover, this.closing);
+    return new Retry(policy ? { ...this.policy, ...policy } : this.policy, this.#token, this.#pool.first, this.closing);
   }
 
   /** Lets `close` end this call. */
@@ -238,7 +239,7 @@ export class Channel {
     method: DescMethodServerStreaming<I, O>,
     request: MessageInitShape<I>,
   ): grpc.ClientReadableStream<MessageShape<O>> {
-    return this.#begin(method.output, (client, decode) =>
+    return this.#begin(method, (client, decode) =>
       client.makeServerStreamRequest(
         pathOf(method),
         (message: MessageShape<I>) => view(toBinary(method.input, message)),
@@ -258,7 +259,7 @@ export class Channel {
     encode: (frame: F) => Buffer,
   ): { readonly call: grpc.ClientWritableStream<F>; readonly response: Promise<MessageShape<O>> } {
     const { promise: response, resolve, reject } = deferred<MessageShape<O>>();
-    const call = this.#begin(method.output, (client, decode) =>
+    const call = this.#begin(method, (client, decode) =>
       client.makeClientStreamRequest(
         pathOf(method),
         encode,
@@ -283,7 +284,7 @@ export class Channel {
     method: DescMethodBiDiStreaming<I, O>,
     encode = (message: MessageShape<I>): Uint8Array => toBinary(method.input, message),
   ): grpc.ClientDuplexStream<MessageShape<I>, MessageShape<O>> {
-    const call = this.#begin(method.output, (client, decode) =>
+    const call = this.#begin(method, (client, decode) =>
       client.makeBidiStreamRequest(
         pathOf(method),
         (message: MessageShape<I>) => view(encode(message)),
@@ -300,7 +301,7 @@ export class Channel {
    * Fails over to another replica. For a stream that reported UNAVAILABLE inside a message, and not as its gRPC status.
    */
   leave(call: AnyCall): void {
-    this.#failover.leave(call);
+    this.#pool.leave(call);
   }
 
   /** Makes one attempt of a unary call. `endMs` is its deadline by `performance.now()`. */
@@ -320,7 +321,7 @@ export class Channel {
         return;
       }
       const leftMs = endMs - performance.now();
-      const call = this.#begin(method.output, (client, decode) =>
+      const call = this.#begin(method, (client, decode) =>
         client.makeUnaryRequest(
           pathOf(method),
           (request: MessageShape<I>) => view(toBinary(method.input, request)),

@@ -64,7 +64,7 @@ export interface ClientOptions {
 
 /** Buffer sizes of a connection. */
 export interface Windows {
-  /** How many bytes the server may send ahead of the reader. Default 1 MiB. Raise it for a distant server. */
+  /** How many bytes the server may send ahead of the reader. Default 4 MiB. Raise it for a distant server. */
   readonly receiveBytes?: number;
   /** The size of one chunk of an upload, at most 1 MiB. Default 256 KiB. */
   readonly chunkBytes?: number;

@@ -51,7 +51,7 @@ const DEADLINE_MS = 30_000;
 /** The default deadline of a move or a recursive remove. It is long, because a directory may have 250,000 entries. */
 const TREE_DEADLINE_MS = 3_600_000;
 const IDLE_MS_MAX = 60_000;
-const RECEIVE_BYTES = 1024 * 1024;
+const RECEIVE_BYTES = 4 * 1024 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 const CHUNK_BYTES_MAX = 1024 * 1024;
 const WHOLE_BYTES_MAX = 64 * 1024 * 1024;

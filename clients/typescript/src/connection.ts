@@ -18,8 +18,11 @@ export class Connection {
     subchannel.ref();
   }
 
-  /** Sends a health check on this very connection. Returns the function that ends it. */
-  check(host: string, onAnswer: () => void): () => void {
+  /**
+   * Sends a health check on this very connection. Returns the function that ends it. After a GOAWAY the connection
+   * takes no new call, while the replica finishes the old ones. `onRefused` tells that.
+   */
+  check(host: string, onAnswer: () => void, onRefused: () => void): () => void {
     let isEnded = false;
     const answer = (): void => void (isEnded || onAnswer());
     const ignore = (): void => undefined;
@@ -31,13 +34,17 @@ export class Connection {
       call.halfClose();
       call.startRead();
     } catch {
-      // After a GOAWAY the connection takes no new call, while the replica finishes the old ones. Keepalive guards these.
-      queueMicrotask(answer);
+      queueMicrotask(() => isEnded || onRefused());
     }
     return () => {
       isEnded = true;
       call?.cancelWithStatus(grpc.status.CANCELLED, "The health check has ended.");
     };
+  }
+
+  /** Gives later health checks a connection to this replica, after a GOAWAY. */
+  reopen(): void {
+    this.subchannel.startConnecting();
   }
 
   release(): void {

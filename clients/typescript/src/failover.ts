@@ -1,8 +1,8 @@
 import * as grpc from "@grpc/grpc-js";
-import { targetOf } from "./address-list.js";
+import { isList, targetOf } from "./address-list.js";
 import { type AnyCall, Connection, HEALTH_CHECK, type Subchannel } from "./connection.js";
 import type { Endpoint } from "./endpoint.js";
-import { balancerOptions, type ReplicaBalancer } from "./replica-balancer.js";
+import { type BalancerListener, balancerOptions, type ReplicaBalancer } from "./replica-balancer.js";
 import { isUnavailable } from "./safefile-error.js";
 import { SilenceDetector } from "./silence.js";
 
@@ -41,7 +41,7 @@ export class Failover {
   readonly #silence = new SilenceDetector({
     awaited: () => this.#awaited(),
     hasAlternative: (connection) => this.#hasAlternative(connection),
-    checkConnection: (connection, onAnswer) => connection.check(this.#authority, onAnswer),
+    checkConnection: (connection, onAnswer, onRefused) => connection.check(this.#authority, onAnswer, onRefused),
     checkReplica: ({ address }, onAnswer) => {
       const options = {
         "grpc.ssl_target_name_override": this.endpoint.host,
@@ -60,13 +60,20 @@ export class Failover {
   constructor(
     private readonly endpoint: Pick<Endpoint, "address" | "host" | "credentials">,
     private readonly options: grpc.ClientOptions,
+    /** Gives the addresses of one name their order. */
+    seed: string,
   ) {
-    const balancing = balancerOptions((balancer, subchannel) => this.#connected(balancer, subchannel));
+    const onConnected: BalancerListener = (balancer, subchannel) => this.#connected(balancer, subchannel);
+    const balancing = balancerOptions(onConnected, isList(endpoint.address) ? undefined : seed);
     this.#client = new grpc.Client(endpoint.address, endpoint.credentials, { ...options, ...balancing });
   }
 
   get replicas(): number {
     return this.#balancer?.replicas.length ?? 0;
+  }
+
+  get openCalls(): number {
+    return this.#calls.size + this.#waiting.size;
   }
 
   /** Begins a call at the current replica. The caller must report each sign of life by `heard`. */

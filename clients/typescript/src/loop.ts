@@ -1,6 +1,6 @@
 import { status as Code } from "@grpc/grpc-js";
 import { cancelled } from "./channel.js";
-import { backoffMsOf, isTransient, type RetryPolicy } from "./retry.js";
+import { backoffMsOf, isTransient, type RetryPolicy, spreadMsOf } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 import { pause } from "./signals.js";
 import type { TroubleReporter } from "./trouble.js";
@@ -34,8 +34,9 @@ export class Loop {
     if (isRoutine || (!this.isFailing && performance.now() - this.#recoveredMs >= RECOVERED_MS)) this.#failures = 0;
     this.isFailing = true;
     if (!isRoutine) this.reporter.failed(error, isUrgent);
+    const spreadMs = spreadMsOf(this.policy, error, this.#failures + 1);
     // The sum keeps the jitter when the server gives all callers the same delay.
-    await pause(backoffMsOf(this.policy, ++this.#failures) + (error.retryAfterMs ?? 0), this.signal);
+    await pause(backoffMsOf(this.policy, ++this.#failures) + (error.retryAfterMs ?? 0) + spreadMs, this.signal);
     this.throwIfCancelled();
   }
 

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { type ChannelOptions, connectivityState, experimental, Metadata } from "@grpc/grpc-js";
 import type { Subchannel } from "./connection.js";
 
@@ -8,16 +9,18 @@ const POLICY = "safefile_failover";
  * option in that comparison.
  */
 const LISTENER = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.safefile_listener`;
+const SEED = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.safefile_seed`;
 
 type Update = Parameters<experimental.LoadBalancer["updateAddressList"]>;
 
 /** Called when new calls go to another connection; with undefined while there is no connection. */
 export type BalancerListener = (balancer: ReplicaBalancer | undefined, subchannel: Subchannel | undefined) => void;
 
-/** The options of a channel that uses `ReplicaBalancer`. */
-export const balancerOptions = (listener: BalancerListener): ChannelOptions => ({
+/** The options of a channel that uses `ReplicaBalancer`. Without a seed, the addresses keep their order. */
+export const balancerOptions = (listener: BalancerListener, seed: string | undefined): ChannelOptions => ({
   "grpc.service_config": JSON.stringify({ loadBalancingConfig: [{ [POLICY]: {} }] }),
   [LISTENER]: listener,
+  [SEED]: seed,
 });
 
 let generations = 0;
@@ -69,7 +72,9 @@ export class ReplicaBalancer implements experimental.LoadBalancer {
     if (found.ok) this.#known = found.value.map(addressOf);
     const rank = (endpoint: experimental.Endpoint) => this.#failed.indexOf(addressOf(endpoint));
     return this.#child.updateAddressList(
-      found.ok ? experimental.statusOrFromValue([...found.value].sort((a, b) => rank(a) - rank(b))) : found,
+      found.ok
+        ? experimental.statusOrFromValue(shuffled(found.value, options[SEED]).sort((a, b) => rank(a) - rank(b)))
+        : found,
       experimental.parseLoadBalancingConfig({ pick_first: {} }),
       // An option that changes with each failover forces new connections. Otherwise `pick_first` would find the open
       // connection to the failed replica, and prefer it.
@@ -116,6 +121,19 @@ export class ReplicaBalancer implements experimental.LoadBalancer {
 
 const addressOf = ({ addresses }: experimental.Endpoint): string =>
   experimental.subchannelAddressToString(addresses[0]!);
+
+/**
+ * Spreads the clients of one name over its addresses. One seed gives the same order after each lookup. The family of
+ * the first address stays in front, because the system may know that the other one has no route.
+ */
+function shuffled(found: readonly experimental.Endpoint[], seed: string | undefined): experimental.Endpoint[] {
+  if (seed === undefined || found.length < 2) return [...found];
+  const isIPv6 = (endpoint: experimental.Endpoint) => addressOf(endpoint).startsWith("[");
+  const keyOf = (endpoint: experimental.Endpoint) =>
+    Number(isIPv6(endpoint) !== isIPv6(found[0]!)) * 2 ** 32 +
+    createHash("sha256").update(seed).update(addressOf(endpoint)).digest().readUInt32BE();
+  return [...found].sort((a, b) => keyOf(a) - keyOf(b));
+}
 
 class BalancerConfig implements experimental.TypedLoadBalancingConfig {
   static createFromJson = () => new BalancerConfig();

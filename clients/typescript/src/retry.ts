@@ -1,4 +1,5 @@
 import { status as Code } from "@grpc/grpc-js";
+import { CALLS_MAX } from "./connection-pool.js";
 import type { Failover } from "./failover.js";
 import { SafefileError } from "./safefile-error.js";
 import { pause } from "./signals.js";
@@ -50,6 +51,23 @@ export const isTransient = ({ code, reason }: SafefileError): boolean =>
 export const backoffMsOf = (policy: RetryPolicy, failures: number, random = Math.random()): number =>
   Math.min(policy.backoffMsMax, policy.backoffMsMin * 2 ** Math.min(failures - 1, 64)) * (1 - random / 2);
 
+/** The longest time over which the watches and loops of a lost replica spread their return. */
+const SPREAD_MS_MAX = 1_000;
+
+/**
+ * The random time that a watch or loop adds to its pause. All those of a replica fail at the same moment, and would
+ * arrive together at the next one. The reason UNAUTHENTICATED marks the routine end of a single watch.
+ */
+export function spreadMsOf(
+  policy: RetryPolicy,
+  error: SafefileError,
+  failures: number,
+  random = Math.random(),
+): number {
+  const isSpread = failures === 1 && error.code === Code.UNAVAILABLE && error.reason !== "UNAUTHENTICATED";
+  return isSpread ? Math.min(SPREAD_MS_MAX, 10 * policy.backoffMsMin) * random : 0;
+}
+
 /**
  * The status codes that the service may return before it has looked up the request id. They say nothing about whether
  * an earlier attempt with that id has committed.
@@ -78,22 +96,25 @@ export class Retry {
   #isEndless = false;
   /** How many failovers there had been when the last attempt began. */
   #failovers: number;
+  /** How many calls were open on the first connection then. */
+  #callsAhead: number;
 
   constructor(
     policy: RetryPolicy,
-    private readonly token?: Token,
-    private readonly failover: Pick<Failover, "count" | "replicas"> = { count: 0, replicas: 1 },
+    private readonly token: Token | undefined,
+    private readonly failover: Pick<Failover, "count" | "replicas" | "openCalls">,
     /** Ends a pause early. The next attempt then finds the client closed. */
     private readonly closing?: AbortSignal,
     private readonly random: () => number = Math.random,
   ) {
     this.#policy = policy;
     this.#failovers = failover.count;
+    this.#callsAhead = failover.openCalls;
   }
 
   /** Returns after a pause when the call may be repeated. Otherwise throws the error to report to the caller. */
   async after(failure: unknown, signal: AbortSignal | undefined, deadlineMs = Number.POSITIVE_INFINITY): Promise<void> {
-    const error = this.#settle(failure);
+    const error = this.#settle(this.#explain(failure));
     if (this.#renewsToken(error, signal)) return;
     if (!(error instanceof SafefileError) || !this.#repeats(error)) throw error;
     throwIfCancelled(error, signal);
@@ -101,7 +122,8 @@ export class Retry {
     // move to the end of the list, so each failover reaches a new one until all have been tried.
     const isUntried = this.failover.count > this.#failovers && this.#attempts < this.failover.replicas;
     const backoffMs = backoffMsOf(this.#policy, this.#attempts, this.random());
-    const pauseMs = isUntried ? 0 : Math.max(backoffMs, error.retryAfterMs ?? 0);
+    const spreadMs = this.#isEndless ? spreadMsOf(this.#policy, error, this.#attempts, this.random()) : 0;
+    const pauseMs = spreadMs + (isUntried ? 0 : Math.max(backoffMs, error.retryAfterMs ?? 0));
     const nowMs = performance.now();
     this.#failedMs ??= nowMs;
     const resumeMs = nowMs + pauseMs;
@@ -112,6 +134,7 @@ export class Retry {
     await pause(pauseMs, signal, this.closing);
     throwIfCancelled(error, signal);
     this.#failovers = this.failover.count;
+    this.#callsAhead = this.failover.openCalls;
   }
 
   /**
@@ -148,6 +171,14 @@ export class Retry {
   /** Suspends both limits until this `performance.now()`, except for a policy of one attempt. */
   persistUntil(endMs: number): void {
     if (this.#policy.attemptsMax > 1) this.#persistsUntilMs = endMs;
+  }
+
+  /** gRPC does not tell whether a call has waited for a stream, so the error names that as a possible cause. */
+  #explain(failure: unknown): unknown {
+    if (!(failure instanceof SafefileError) || this.#callsAhead < CALLS_MAX) return failure;
+    if (failure.code !== Code.DEADLINE_EXCEEDED || failure.reason !== undefined) return failure;
+    const message = `${failure.message} The call may never have started: the client had ${this.#callsAhead} others open on one connection, and a proxy may allow no more. Make fewer calls at once, or raise the proxy's limit on streams.`;
+    return new SafefileError(failure.code, message, { ...failure, cause: failure.cause });
   }
 
   /** Whether to retry at once with a new token. That happens only once, and only if the service rejected the token. */

@@ -6,6 +6,8 @@ import type { Connection } from "./connection.js";
  */
 const TICK_MS = 250;
 const CHECK_AFTER_TICKS = 2_000 / TICK_MS;
+/** With several addresses: how long the check on the connection itself may take before a new connection gets one. */
+const APART_TICKS = 500 / TICK_MS;
 /** How long a health check may go unanswered. */
 const PATIENCE_TICKS = 3_000 / TICK_MS;
 const PATIENCE_TICKS_MAX = 16 * PATIENCE_TICKS;
@@ -27,7 +29,7 @@ export interface SilenceDependencies {
   /** On a new connection to the same replica. */
   readonly checkReplica: Check;
   /** On the connection itself. */
-  readonly checkConnection: Check;
+  checkConnection(connection: Connection, onAnswer: () => void, onRefused: () => void): () => void;
   /** On a new connection to the client's one address, which may lead to another replica. */
   readonly checkAddress: Check;
   onSilent(connection: Connection, silentMs: number): void;
@@ -42,7 +44,7 @@ interface Quiet {
   /** When a new connection to the one address answered. */
   answeredTick?: number;
   endCheck?: () => void;
-  endAddressCheck?: () => void;
+  endNewCheck?: () => void;
 }
 
 /**
@@ -78,7 +80,7 @@ export class SilenceDetector {
     const quiet = this.#quiet.get(connection);
     this.#quiet.delete(connection);
     quiet?.endCheck?.();
-    quiet?.endAddressCheck?.();
+    quiet?.endNewCheck?.();
   }
 
   stop(): void {
@@ -88,17 +90,25 @@ export class SilenceDetector {
   }
 
   #tick(): void {
-    const { checkConnection, checkReplica } = this.dependencies;
     const awaited = this.dependencies.awaited();
     for (const connection of awaited) if (connection) this.expect(connection);
     for (const [connection, quiet] of this.#quiet) {
       const checkedTicks = ++quiet.ticks - CHECK_AFTER_TICKS;
-      if (checkedTicks === 0)
-        quiet.endCheck = (quiet.isAlone ? checkConnection : checkReplica)(connection, () => this.heard(connection));
+      if (checkedTicks === 0) this.#check(connection, quiet);
       else if (checkedTicks > 0 && quiet.isAlone) this.#compare(connection, quiet, checkedTicks);
+      else if (checkedTicks === APART_TICKS)
+        quiet.endNewCheck = this.dependencies.checkReplica(connection, () => this.heard(connection));
       else if (checkedTicks >= PATIENCE_TICKS) this.#giveUp(connection, quiet);
     }
     if (awaited.length === 0 && this.#quiet.size === 0) this.stop();
+  }
+
+  /** A healthy replica answers this check, so an idle client opens no connections. */
+  #check(connection: Connection, quiet: Quiet): void {
+    const onAnswer = () => this.heard(connection);
+    // A new connection to the one address may lead elsewhere, so only keepalive guards the calls after a GOAWAY.
+    const onRefused = quiet.isAlone ? onAnswer : () => connection.reopen();
+    quiet.endCheck = this.dependencies.checkConnection(connection, onAnswer, onRefused);
   }
 
   /** Compares a connection whose check is unanswered with new connections to the same address. */
@@ -113,8 +123,8 @@ export class SilenceDetector {
       // No call waits any more, and the checks would keep the process alive.
       this.heard(connection);
     } else if (checkedTicks % RENEW_TICKS === 1) {
-      quiet.endAddressCheck?.();
-      quiet.endAddressCheck = this.dependencies.checkAddress(connection, () => {
+      quiet.endNewCheck?.();
+      quiet.endNewCheck = this.dependencies.checkAddress(connection, () => {
         quiet.answeredTick = quiet.ticks;
       });
     }

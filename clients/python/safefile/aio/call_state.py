@@ -60,7 +60,7 @@ class CallState:
         def start() -> None:
             context.run(self._start, method, request, options)
 
-        self.route = Route(lambda: soon(loop, start), lambda error: soon(loop, lambda: self.abort(error)))
+        self.route = Route(method.name, lambda: soon(loop, start), lambda error: soon(loop, lambda: self.abort(error)))
         if failover.begin(self.route):
             start()
         elif timeout is not None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Sequence
-from typing import Any, Literal, Self
+from typing import Any, Self
 
 import grpc
 import grpc.aio
@@ -22,6 +22,7 @@ from safefile.health import CHECK_METHOD
 from safefile.method import Method, Methods
 from safefile.replicas import Endpoint, Replicas
 from safefile.settings import Settings
+from safefile.silence import Progress
 
 
 class Channel(Methods, grpc.aio.Channel):
@@ -101,10 +102,12 @@ class _Check:
     def __init__(self, loop: asyncio.AbstractEventLoop, channel: Any) -> None:
         self._loop = loop
         self._call: Any = None
-        self._found: Literal["answered", "waiting", "paused"] = "paused"
+        self._asking: asyncio.Task[None] | None = None
+        self._result: Progress = "waiting"
+        self._found: Progress = "paused"
         soon(loop, lambda: self._send(channel))
 
-    def poll(self) -> Literal["answered", "waiting", "paused"]:
+    def poll(self) -> Progress:
         found, self._found = self._found, "paused"
         soon(self._loop, self._look)
         return found
@@ -120,8 +123,12 @@ class _Check:
             method._interceptors = []
             self._call = method(b"")
             calls_of(channel).add(self._call)
-            self._call.add_done_callback(lambda _: self._look())
+            self._asking = self._loop.create_task(self._await_code())
+        self._look()
+
+    async def _await_code(self) -> None:
+        self._result = "refused" if await self._call.code() is grpc.StatusCode.UNAVAILABLE else "answered"
         self._look()
 
     def _look(self) -> None:
-        self._found = "answered" if self._call is None or self._call.done() else "waiting"
+        self._found = "refused" if self._call is None else self._result

@@ -19,7 +19,8 @@ use crate::replicas::Lookup;
 use crate::script::Script;
 use crate::{Client, v1};
 
-/// The addresses of the client's name. While there is none, a lookup never answers.
+/// The addresses of the client's name. While there is none, a lookup never answers. Addresses that differ
+/// only in their port keep their order.
 type Dns = Arc<Mutex<Vec<SocketAddr>>>;
 
 pub(super) fn client_of(addresses: &[SocketAddr]) -> (Client, Dns) {
@@ -36,11 +37,11 @@ pub(super) fn client_of(addresses: &[SocketAddr]) -> (Client, Dns) {
 }
 
 pub(super) async fn healthy() -> Script {
-    Script::at("127.0.0.2:0", |_| Ok(Vec::new())).await
+    Script::new(|_| Ok(Vec::new())).await
 }
 
 pub(super) async fn unavailable() -> Script {
-    Script::at("127.0.0.3:0", |_| Err(Code::Unavailable)).await
+    Script::new(|_| Err(Code::Unavailable)).await
 }
 
 /// A call by a generated stub, which is not repeated.

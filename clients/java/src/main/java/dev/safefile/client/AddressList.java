@@ -15,8 +15,10 @@ import java.net.UnknownHostException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
+import java.util.SplittableRandom;
 
 /**
  * Makes several host:port one target for gRPC: `safefile:///10.0.0.1:7420,10.0.0.2:7420`.
@@ -30,6 +32,8 @@ final class AddressList extends NameResolverProvider {
     private static final int PORT_MAX = 65_535;
 
     static final NameResolver.Args.Key<Lookup> LOOKUP = NameResolver.Args.Key.create("safefile-lookup");
+    /** Gives the addresses of one name their order. Without it they keep that of the lookup. */
+    static final NameResolver.Args.Key<Long> SEED = NameResolver.Args.Key.create("safefile-seed");
 
     /** Finds the IP addresses of a host. A test replaces DNS by it. */
     interface Lookup {
@@ -150,6 +154,19 @@ final class AddressList extends NameResolverProvider {
         @Override
         public void shutdown() {}
 
+        /**
+         * Spreads the clients of one name over its addresses. One seed gives the same order after each lookup. The
+         * family of the first address stays in front, because the system may know that the other one has no route.
+         */
+        private List<InetAddress> shuffled(InetAddress[] found) {
+            Long seed = args.getArg(SEED);
+            if (seed == null || addresses.size() > 1) return List.of(found);
+            Comparator<InetAddress> byFamily = Comparator.comparing(host -> host.getClass() != found[0].getClass());
+            return Arrays.stream(found)
+                    .sorted(byFamily.thenComparingLong(host -> new SplittableRandom(seed + host.hashCode()).nextLong()))
+                    .toList();
+        }
+
         /** One unknown name does not prevent the use of the others. */
         private StatusOr<List<EquivalentAddressGroup>> look() {
             List<EquivalentAddressGroup> groups = new ArrayList<>();
@@ -161,7 +178,7 @@ final class AddressList extends NameResolverProvider {
                             ? args.getProxyDetector().proxyFor(named)
                             : null;
                     if (proxy != null) return StatusOr.fromValue(List.of(new EquivalentAddressGroup(proxy)));
-                    for (InetAddress host : args.getArg(LOOKUP).addressesOf(named.getHostString())) {
+                    for (InetAddress host : shuffled(args.getArg(LOOKUP).addressesOf(named.getHostString()))) {
                         groups.add(new EquivalentAddressGroup(new InetSocketAddress(host, named.getPort())));
                     }
                 } catch (IOException unknown) {

@@ -29,7 +29,7 @@ public final class ClientOptions {
     Duration idle = Duration.ofSeconds(60);
     String volume = "";
     RetryPolicy retry = RetryPolicy.DEFAULT;
-    int receiveBytes = 1024 * 1024;
+    int receiveBytes = 4 * 1024 * 1024;
     int chunkBytes = 256 * 1024;
     Clock clock = new Clock();
     AddressList.Lookup lookup = InetAddress::getAllByName;
@@ -138,7 +138,7 @@ public final class ClientOptions {
     }
 
     /**
-     * How many bytes of a stream the server may send ahead of the reader. Default 1 MiB; HTTP/2's own 64 KiB is slower.
+     * How many bytes of a stream the server may send ahead of the reader. Default 4 MiB; HTTP/2's own 64 KiB is slower.
      */
     public ClientOptions receiveBytes(int bytes) {
         receiveBytes = bytes;

@@ -17,12 +17,15 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /**
@@ -43,6 +46,8 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
     private final SilenceDetector<Peer> silence;
     private final Function<EquivalentAddressGroup, ManagedChannel> connect;
     private final Supplier<ManagedChannel> connectByName;
+    /** The channels of earlier health checks. After a GOAWAY or a failover, each check needs one. */
+    private final Map<EquivalentAddressGroup, ManagedChannel> spares = new ConcurrentHashMap<>();
     /** The most recent failure is last. */
     private final List<EquivalentAddressGroup> failed = new ArrayList<>();
 
@@ -91,6 +96,10 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
         balancer = by;
         replicas = found.stream().distinct().toList();
         failed.retainAll(replicas);
+        for (EquivalentAddressGroup address : spares.keySet()) {
+            ManagedChannel gone = replicas.contains(address) ? null : spares.remove(address);
+            if (gone != null) gone.shutdownNow();
+        }
     }
 
     /** The order in which to connect: the present replica first, and the failed ones last. */
@@ -144,10 +153,26 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
 
     @Override
     public Runnable check(Peer replica, Runnable onAnswer) {
-        if (isOnly(replica)) return HealthCheck.probe(replica.channel(), status -> true, onAnswer);
-        ManagedChannel channel = connect.apply(replica.address());
-        HealthCheck.probe(channel, HealthCheck::showsLife, onAnswer);
-        return channel::shutdownNow;
+        // After a GOAWAY the connection takes no check. At the only address, keepalive then guards its calls.
+        return HealthCheck.probe(
+                replica.channel(), isOnly(replica) ? any -> true : HealthCheck::isFromReplica, onAnswer);
+    }
+
+    @Override
+    public Runnable checkApart(Peer replica, Runnable onAnswer) {
+        EquivalentAddressGroup address = replica.address();
+        ManagedChannel channel = Objects.requireNonNullElseGet(spares.remove(address), () -> connect.apply(address));
+        AtomicBoolean works = new AtomicBoolean();
+        Predicate<Status> counts = status -> {
+            works.set(HealthCheck.isFromReplica(status));
+            return HealthCheck.showsLife(status);
+        };
+        HealthCheck.probe(channel, counts, onAnswer);
+        return () -> {
+            if (!works.get() || spares.putIfAbsent(address, channel) != null || closed.isCancelled()) {
+                channel.shutdownNow();
+            }
+        };
     }
 
     @Override
@@ -170,6 +195,7 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
     void close() {
         closed.cancel(null);
         silence.stop();
+        spares.values().forEach(ManagedChannel::shutdownNow);
         for (OpenCall<?, ?> call : calls) {
             if (call.endsAtClose) call.abandon(Status.CANCELLED.withDescription("The client was closed."));
         }

@@ -39,7 +39,7 @@ final class Loop {
         if (isRoutine || (!isFailing && recovery.leftNanos() == 0)) pauses.reset();
         isFailing = true;
         if (!isRoutine) reporter.failed(failure, isUrgent);
-        pauses.pauseAfter(failure, failure.retryAfter().orElse(Duration.ZERO));
+        pauses.pauseAfter(failure, failure.retryAfter().orElse(Duration.ZERO).plus(pauses.spread(failure)));
     }
 
     void recovered() {

@@ -1,5 +1,6 @@
 package dev.safefile.client;
 
+import dev.safefile.v1.ErrorReason;
 import io.grpc.Context;
 import io.grpc.Status;
 import java.time.Duration;
@@ -9,6 +10,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
+import java.util.function.IntSupplier;
 
 /** Counts the attempts of one call, and remembers whether one of them may have committed. */
 final class Retry {
@@ -18,6 +20,9 @@ final class Retry {
             Status.Code.UNAUTHENTICATED,
             Status.Code.PERMISSION_DENIED,
             Status.Code.RESOURCE_EXHAUSTED);
+
+    /** The longest time over which the watches and loops of a lost replica spread their return. */
+    private static final Duration SPREAD_MAX = Duration.ofSeconds(1);
 
     private RetryPolicy policy;
     private final DoubleSupplier random;
@@ -37,6 +42,10 @@ final class Retry {
     /** How many failovers there had been when the last attempt began. */
     private long failovers;
 
+    private IntSupplier openCalls = () -> 0;
+    /** How many calls were open on the first connection when the last attempt began. */
+    private int callsAhead;
+
     /** `reconnect` is called before a pause, so that the connection is tried again before the next attempt. */
     Retry(RetryPolicy policy, Runnable reconnect) {
         this(policy, reconnect, () -> ThreadLocalRandom.current().nextDouble());
@@ -48,8 +57,10 @@ final class Retry {
         this.random = random;
     }
 
-    /** Leaves out the pause after a failover to a replica that the call has not tried. */
-    Retry following(Failover source) {
+    /** Leaves out the pause after a failover to a replica that the call has not tried. `calls` counts its open ones. */
+    Retry following(Failover source, IntSupplier calls) {
+        openCalls = calls;
+        callsAhead = calls.getAsInt();
         failover = source;
         failovers = source.count();
         return this;
@@ -93,7 +104,7 @@ final class Retry {
 
     /** Returns after a pause when the call may be repeated. Otherwise throws the error to report to the caller. */
     void after(SafefileException failure, Deadline deadline) {
-        SafefileException error = settle(failure);
+        SafefileException error = settle(explained(failure));
         if (error.code() == Status.Code.UNAUTHENTICATED && renewsToken && !hasNewToken) {
             hasNewToken = true;
             onRefused.run();
@@ -108,6 +119,7 @@ final class Retry {
                 : Math.max(
                         backoffNanos(),
                         error.retryAfter().map(Duration::toNanos).orElse(0L));
+        if (endless) pauseNanos += spread(error).toNanos();
         long nowNanos = System.nanoTime();
         if (failedNanos == null) failedNanos = nowNanos;
         boolean tooLong = !endless
@@ -122,6 +134,29 @@ final class Retry {
         reconnect.run();
         pause(pauseNanos, error);
         if (failover != null) failovers = failover.count();
+        callsAhead = openCalls.getAsInt();
+    }
+
+    /**
+     * The random time that a watch or loop adds to its pause. All those of a replica fail at the same moment, and would
+     * arrive together at the next one. The reason UNAUTHENTICATED marks the routine end of a single watch.
+     */
+    Duration spread(SafefileException error) {
+        boolean isLost = error.code() == Status.Code.UNAVAILABLE && !error.is(ErrorReason.ERROR_REASON_UNAUTHENTICATED);
+        if (attempts > 1 || !isLost) return Duration.ZERO;
+        double nanosMax =
+                Math.min(SPREAD_MAX.toNanos(), 10.0 * policy.backoffMin().toNanos());
+        return Duration.ofNanos((long) (nanosMax * random.getAsDouble()));
+    }
+
+    /** gRPC does not tell whether a call has waited for a stream, so the error names that as a possible cause. */
+    private SafefileException explained(SafefileException failure) {
+        boolean isUnanswered = failure.code() == Status.Code.DEADLINE_EXCEEDED && !Failures.isAnswer(failure);
+        if (!isUnanswered || callsAhead < ConnectionPool.CALLS_MAX) return failure;
+        String cause = "The call may never have started: the client had " + callsAhead + " others open on one"
+                + " connection, and a proxy may allow no more. Make fewer calls at once, or raise the proxy's limit on"
+                + " streams.";
+        return failure.adding(cause, Map.of());
     }
 
     /**

@@ -31,6 +31,9 @@ final class SilenceDetector<R> {
     /** After this time, the checks go on only while a call is open. */
     private static final int UNUSED_MS_MAX = 60_000;
 
+    /** With several addresses: how long the check on the connection itself may take before another one gets a check. */
+    private static final int APART_MS = 500;
+
     private static final int CHECK_AFTER_MS = 2_000;
     private static final int TICK_MS = 250;
 
@@ -47,8 +50,11 @@ final class SilenceDetector<R> {
         /** Starts a health check on a new connection to the only address. Returns the function that ends it. */
         Runnable checkAnew(Runnable onAnswer);
 
-        /** Starts a health check, at the only address on the same connection. Returns the function that ends it. */
+        /** Starts a health check on the same connection. Returns the function that ends it. */
         Runnable check(R replica, Runnable onAnswer);
+
+        /** Starts a health check on another connection to one of several replicas. Returns the function that ends it. */
+        Runnable checkApart(R replica, Runnable onAnswer);
 
         void onSilent(R replica);
     }
@@ -116,6 +122,9 @@ final class SilenceDetector<R> {
             if (period.isOnly && raisedUntil.leftNanos() > 0) period.patienceMs = raisedPatienceMs;
             period.ended.thenRun(replicas.check(replica, () -> end(replica, period)));
             period.ended.thenRun(() -> period.endCheckAnew.run());
+        }
+        if (checkedMs == APART_MS && !period.isOnly) {
+            period.ended.thenRun(replicas.checkApart(replica, () -> end(replica, period)));
         }
         if (period.isAnsweredAnew) period.lagMs += TICK_MS;
         else if (checkedMs > UNUSED_MS_MAX && !replicas.hasOpenCalls()) end(replica, period);

@@ -108,6 +108,20 @@ class FailoverTest {
     }
 
     @Test
+    void theClientsOfOneNameSpread() {
+        Set<Long> used = ConcurrentHashMap.newKeySet();
+        for (int count = 0; count < 100 && used.size() < replicas.length; count++) {
+            try (SafefileClient other = SafefileClient.of(options -> {
+                options.addresses(List.of("replicas.test:" + port));
+                options.lookup = name -> new InetAddress[] {host(0), host(1), host(2)};
+            })) {
+                used.add(other.write("a", new byte[1]).getRevision().getRevision());
+            }
+        }
+        assertEquals(replicas.length, used.size());
+    }
+
+    @Test
     void generatedStubsFailOver() {
         refusing.add(write());
         var stub = FileOpsServiceGrpc.newBlockingStub(client.channel());

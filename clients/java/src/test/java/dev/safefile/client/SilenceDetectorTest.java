@@ -16,6 +16,7 @@ class SilenceDetectorTest implements SilenceDetector.Replicas<String> {
     private Runnable answer;
     private Runnable answerAnew;
     private boolean isOnly;
+    private int checksApart;
 
     @Override
     public boolean isOnly(String replica) {
@@ -46,6 +47,12 @@ class SilenceDetectorTest implements SilenceDetector.Replicas<String> {
     }
 
     @Override
+    public Runnable checkApart(String replica, Runnable onAnswer) {
+        checksApart++;
+        return () -> {};
+    }
+
+    @Override
     public void onSilent(String replica) {
         events.add("silent");
     }
@@ -69,6 +76,17 @@ class SilenceDetectorTest implements SilenceDetector.Replicas<String> {
         assertEquals(List.of("check"), events);
         tick(1);
         assertEquals(List.of("check", "end", "silent"), events);
+    }
+
+    @Test
+    void onlyAnUnansweredCheckNeedsAnotherConnection() throws Exception {
+        detector.start();
+        tick(9);
+        answer.run();
+        tick(9);
+        assertEquals(0, checksApart);
+        tick(1);
+        assertEquals(1, checksApart);
     }
 
     @Test
