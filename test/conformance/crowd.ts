@@ -24,33 +24,52 @@ const LEFT_MS_MAX = 15_000;
 const SHARED_THREADS_MAX = 20;
 const STREAMED = { fill: { size: 3_000_000, seed: 3 } };
 
+/** A proxy between the client and the replicas. */
+export interface Front {
+  readonly replicaSettings: object;
+  /** The arguments with which the client is opened, besides its address. */
+  readonly credentials: object;
+  /** Returns the address of the proxy. */
+  start(replicas: readonly string[]): Promise<string>;
+}
+
+const portOf = (address: string): number => Number(address.split(":").at(-1));
+
 export async function runCrowd(
   cleanup: Cleanup,
   command: readonly string[],
   cwd: string,
   tasks = TASKS,
+  front?: Front,
 ): Promise<void> {
   const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
-  const start = () => startReplica({ cleanup, volume, redis: [redis.url] });
+  const start = () => startReplica({ cleanup, volume, redis: [redis.url], config: { ...front?.replicaSettings } });
   const replicas = [await start(), await start()];
   // Relays of bytes, so that the client meets the replicas' own limits of HTTP/2.
-  const relays = replicas.map((_, at) => new Relay(() => Number(replicas[at]!.address.split(":").at(-1))));
-  for (const relay of relays) cleanup.defer(() => relay.stop());
-  const addresses = await Promise.all(relays.map(async (relay) => `127.0.0.1:${await relay.start()}`));
+  const relays = replicas.map((_, at) => new Relay(() => portOf(replicas[at]!.address)));
+  const listen = (relay: Relay) => {
+    cleanup.defer(() => relay.stop());
+    return relay.start().then((port) => `127.0.0.1:${port}`);
+  };
+  const direct = await Promise.all(relays.map(listen));
+  const proxy = await front?.start(direct);
+  // A proxy keeps its own connections to the replicas, so a further relay shows those of the client.
+  const nearest = proxy ? [new Relay(() => portOf(proxy))] : relays;
+  const opening = { addresses: proxy ? await Promise.all(nearest.map(listen)) : direct, ...front?.credentials };
   const driver = new Driver(command, cwd, cleanup);
   const tell = (verb: string, args = {}) => driver.tell({ verb, client: "crowd", args });
   const must = async (verb: string, args = {}) => valueIn(await tell(verb, args), verb);
   const threads = async () => Number((await must("threads")).count);
 
   // A first client starts the threads that the process keeps for good.
-  await must("open", { addresses });
+  await must("open", opening);
   await must("upload", { path: "film", content: STREAMED, source: "stream" });
   await must("close");
   const threadsBefore = await threads();
 
   // The second replica is unreachable at first, so that the client certainly uses the one that restarts.
   await relays[1]!.stop();
-  await must("open", { addresses });
+  await must("open", opening);
   const places = Array.from({ length: tasks }, (_, at) => at);
   await Promise.all(places.map((at) => must("watch", { path: "news", handle: `w${at}` })));
   await relays[1]!.start();
@@ -84,7 +103,7 @@ export async function runCrowd(
   const locks = async () => ((await must("listLocks", { path: "", clientLocksOnly: true })).locks ?? []) as unknown[];
   assert.ok(await soon(async () => (await locks()).length === 0), "a lock remains");
   await must("close");
-  assert.ok(await soon(() => relays.every((relay) => !relay.hasConnections)), "a call keeps its connection open");
+  assert.ok(await soon(() => nearest.every((relay) => !relay.hasConnections)), "a call keeps its connection open");
   if (!(await soon(async () => (await threads()) <= threadsBefore + SHARED_THREADS_MAX)))
     assert.fail(`${await threads()} threads remain, of ${threadsBefore} before`);
   assert.equal(await driver.end(), 0, driver.said);

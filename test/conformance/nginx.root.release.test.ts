@@ -8,10 +8,18 @@ import * as grpc from "@grpc/grpc-js";
 import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 import { readCases } from "./case.js";
+import { CROWD_MS_MAX, runCrowd } from "./crowd.js";
 import { Driver } from "./driver.js";
 import { ALL_REQUIRED, languages } from "./languages.js";
 import { differences } from "./match.js";
-import { DEFAULT_SETTINGS, MANUAL_SETTINGS, REPLICA_SETTINGS, startNginx, whyNoNginx } from "./nginx.js";
+import {
+  DEFAULT_SETTINGS,
+  FEW_STREAMS_SETTINGS,
+  MANUAL_SETTINGS,
+  REPLICA_SETTINGS,
+  startNginx,
+  whyNoNginx,
+} from "./nginx.js";
 import { Relay } from "./relay.js";
 import { runCase, type Service } from "./run.js";
 import { startService } from "./service.js";
@@ -96,6 +104,20 @@ describe("behind nginx", { skip: !ALL_REQUIRED && whyNoNginx, timeout: SUITE_MS_
         await call("write", { path, content: { text: "x" }, ifRevision: 7 }, { error: refused });
         await call("close", {});
       });
+
+      for (const [what, settings] of [
+        ["the manual's settings", MANUAL_SETTINGS],
+        ["128 streams", FEW_STREAMS_SETTINGS],
+      ] as const) {
+        test(`carries a crowd through ${what}`, { timeout: CROWD_MS_MAX }, (t) => {
+          const own = Cleanup.of(t);
+          return runCrowd(own, command, cwd, undefined, {
+            replicaSettings: REPLICA_SETTINGS,
+            credentials: { ...files, serverName: "localhost" },
+            start: (replicas) => startNginx(own, settings, authority, replicas),
+          });
+        });
+      }
 
       test("keeps a watch when nginx loses the replica", async (t) => {
         const relay = new Relay(() => Number(service.a.split(":").at(-1)));

@@ -21,6 +21,8 @@ export const REPLICA_SETTINGS: object = parse(codeOf(PAGE, "front: trusted"));
 export const MANUAL_SETTINGS = codeOf(PAGE, "upstream safefile");
 /** The same server without its limits and timeouts, as people first set it up. */
 export const DEFAULT_SETTINGS = MANUAL_SETTINGS.replace(/^ *(client_|send_|grpc_(?!pass)|http2_|keepalive_).*\n/gm, "");
+/** The manual's server with nginx's own limit of 128 streams, which AWS's load balancers have, too. */
+export const FEW_STREAMS_SETTINGS = MANUAL_SETTINGS.replace(/^ *http2_max_concurrent_streams.*\n/m, "");
 
 /**
  * Starts nginx before the replicas, and returns its address. Only addresses and file names of `settings` are changed.
@@ -45,7 +47,7 @@ export async function startNginx(
   const scratch = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
   const file = path.join(directory, "nginx.conf");
   const pidFile = path.join(directory, "nginx.pid");
-  const main = `daemon off; master_process off; pid ${pidFile}; events { worker_connections 1024; }`;
+  const main = `daemon off; master_process off; pid ${pidFile}; ${codeOf(PAGE, "worker_connections")}`;
   writeFileSync(file, `${main}\nhttp { access_log off; ${scratch.join(" ")}\n${site}}\n`);
   const child = spawn(NGINX!, ["-p", directory, "-c", file, "-e", "stderr"], { stdio: ["ignore", "ignore", "pipe"] });
   endWithParent(child);
