@@ -124,4 +124,7 @@ func (t *trigger) endWatch() {
 	}
 }
 
-func isSameFile(a, b File) bool { return proto.Equal(a.Info, b.Info) && bytes.Equal(a.Data, b.Data) }
+// A file that no delta has replaced is the same entry in both states.
+func isSameFile(a, b File) bool {
+	return a.Info == b.Info || proto.Equal(a.Info, b.Info) && bytes.Equal(a.Data, b.Data)
+}

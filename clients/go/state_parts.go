@@ -75,8 +75,8 @@ func (p *stateParts) state(base map[string]File) (*State, error) {
 	state := &State{
 		Files: map[string]File{}, ResumeToken: p.trailer.GetResumeToken(), isNamed: !isTree, tree: p.request.GetTree(),
 	}
-	if p.trailer.GetDelta() {
-		maps.Copy(state.Files, base)
+	if p.trailer.GetDelta() && base != nil {
+		state.Files = maps.Clone(base)
 	}
 	for at, entry := range p.entries {
 		path, file, size := entry.GetPath(), entry.GetFile(), int64(0)
