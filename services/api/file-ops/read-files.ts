@@ -14,7 +14,8 @@ import { stateMessages } from "./state-messages.js";
 /** A call that holds memory waits only briefly for more, because two such calls could wait for each other. */
 const GROWTH_WAIT = { msMax: 5_000, pauseMs: 100 };
 
-export const readFiles = ({ volumeName, states }: ApiDependencies): Handler<"readFiles"> =>
+export const readFiles =
+  ({ volumeName, states }: ApiDependencies): Handler<"readFiles"> =>
   async ({ volume, paths: named, tree, withoutContents, changedSince }, { caller, rights, signal, audit }) => {
     checkVolume(volume, volumeName);
     const isTree = tree !== undefined;
