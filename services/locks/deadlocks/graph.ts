@@ -28,7 +28,7 @@ export interface WaitGraph {
  */
 export function waitGraph(lines: readonly LockRow[]): WaitGraph {
   const partyOf = partiesOf(lines);
-  const sorted = lines.toSorted((left, right) => byText(left.entry.id, right.entry.id));
+  const sorted = withoutRepeats(lines).toSorted((left, right) => byText(left.entry.id, right.entry.id));
   const parties = new Map<string, Party>();
   for (const { entry } of sorted) {
     const id = partyOf(entry.id);
@@ -62,6 +62,21 @@ export function waitGraph(lines: readonly LockRow[]): WaitGraph {
   const seen = new Set(edges.flatMap(({ waiter, holder }) => [waiter, holder]));
   const shown = [...parties.values()].filter(({ id }) => seen.has(id));
   return { parties: shown.sort((left, right) => byText(left.id, right.id)), edges, cycles };
+}
+
+/**
+ * Leaves out each request for exactly the exclusive lock that its party holds. A client repeats its request when a
+ * replica stops, and the first attempt may have been granted meanwhile. That lock ends by itself within seconds. Until
+ * then, every waiter ahead of the repetition would look deadlocked with it. If a program really asks twice, aborting
+ * those waiters would not help it either.
+ */
+function withoutRepeats(lines: readonly LockRow[]): readonly LockRow[] {
+  const keyOf = ({ entry: { owner, targets } }: LockRow): string | undefined =>
+    owner.isClientLock && owner.party !== "" && targets.some(({ mode }) => mode === "exclusive")
+      ? JSON.stringify([owner.party, targets])
+      : undefined;
+  const held = new Set(lines.flatMap((line) => (line.state === "holding" && keyOf(line)) || []));
+  return lines.filter((line) => line.state === "holding" || line.entry.under !== "" || !held.has(keyOf(line) ?? ""));
 }
 
 /**

@@ -17,6 +17,7 @@ interface Given {
   readonly under?: string;
   readonly sinceMs?: number;
   readonly priority?: number;
+  readonly isClientLock?: boolean;
 }
 
 /** Parses a target: `+` before a path means shared, `/` after it a subtree. */
@@ -26,9 +27,9 @@ function target(text: string): Target {
 }
 
 function line(id: string, state: LeaseState, paths: string, given: Given = {}): LockRow {
-  const { party = "", rank = 0, under = "", sinceMs = 0, priority = 0 } = given;
+  const { party = "", rank = 0, under = "", sinceMs = 0, priority = 0, isClientLock = false } = given;
   const owner = {
-    ...{ party, name: "", incarnation: "", operation: "", traceId: "", spanId: "", isClientLock: false },
+    ...{ party, name: "", incarnation: "", operation: "", traceId: "", spanId: "", isClientLock },
     ...{ priority, sinceMs },
   };
   const targets = normalised(paths.split(" ").map(target));
@@ -131,6 +132,16 @@ test("a party does not wait for itself, and parties that only wait are no cycle"
     waits("3", "x", 3, { party: "A" }),
   ]);
   assert.deepEqual(said(graph), []);
+});
+
+test("a request that is repeated while its first attempt holds the lock deadlocks nobody", () => {
+  const [a, b] = ["A", "B"].map((party) => ({ party, isClientLock: true }));
+  const repeated = (paths: string) => [holds("1", paths, a), waits("2", "x", 5, b), waits("3", paths, 9, a)];
+  assert.deepEqual(said(waitGraph(repeated("x"))), []);
+  assert.deepEqual(arrows(waitGraph(repeated("x y"))), ["B>A"]);
+  assert.deepEqual(said(waitGraph(repeated("+x"))), ["A>B: B"], "only the waiter keeps a second shared lock waiting");
+  const crossed = [holds("4", "y", b), waits("5", "y", 7, a)];
+  assert.deepEqual(said(waitGraph([...repeated("x"), ...crossed])), ["A>B: B"]);
 });
 
 test("an operation under a client lock waits as that lock's party, and passes requests that wait", () => {
