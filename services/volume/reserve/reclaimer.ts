@@ -33,7 +33,7 @@ export type WithRoom = <T>(bytes: number, write: () => Promise<T>) => Promise<T>
 /**
  * Frees space before a write is refused: first that of abandoned uploads, and then that of expired revisions. A change
  * that meets a full volume is repeated afterwards. The commit of an upload cannot be repeated, so uploads keep some
- * headroom free while they are received.
+ * headroom free while they are received, and make room for their stored copy before they commit.
  */
 export class Reclaimer {
   /** Grows with each removal, so that a write can tell whether space was freed since it began. */
@@ -72,9 +72,14 @@ export class Reclaimer {
     }
   }
 
-  readonly withRoom: WithRoom = async (bytes, write) => {
+  /** Frees what it can, if `bytes` and the headroom do not fit. */
+  async expect(bytes: number, signal?: AbortSignal): Promise<void> {
     this.unmeasuredBytes -= bytes;
-    if (this.unmeasuredBytes < 0) await this.free(bytes, 0);
+    if (this.unmeasuredBytes < 0) await this.free(bytes, 0, signal);
+  }
+
+  readonly withRoom: WithRoom = async (bytes, write) => {
+    await this.expect(bytes);
     // On a network volume the error may belong to an earlier write, whose bytes a repetition would not bring back.
     return await this.repeating(write, this.volume.kind === "local");
   };

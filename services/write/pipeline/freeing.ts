@@ -49,7 +49,10 @@ export const withReclaiming =
   (reclaimer: Reclaimer, submit: Submit): Submit =>
   (wanted, onBegin) => {
     if (wanted.validateOnly || isFreeing(wanted)) return submit(wanted, onBegin);
-    // A failed operation has consumed the file of its upload.
-    const mayRepeat = !wanted.intents.some(({ source }) => source?.from === "upload");
-    return reclaimer.repeating(() => submit(wanted, onBegin), mayRepeat, wanted.signal);
+    // A failed operation has consumed the file of its upload, so that one needs its room before it begins.
+    const uploads = wanted.intents.flatMap(({ source }) => (source?.from === "upload" ? source.sizeBytes : []));
+    const run = () => reclaimer.repeating(() => submit(wanted, onBegin), uploads.length === 0, wanted.signal);
+    if (uploads.length === 0) return run();
+    const sizeBytes = uploads.reduce((sum, each) => sum + each);
+    return reclaimer.expect(sizeBytes, wanted.signal).then(run);
   };

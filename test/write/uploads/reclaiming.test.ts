@@ -1,7 +1,7 @@
 /** What goes when a volume runs short of space. The quota needs no root. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readdir, utimes } from "node:fs/promises";
+import { readdir, rm, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { OWN_WORK } from "../../../services/access/shares.js";
@@ -51,7 +51,7 @@ async function start(t: TestContext) {
     const sizes = await Promise.all(ids.map((id) => core.uploads.keptBytes(identityOf(id))));
     return ids.filter((_, at) => sizes[at]?.sizeBytes === BYTES.length);
   };
-  return { quota, core, replica, send, abandon, kept };
+  return { root: world.root, quota, core, replica, send, abandon, kept };
 }
 
 test("abandoned uploads of any replica go before a write is refused, the oldest first, and none under way", async (t) => {
@@ -88,6 +88,19 @@ test("abandoned uploads of any replica go before a write is refused, the oldest 
   assert.deepEqual(await left(), ["open here"]);
   quota.lift();
   for (const end of ends) await end();
+});
+
+test("an upload that fits only once gets the room for its stored copy from abandoned ones", async (t) => {
+  const { root, quota, core, abandon, kept } = await start(t);
+  for (const id of ["first", "second"]) await abandon(core, id, 10);
+  await writeFile(`${root}/ballast`, randomBytes(5.5 * MIB));
+  quota.fill("bytes");
+  await rm(`${root}/ballast`);
+  await using upload = core.uploads.begin();
+  for (let count = 0; count < 7; count++) await upload.write(randomBytes(MIB / 2));
+  assert.deepEqual(await kept("first", "second"), ["first", "second"]);
+  await core.write("large", "", "", {}, await upload.finish());
+  assert.notDeepEqual(await kept("first", "second"), ["first", "second"]);
 });
 
 test("without a write, only a nearly full volume loses an upload, and not one that has just broken", async (t) => {
