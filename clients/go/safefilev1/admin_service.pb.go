@@ -607,7 +607,7 @@ func (x *ResultSummary) GetReasons() map[string]int64 {
 // What one replica, or all of them, did within some time.
 type Activity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Calls, without watches, health checks and GetReport. A stream is one call.
+	// Calls, without health checks and GetReport. A stream is one call, and a watch counts only if it was refused.
 	Calls *ResultSummary `protobuf:"bytes,1,opt,name=calls,proto3" json:"calls,omitempty"`
 	// Operations: changes of one or many paths, also those of WriteFiles and of restores. Without `validate_only`.
 	Operations *ResultSummary `protobuf:"bytes,2,opt,name=operations,proto3" json:"operations,omitempty"`

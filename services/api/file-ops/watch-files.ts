@@ -31,9 +31,19 @@ export const watchFiles = (on: ApiDependencies): Handler<"watchFiles"> =>
     const events = watches.watch(followsReleases ? withReleases(scope) : scope, from, signal);
     // Check read access again just before sending, because the caller's rights may have changed while the event was
     // queued.
-    for await (const event of followsReleases ? asDeployed(on, scope, events) : events)
-      if (event.kind !== "change" || [event.revision.path, event.shownPath ?? []].flat().every(scope.isShown))
-        yield { ...(await messageOf(volumeName, event, rights, followsState)), followsReleases };
+    let rules = followsState && rights.rulesDigest;
+    for await (const event of followsReleases ? asDeployed(on, scope, events) : events) {
+      if (event.kind === "change" && ![event.revision.path, event.shownPath ?? []].flat().every(scope.isShown))
+        continue;
+      yield { ...(await messageOf(volumeName, event, rights, followsState)), followsReleases };
+      // Other rights may show other files, although none has changed. A quiet watch gets here by its heartbeats.
+      if (rules === false || rules === rights.rulesDigest) continue;
+      rules = rights.rulesDigest;
+      yield {
+        ...(await messageOf(volumeName, { kind: "gap", position: event.position }, rights, true)),
+        followsReleases,
+      };
+    }
   };
 
 async function messageOf(volumeName: string, event: WatchEvent, rights: Rights, followsState: boolean) {

@@ -1,9 +1,10 @@
 import { metrics } from "@opentelemetry/api";
 import { rowNamed } from "../../access/rpc-table.js";
 import { work } from "../../access/work.js";
+import { SafeOperationError } from "../../errors/index.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";
-import { reasonOf, resultOf, statusOf } from "./reason.js";
+import { isRefusal, reasonOf, resultOf, statusOf } from "./reason.js";
 
 const meter = metrics.getMeter("safefile");
 const durations = meter.createHistogram("rpc.server.call.duration", {
@@ -31,16 +32,18 @@ work.charged.subscribe((identity, units) => {
 /** Counts a call that has ended. `error` is undefined when it succeeded. */
 export function called(service: string, method: string, ms: number, error: unknown): void {
   const { traffic, isUnreported } = rowNamed(method);
-  // Skip watch streams. They run until one side cancels them, so their duration and status mean nothing.
-  if (traffic === "watch") return;
-  durations.record(ms / 1000, {
-    "rpc.method": `${service}/${method}`,
-    "rpc.response.status_code": error === undefined ? "OK" : statusOf(error),
-    "rpc.system.name": "grpc",
-    ...(error !== undefined && { "error.type": reasonOf(error) }),
-  });
+  // A watch runs until one side cancels it, so its duration means nothing, and its end only if it was refused.
+  const isWatch = traffic === "watch";
+  if (isWatch && !(error instanceof SafeOperationError && isRefusal(error))) return;
+  if (!isWatch)
+    durations.record(ms / 1000, {
+      "rpc.method": `${service}/${method}`,
+      "rpc.response.status_code": error === undefined ? "OK" : statusOf(error),
+      "rpc.system.name": "grpc",
+      ...(error !== undefined && { "error.type": reasonOf(error) }),
+    });
   if (isUnreported) return;
-  figures.durationsOf(`call ${method}`).record(ms);
+  figures.durationsOf(`call ${method}`).record(isWatch ? 0 : ms);
   results[error === undefined ? "succeeded" : resultOf(error)] += 1;
   if (error !== undefined) figures.add(`call ${method} ${resultOf(error)} ${reasonOf(error)}`);
 }

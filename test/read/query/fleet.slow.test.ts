@@ -1,10 +1,10 @@
 /** Many callers of one tree share its reads, and each keeps its own rights. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { SafefileClient } from "@safefile/client";
+import { AdminService, SafefileClient, type State } from "@safefile/client";
 import { Redis } from "ioredis";
 import { Cleanup } from "../../support/cleanup.js";
-import { until } from "../../support/eventually.js";
+import { eventually, until } from "../../support/eventually.js";
 import { Guarded } from "../../system/guarded.js";
 import { readState } from "../states.js";
 
@@ -19,7 +19,7 @@ const RULES = [
 
 const cleanup = Cleanup.of({ after });
 const guarded = await Guarded.prepare(cleanup, RULES, { ops: [], amy: [], bob: [], eve: [] });
-const replica = await guarded.start();
+const replica = await guarded.start({ watchHeartbeatMs: 500 });
 const ops = new SafefileClient({ address: replica.address, token: "ops" });
 const redis = new Redis(guarded.redis.url);
 cleanup.defer(() => ops.close());
@@ -131,4 +131,29 @@ test("a follower's delta does not read the changes of other trees from Redis", a
   const sentBytes = (await bytesFromRedis()) - before;
   assert(sentBytes < logBytes / 2, `${sentBytes} bytes`);
   await states.return(undefined);
+});
+
+test("the follower of a quiet tree gets a new state when its rights change", async (t) => {
+  const eve = new SafefileClient({ address: replica.address, token: "eve" });
+  t.after(() => eve.close());
+  const states = eve.follow("conf", { signal: AbortSignal.timeout(120_000) });
+  const seen = ({ files }: State) => ["conf/db/secret/key", "conf/quiet"].filter((path) => files.has(path));
+  assert.deepEqual(seen((await states.next()).value), ["conf/quiet"]);
+  const next = states.next();
+  // This write is seen only through the watch, which so has begun with the old rights.
+  await ops.write("conf/app", "watched");
+  await next;
+  await guarded.write(RULES.replace("conf/db/secret", "conf/quiet"));
+  assert.deepEqual(seen((await states.next()).value), ["conf/db/secret/key"]);
+  await states.return(undefined);
+});
+
+test("the report counts a watch that was refused", async (t) => {
+  const bob = new SafefileClient({ address: replica.address, token: "bob" });
+  t.after(() => bob.close());
+  await assert.rejects(bob.watch("elsewhere").next(), { reason: "PERMISSION_DENIED" });
+  await eventually(async () => {
+    const { methods } = await ops.call(AdminService.method.getReport, {});
+    assert.equal(methods.find(({ name }) => name === "WatchFiles")?.rejected, 1n);
+  });
 });

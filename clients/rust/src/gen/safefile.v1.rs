@@ -1162,7 +1162,7 @@ pub struct ResultSummary {
 /// What one replica, or all of them, did within some time.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Activity {
-    /// Calls, without watches, health checks and GetReport. A stream is one call.
+    /// Calls, without health checks and GetReport. A stream is one call, and a watch counts only if it was refused.
     #[prost(message, optional, tag="1")]
     pub calls: ::core::option::Option<ResultSummary>,
     /// Operations: changes of one or many paths, also those of WriteFiles and of restores. Without `validate_only`.

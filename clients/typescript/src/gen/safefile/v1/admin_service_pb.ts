@@ -263,7 +263,7 @@ export const ResultSummarySchema: GenMessage<ResultSummary> = /*@__PURE__*/
  */
 export type Activity = Message<"safefile.v1.Activity"> & {
   /**
-   * Calls, without watches, health checks and GetReport. A stream is one call.
+   * Calls, without health checks and GetReport. A stream is one call, and a watch counts only if it was refused.
    *
    * @generated from field: safefile.v1.ResultSummary calls = 1;
    */
