@@ -1,4 +1,4 @@
-import { hash } from "node:crypto";
+import { createHash } from "node:crypto";
 import { preparsePolicySet, statefulIsAuthorized } from "@cedar-policy/cedar-wasm/nodejs";
 import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../model/paths/path.js";
 import { shownOf } from "../model/paths/release.js";
@@ -32,6 +32,9 @@ const KEPT_MAX = 10_000;
 const KEY_LENGTH_MAX = 1_024;
 /** Placeholder for every path or identity that no rule names. It is not a valid name in a rule. */
 const UNNAMED = "";
+
+/** The command also runs this code, on Node 20.9, which lacks `crypto.hash`. */
+const sha256Of = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 /**
  * Evaluates the Cedar rules of one policy file, and caches the decisions.
@@ -78,7 +81,7 @@ export class Policies {
     for (const path of rules.paths) forms.set(comparable(path), [...(forms.get(comparable(path)) ?? []), path]);
     this.forms = forms;
     this.namesEscapes = [...rules.paths].some(hasEscapes);
-    this.digest = hash("sha256", JSON.stringify(rules.texts));
+    this.digest = sha256Of(JSON.stringify(rules.texts));
     this.version += 1;
     this.kept.clear();
     this.namesKnown = new WeakMap();
@@ -107,7 +110,7 @@ export class Policies {
 
   /** Names all that the decisions for `caller` depend on, apart from labels. */
   digestFor(caller: Caller): string {
-    return hash("sha256", JSON.stringify([this.digest, this.namesOf(caller)]));
+    return sha256Of(JSON.stringify([this.digest, this.namesOf(caller)]));
   }
 
   /** Whether `caller` may do `action` to `path`, or to the volume when that is "". */
@@ -232,7 +235,7 @@ export class Policies {
     const names = this.namesOf(caller);
     const said = this.rules.readLabels ? Object.entries(labels).sort() : [];
     const text = JSON.stringify([action, resource.named, resource.isItself, names, said]);
-    const key = text.length <= KEY_LENGTH_MAX ? text : hash("sha256", text);
+    const key = text.length <= KEY_LENGTH_MAX ? text : sha256Of(text);
     const known = this.kept.get(key);
     if (known) return known;
     const decision = this.askInDoubt(names, action, resource, this.rules.readLabels ? labels : {});
