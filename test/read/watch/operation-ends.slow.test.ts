@@ -54,10 +54,12 @@ test("a caller that may only read", { timeout: 120_000 }, async (t) => {
     assert.deepEqual((await heard("open/part", 6, undefined, tokens[0])).names, names.slice(1));
   });
 
-  await t.test("reads the part of a tree that it may read, and never as a delta", async () => {
-    const { resumeToken: changedSince } = await readState(caller.raw, { tree: "open/part" });
-    const { texts, delta } = await readState(caller.raw, { tree: "open/part", changedSince });
-    assert.deepEqual([texts, delta], [{ "open/part/a": "2" }, false]);
+  await t.test("reads the part of a tree that it may read, also as a delta", async () => {
+    const whole = await readState(caller.raw, { tree: "open/part" });
+    assert.deepEqual([whole.texts, whole.delta], [{ "open/part/a": "2" }, false]);
+    await ops.transaction((tx) => tx.write("open/part/a", "3").write("open/part/z", "3"));
+    const { texts, delta } = await readState(caller.raw, { tree: "open/part", changedSince: whole.resumeToken });
+    assert.deepEqual([texts, delta], [{ "open/part/a": "3" }, true]);
     for (const request of [{ tree: "closed" }, { paths: ["open/part/a", "open/part/z"] }])
       await assert.rejects(readState(caller.raw, request), { code: "PERMISSION_DENIED" });
   });
