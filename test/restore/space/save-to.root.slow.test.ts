@@ -145,7 +145,11 @@ async function tell(site: Site, seed: number, disturb: (rescue: Rescue) => Promi
     for (const _ of story.wave(isLast)) {
       while (story.random() < 0.7) story.work();
       notePaths();
-      if (story.random() < 0.5) await site.run(`capture ${tree}`, 0, 7);
+      // On this small disk a capture may rightly stop for lack of space. The story goes on with what it has stored.
+      if (story.random() < 0.5)
+        await site.run(`capture ${tree}`, 0, 7).catch((error: Error) => {
+          if (!error.message.includes("would leave too little free space for writers")) throw error;
+        });
     }
   // More than fits, in so many files that the command is still copying when it is disturbed.
   for (let at = 0; at < 96; at++) fs.writeFileSync(`${top}/${story.pick([..."abc"])}/new${at}`, story.bytes(88_000));
