@@ -35,7 +35,8 @@ test("each snapshot reads in bulk as its paths do alone, also after retention ha
   const core = await world.core();
   const acts = fc.sample(fc.tuple(fc.constantFrom(...ACTS), fc.constantFrom(...PATHS)), {
     seed: FIRST_SEED,
-    numRuns: 36,
+    // The last act is followed by a capture, so that the newest revisions are the files.
+    numRuns: 38,
   });
   const files: Record<string, string> = {};
   const states = new Map<Snapshot, Record<string, string>>();
