@@ -27,6 +27,12 @@ export interface MappedWrite {
   readonly at: string;
 }
 
+/** The close of a descriptor has failed after a write through it, so the written bytes may be lost (I10). */
+export interface FailedClose {
+  readonly code: string | undefined;
+  readonly message: string;
+}
+
 export interface ExaminedEntry {
   /** Undefined if the entry does not exist. For a plain file, this is the stat of the descriptor that was read. */
   readonly stat: Stat | undefined;
@@ -53,7 +59,7 @@ export interface FileCalls {
   /** Returns how many bytes were written. */
   write(fd: number, bytes: Uint8Array, position: number): Promise<number>;
   /** Only the calls of a local volume have this. */
-  mappedWrite?(write: MappedWrite): Promise<WriteOutcome>;
+  mappedWrite?(write: MappedWrite): Promise<WriteOutcome | FailedClose>;
   /** Writes a file's dirty pages back, and waits for them. */
   writeBack(fd: number): Promise<void>;
   /** Writes the content, starts its write-back, and sets the owner, mode and mtime. Returns the result of `inspect`. */

@@ -109,6 +109,8 @@ export class PosixHandle implements Handle {
     const outcome = await this.writing(
       this.calls.mappedWrite({ ...range, target: this.fd, source: source.fd, at: live.at }),
     );
+    if (typeof outcome === "object")
+      throw durabilityFailure(this.onDurabilityError, Object.assign(new Error(outcome.message), outcome));
     return typeof outcome === "number" ? some(outcome) : outcome;
   }
 

@@ -1,5 +1,5 @@
 import fs, { constants } from "node:fs";
-import type { MappedWrite } from "../calls.js";
+import type { FailedClose, MappedWrite } from "../calls.js";
 import { lastError, libc } from "../native.js";
 import { codeOf, type WriteOutcome } from "../volume.js";
 import { readAtSync, releaseSync, statIfExistsSync, statOfSync } from "./sync-calls.js";
@@ -8,6 +8,7 @@ const mmap = libc.func("intptr_t mmap(void *at, size_t size, int protection, int
 const munmap = libc.func("int munmap(intptr_t at, size_t size)");
 const pwrite = libc.func("int64_t pwrite(int fd, intptr_t bytes, size_t size, int64_t position)");
 
+const APPENDING = constants.O_WRONLY | constants.O_APPEND;
 const PROT_READ = 1;
 /** MAP_PRIVATE and MAP_POPULATE. */
 const MAPPING = 0x2 | 0x8000;
@@ -17,13 +18,26 @@ const MAPPING = 0x2 | 0x8000;
  * such a page fails with EFAULT. So another process can stop this write, wherever this one is frozen. Only the kernel
  * may read the mapping: this process would get SIGBUS.
  */
-export function mappedWriteSync({ target, source, from, to, position, at }: MappedWrite): WriteOutcome {
+export function mappedWriteSync(write: MappedWrite): WriteOutcome | FailedClose {
+  if (write.position !== undefined) return writeMapped(write.target, write);
+  using held = new DisposableStack();
+  const fd = held.adopt(fs.openSync(`/proc/self/fd/${write.target}`, APPENDING), releaseSync);
+  const outcome = writeMapped(fd, write);
+  if (typeof outcome !== "number") return outcome;
+  held.move();
+  try {
+    fs.closeSync(fd);
+    return outcome;
+  } catch (error) {
+    return { code: codeOf(error), message: (error as Error).message };
+  }
+}
+
+function writeMapped(fd: number, { target, source, from, to, position, at }: MappedWrite): WriteOutcome {
   using held = new DisposableStack();
   const address = BigInt(mmap(null, to, PROT_READ, MAPPING, source, 0));
   if (address === -1n) throw lastError("mmap");
   held.defer(() => munmap(address, to));
-  const reopen = () => fs.openSync(`/proc/self/fd/${target}`, constants.O_WRONLY | constants.O_APPEND);
-  const fd = position === undefined ? held.adopt(reopen(), releaseSync) : target;
   if (position !== undefined) {
     const own = readAtSync(source, to - from, from);
     if (own.length < to - from) return "fenced";
