@@ -87,7 +87,7 @@ func (c *conn) invoke(ctx context.Context, method string, request, answer any, o
 	for {
 		var sent sentMark
 		began := time.Now()
-		picked, done := c.pool.pick(method)
+		picked, done := c.pool.pick(ctx, method)
 		err := picked.Invoke(context.WithValue(ctx, sentKey{}, &sent), method, request, answer, options...)
 		done()
 		if err == nil {
@@ -108,7 +108,7 @@ func (c *conn) invoke(ctx context.Context, method string, request, answer any, o
 func (c *conn) NewStream(
 	ctx context.Context, description *grpc.StreamDesc, method string, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	picked, done := c.pool.pick(method)
+	picked, done := c.pool.pick(ctx, method)
 	options = append(slices.Clip(options), grpc.OnFinish(func(error) { done() }))
 	stream, err := picked.NewStream(ctx, description, method, options...)
 	if err != nil {

@@ -2,6 +2,7 @@ package safefile
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -27,8 +28,8 @@ type connection struct {
 }
 
 // connectionPool has the connections of a client. Calls beyond a proxy's limit on streams wait unseen, so watches and
-// calls about locks take further connections when the first one is busy. Contents stay on the first, where the replica
-// paces them.
+// calls about locks take further connections when the first one is busy. Transfers stay on the first, where the
+// replica paces them.
 type connectionPool struct {
 	// The connection of changes and reads.
 	first *connection
@@ -39,15 +40,18 @@ type connectionPool struct {
 	isClosed bool
 }
 
+// endlessKey marks the context of a stream that stays open until one side ends it.
+type endlessKey struct{}
+
 // isMovable is true of the calls that may stay open for long, and of those that must never wait behind them.
-func isMovable(method string) bool {
-	return strings.Contains(method, "/Watch") || strings.Contains(method, ".LockService/")
+func isMovable(ctx context.Context, method string) bool {
+	return ctx.Value(endlessKey{}) != nil || strings.Contains(method, "/Watch") || strings.Contains(method, ".LockService/")
 }
 
 // pick returns the connection for a call that begins now. The call is counted there until the caller calls done.
-func (p *connectionPool) pick(method string) (picked *connection, done func()) {
+func (p *connectionPool) pick(ctx context.Context, method string) (picked *connection, done func()) {
 	picked = p.first
-	if isMovable(method) {
+	if isMovable(ctx, method) {
 		p.mutex.Lock()
 		defer p.mutex.Unlock()
 		picked = p.withRoom()

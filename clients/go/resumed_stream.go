@@ -51,6 +51,9 @@ func resumedAtMost[M any](
 	endless bool,
 	breaksMax int,
 ) iter.Seq2[*M, error] {
+	if endless {
+		ctx = context.WithValue(ctx, endlessKey{}, true)
+	}
 	return func(yield func(*M, error) bool) {
 		retry := conn.newRetry()
 		position, canResume, begun := from, true, 0

@@ -135,30 +135,32 @@ func WithoutContents() ContentsOption {
 func (c *Client) ReadFiles(ctx context.Context, paths []string, options ...StateOption) (*State, error) {
 	s := settingsOf(c, options)
 	request := &safefilev1.ReadFilesRequest{Volume: s.volume, Paths: paths, WithoutContents: s.noContents}
-	return c.readState(ctx, request, nil)
+	parts, err := c.readParts(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return parts.state()
 }
 
 // ReadTree is [Client.ReadFiles] for all that lies below a directory; "" is the root. A missing tree has no files.
 func (c *Client) ReadTree(ctx context.Context, tree string, options ...StateOption) (*State, error) {
-	return c.readTreeSince(ctx, tree, settingsOf(c, options), &State{})
+	parts, err := c.readParts(ctx, treeRequest(tree, settingsOf(c, options), ""))
+	if err != nil {
+		return nil, err
+	}
+	return parts.state()
 }
 
-// readTreeSince returns the whole tree, but may transfer only what has changed since last.
-func (c *Client) readTreeSince(ctx context.Context, tree string, s *settings, last *State) (*State, error) {
-	return c.readState(ctx, &safefilev1.ReadFilesRequest{
-		Volume: s.volume, Tree: &tree, WithoutContents: s.noContents, ChangedSince: last.ResumeToken,
-	}, last.Files)
+func treeRequest(tree string, s *settings, since string) *safefilev1.ReadFilesRequest {
+	return &safefilev1.ReadFilesRequest{Volume: s.volume, Tree: &tree, WithoutContents: s.noContents, ChangedSince: since}
 }
 
-// readState applies a delta to a copy of base.
-func (c *Client) readState(
-	ctx context.Context, request *safefilev1.ReadFilesRequest, base map[string]File,
-) (*State, error) {
+func (c *Client) readParts(ctx context.Context, request *safefilev1.ReadFilesRequest) (*stateParts, error) {
 	for retry := c.conn.newRetry(); ; {
-		parts := stateParts{request: request}
+		parts := &stateParts{request: request}
 		err := parts.receive(ctx, c)
 		if err == nil {
-			return parts.state(base)
+			return parts, nil
 		}
 		if err := retry.after(ctx, errorFrom(ctx, err), ""); err != nil {
 			return nil, err

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"maps"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -13,7 +12,7 @@ import (
 	"github.com/safefile/safefile/clients/go/safefilev1"
 )
 
-// stateParts collects and checks the messages of one call of ReadFiles.
+// stateParts collects and checks the messages of one state.
 type stateParts struct {
 	request *safefilev1.ReadFilesRequest
 	// Each has the data of its continuations.
@@ -67,16 +66,23 @@ func (p *stateParts) add(message *safefilev1.ReadFilesResponse) error {
 	return nil
 }
 
-func (p *stateParts) state(base map[string]File) (*State, error) {
+func (p *stateParts) state() (*State, error) {
+	state := &State{Files: map[string]File{}, isNamed: p.request.Tree == nil, tree: p.request.GetTree()}
+	if err := p.applyTo(state); err != nil {
+		return nil, err
+	}
+	return state, nil
+}
+
+// applyTo changes state into the one that was received. After an error it is no state of the files.
+func (p *stateParts) applyTo(state *State) error {
 	isTree := p.request.Tree != nil
 	if p.trailer == nil || !isTree && len(p.entries) != len(p.request.GetPaths()) {
-		return nil, damagedState("was cut short")
+		return damagedState("was cut short")
 	}
-	state := &State{
-		Files: map[string]File{}, ResumeToken: p.trailer.GetResumeToken(), isNamed: !isTree, tree: p.request.GetTree(),
-	}
-	if p.trailer.GetDelta() && base != nil {
-		state.Files = maps.Clone(base)
+	state.ResumeToken = p.trailer.GetResumeToken()
+	if !p.trailer.GetDelta() {
+		clear(state.Files)
 	}
 	for at, entry := range p.entries {
 		path, file, size := entry.GetPath(), entry.GetFile(), int64(0)
@@ -88,7 +94,7 @@ func (p *stateParts) state(base map[string]File) (*State, error) {
 		}
 		switch {
 		case int64(len(entry.GetData())) != size:
-			return nil, dataLoss(path, fmt.Sprintf("came with %d bytes of %d", len(entry.GetData()), size))
+			return dataLoss(path, fmt.Sprintf("came with %d bytes of %d", len(entry.GetData()), size))
 		case file != nil:
 			state.Files[path] = File{Info: file, Data: slices.Clip(entry.GetData())}
 		case isTree:
@@ -97,7 +103,7 @@ func (p *stateParts) state(base map[string]File) (*State, error) {
 			state.Missing = append(state.Missing, path)
 		}
 	}
-	return state, nil
+	return nil
 }
 
 func damagedState(what string) *Error {

@@ -8,7 +8,12 @@ export const watchSettings = {
     10_000_000,
     "How many changes Redis keeps for watches that resume, at some 150 bytes each. A watch that resumes from an older token gets a gap.",
   ),
-  watchersMax: number(4_096, 1, 10_000, "Concurrent WatchFiles calls in one replica. Each has a queue in memory."),
+  watchersMax: number(
+    4_096,
+    1,
+    10_000,
+    "Concurrent watches of files and followers of trees in one replica. Each watch has a queue in memory.",
+  ),
   watchBufferMax: number(
     1_000,
     10,

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
-import { rowNamed } from "../access/rpc-table.js";
+import type { RpcRow } from "../access/rpc-table.js";
 import type { Drained } from "../api/dependencies.js";
 import type { Config } from "../config/config.js";
 import {
@@ -258,12 +258,12 @@ export class Replica implements ReplicaState {
     }
   }
 
-  refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined {
+  refusalOf(row: RpcRow<object>, request: { readonly path?: string } | undefined): SafeOperationError | undefined {
     if (!this.recovered) return this.availability.startRefusal();
-    if (this.availability.isCutOff && rowNamed(method).traffic === "watch") return this.availability.cutOffError();
+    if (this.availability.isCutOff && row.traffic === "watch") return this.availability.cutOffError();
     const { unfinished } = this;
     if (!unfinished || unfinished.paths.length === 0) return undefined;
-    if (rowNamed(method).servedWhile === "healthy") return toClientError(unfinished) as SafeOperationError;
+    if (row.servedWhile === "healthy") return toClientError(unfinished) as SafeOperationError;
     return request?.path === undefined ? undefined : unfinished.refusalOf(request.path);
   }
 

@@ -1,3 +1,4 @@
+import type { RpcRow } from "../access/rpc-table.js";
 import type { Drains } from "../api/dependencies.js";
 import type { ChangeGate } from "../api/mutations.js";
 import type { SafeOperationError } from "../errors/index.js";
@@ -9,7 +10,7 @@ export interface ReplicaState extends ChangeGate, Drains {
   readonly volumeAnswers: boolean;
   readonly hasRecovered: boolean;
   /** The error with which to refuse this call, for example during recovery; undefined if the call may run. */
-  refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
+  refusalOf(row: RpcRow<object>, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
   /**
    * Ends the process at once. Used when acknowledging further changes would be unsafe, as after a failed fsync (I10).
    */

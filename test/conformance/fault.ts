@@ -25,6 +25,10 @@ export const faultSchema = z.strictObject({
   skip: z.number().default(0),
   /** How many calls the fault affects. Default: all. */
   times: z.number().default(Number.MAX_SAFE_INTEGER),
+  /** Spares the calls whose request lacks `follow`. They still count for `skip` and `times`. */
+  onlyFollowing: z.boolean().optional(),
+  /** Removes `follow` from the request, which a replica before 0.7 does not know. */
+  ignoresFollow: z.boolean().optional(),
   /** Waits before anything is passed on. */
   delayMs: z.number().optional(),
   /** Neither passes the call on nor answers it. */

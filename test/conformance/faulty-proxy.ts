@@ -7,7 +7,7 @@ import { SERVICES } from "../../services/api/grpc/services.js";
 import { alteredMessages, restated, statusOf } from "./altered.js";
 import { type Fault, faultSchema } from "./fault.js";
 import { Relay } from "./relay.js";
-import { offsetOf, requestIdOf } from "./request.js";
+import { asksToFollow, offsetOf, requestIdOf, withoutFollow } from "./request.js";
 
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -164,7 +164,8 @@ export class FaultyProxy {
 
   /** Passes a call on, and returns the status with which it ends. Undefined when it has ended without one. */
   async #pass(method: DescMethod, path: string, call: Raw, seen: Seen): Promise<grpc.StatusObject | undefined> {
-    const fault = this.#faultOf(method);
+    const met = this.#faultOf(method);
+    const fault = met?.onlyFollowing && !asksToFollow(method, await peek(call)) ? undefined : met;
     if (fault?.isHeld) return void (await either(call, "cancelled"));
     if (fault?.delayMs !== undefined) await sleep(fault.delayMs);
     if (fault?.httpStatus !== undefined) {
@@ -175,7 +176,7 @@ export class FaultyProxy {
     }
     if (fault?.refuse !== undefined) {
       // The first message has the request id.
-      this.#note(method, await new Promise<Buffer>((resolve) => call.once("data", resolve)), seen);
+      this.#note(method, await new Promise<Buffer>((resolve) => call.once("data", resolve).resume()), seen);
       return statusOf(fault.refuse);
     }
     const metadata = call.metadata.clone();
@@ -206,7 +207,8 @@ export class FaultyProxy {
     fault: Fault | undefined,
     breaks: { leftBytes: number },
   ): Promise<void> {
-    for await (const message of call as AsyncIterable<Buffer>) {
+    for await (const sent of call as AsyncIterable<Buffer>) {
+      const message = fault?.ignoresFollow ? withoutFollow(method, sent) : sent;
       this.#note(method, message, seen);
       this.#count(message, breaks);
       if (up.writableEnded) continue;
@@ -256,6 +258,16 @@ export class FaultyProxy {
     breaks.leftBytes = Number.NEGATIVE_INFINITY;
     this.breakConnections();
   }
+}
+
+/** The first message of a call, which stays in its stream. */
+function peek(call: Raw): Promise<Buffer> {
+  return new Promise((resolve) =>
+    call.once("data", (message: Buffer) => {
+      call.pause().unshift(message);
+      resolve(message);
+    }),
+  );
 }
 
 /** Waits for one of these events. Errors are ignored, because the status has them. */

@@ -137,10 +137,11 @@ builders:
     TreeCopy: [function actionOf, function copyOf, function moveOf]
   go:
     TreeOperation: [safefilev1.TreeOperation_]
+    ReadFilesRequest: [treeRequest(]
   python:
     StartRestoreRequest: [requests.start_restore(]
   java:
-    ReadFilesRequest: [read(request()]
+    ReadFilesRequest: [read(request(), reader.request()]
     StartRestoreRequest: [public RestoreOptions, given.request., static Message withLocks]
   rust:
     UploadFileRequest: [Part::Header(self.header]

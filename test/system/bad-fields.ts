@@ -264,6 +264,7 @@ const STATES: BadCase[] = [
     ask(file.readFiles, { paths: ["a.txt"], changedSince: "x" }),
     "changed_since",
   ),
+  invalid("ReadFiles")("following named paths", ask(file.readFiles, { paths: ["a.txt"], follow: true }), "follow"),
   invalid("ReadFiles")("a made-up token", ask(file.readFiles, { tree: "dir", changedSince: "!!!" }), "changed_since"),
   {
     rpc: "ReadFiles",

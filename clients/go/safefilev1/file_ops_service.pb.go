@@ -599,7 +599,13 @@ type ReadFilesRequest struct {
 	WithoutContents bool `protobuf:"varint,4,opt,name=without_contents,json=withoutContents,proto3" json:"without_contents,omitempty"`
 	// With `tree`: the `resume_token` of an earlier read of that tree. The server may then send a delta: only the entries
 	// that may have changed since, missing ones included. Empty reads the whole tree.
-	ChangedSince  string `protobuf:"bytes,5,opt,name=changed_since,json=changedSince,proto3" json:"changed_since,omitempty"`
+	ChangedSince string `protobuf:"bytes,5,opt,name=changed_since,json=changedSince,proto3" json:"changed_since,omitempty"`
+	// With `tree`: keeps the call open, and sends the next state after each change, as a delta where that is possible.
+	// Changes that come while a state is read or sent share the next one. The call counts as a watch, and ends like one:
+	// call again with the last `resume_token`. Its first message is a heartbeat, which has no entries and no trailer, and
+	// a quiet tree gets one each `watchHeartbeatMs`. A replica before 0.7 ignores this field: it sends one state, and
+	// ends the call with OK.
+	Follow        bool `protobuf:"varint,6,opt,name=follow,proto3" json:"follow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -667,6 +673,13 @@ func (x *ReadFilesRequest) GetChangedSince() string {
 		return x.ChangedSince
 	}
 	return ""
+}
+
+func (x *ReadFilesRequest) GetFollow() bool {
+	if x != nil {
+		return x.Follow
+	}
+	return false
 }
 
 // One path of a state.
@@ -811,7 +824,7 @@ type ReadFilesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The next entries.
 	Entries []*StateEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
-	// Set in the last message. A stream that ends without it was cut off.
+	// Set in the last message of a state. A stream that ends without it was cut off.
 	Trailer       *StateTrailer `protobuf:"bytes,2,opt,name=trailer,proto3" json:"trailer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4184,13 +4197,14 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
-	"\x04part\"\xb2\x01\n" +
+	"\x04part\"\xca\x01\n" +
 	"\x10ReadFilesRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
 	"\x05paths\x18\x02 \x03(\tR\x05paths\x12\x17\n" +
 	"\x04tree\x18\x03 \x01(\tH\x00R\x04tree\x88\x01\x01\x12)\n" +
 	"\x10without_contents\x18\x04 \x01(\bR\x0fwithoutContents\x12#\n" +
-	"\rchanged_since\x18\x05 \x01(\tR\fchangedSinceB\a\n" +
+	"\rchanged_since\x18\x05 \x01(\tR\fchangedSince\x12\x16\n" +
+	"\x06follow\x18\x06 \x01(\bR\x06followB\a\n" +
 	"\x05_tree\"\x95\x01\n" +
 	"\n" +
 	"StateEntry\x12\x12\n" +

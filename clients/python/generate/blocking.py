@@ -27,6 +27,7 @@ MODULES = (
     "service",
     "snapshots",
     "state_reads",
+    "state_receiver",
     "states",
     "tree_jobs",
     "trees",

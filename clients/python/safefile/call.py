@@ -14,7 +14,7 @@ from typing import Any, Self, cast
 import grpc
 import grpc.aio
 
-from safefile.failover import Failover, Route, no_replica_in_time, status_of
+from safefile.failover import Failover, Route, is_movable, no_replica_in_time, status_of
 from safefile.method import Method
 
 # In the order in which gRPC takes them.
@@ -85,7 +85,7 @@ class CallState(
         self.report()
         self.inner = None
         self._woken.clear()
-        route = self.route = Route(method.name, self._woken.set, self.abort)
+        route = self.route = Route(is_movable(method.name, request), self._woken.set, self.abort)
         try:
             if self.error is None and not self._failover.begin(route):
                 timeout, began = options.get("timeout"), time.monotonic()

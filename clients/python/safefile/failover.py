@@ -26,6 +26,7 @@ from safefile.probe import Probe, first_accepting
 from safefile.replicas import Endpoint, Replicas
 from safefile.retry import CALLS_MAX
 from safefile.silence import Check, ConnectionExamination, Examination, Patience, ReplicaExamination, SilenceDetector
+from safefile.v1.file_ops_service_pb2 import ReadFilesRequest
 
 # The transport takes a message at once while it has room. After a wait, it is the replica that has made room.
 _WAITED_SECONDS = 0.05
@@ -72,11 +73,16 @@ class Subchannel:
     """The subchannels to the same address that take the calls for which this one is too busy."""
 
 
+def is_movable(method: str | bytes, request: object) -> bool:
+    """Whether a call may take a further connection."""
+    return bool(_MOVABLE.search(str(method))) or (isinstance(request, ReadFilesRequest) and request.follow)
+
+
 @dataclasses.dataclass(eq=False)
 class Route:
     """Where one call goes. Any thread may run its callbacks."""
 
-    method: str | bytes
+    is_movable: bool
     on_ready: Callable[[], object]
     abort: Callable[[grpc.aio.AioRpcError], object]
     subchannel: Subchannel | None = None
@@ -280,7 +286,7 @@ class Failover:
             return ConnectionExamination(check, connect, self._patience)
 
     def _with_room(self, first: Subchannel, route: Route, addresses: list[str] | None = None) -> Subchannel:
-        if len(first.routes) < _SHARED_CALLS_MAX or not _MOVABLE.search(str(route.method)):
+        if len(first.routes) < _SHARED_CALLS_MAX or not route.is_movable:
             return first
         for each in first.further:
             if len(each.routes) < CALLS_MAX:

@@ -96,7 +96,7 @@ def _invalid(path: str, problem: str) -> SafefileError:
 
 
 class ReceivedState:
-    """Checks and joins the messages of one ReadFiles."""
+    """Checks and joins the messages of one state."""
 
     def __init__(self, request: ReadFilesRequest) -> None:
         self._request = request
@@ -117,12 +117,29 @@ class ReceivedState:
         if message.HasField("trailer"):
             self._trailer = message.trailer
 
-    def state(self, before: State | None) -> State:
-        """`before` is the state that the request has named in `changed_since`."""
+    @property
+    def is_whole(self) -> bool:
+        return self._trailer is not None
+
+    @property
+    def has_begun(self) -> bool:
+        return self.is_whole or bool(self._entries)
+
+    def state(self) -> State:
+        files: dict[str, StateFile] = {}
+        token = self.apply_to(files)
+        if self._request.HasField("tree"):
+            return _tree_state(self._request.tree, files, token)
+        missing = tuple(path for path in dict.fromkeys(self._request.paths) if path not in files)
+        return State(MappingProxyType(files), missing, token, None)
+
+    def apply_to(self, files: dict[str, StateFile]) -> str:
+        """Changes the files of the state in `changed_since` into those of this one, and returns its token."""
         named = self._request.paths
         if self._trailer is None or (named and len(named) != len(self._entries)):
             raise _broken("was cut short")
-        files = dict(before.files) if before is not None and self._trailer.delta else {}
+        if not self._trailer.delta:
+            files.clear()
         for index, (path, file, parts) in enumerate(self._entries):
             if file is None:
                 files.pop(path, None)
@@ -132,11 +149,29 @@ class ReceivedState:
             if file.type == FILE_TYPE_FILE and not self._request.without_contents and len(data) != file.size_bytes:
                 raise _broken(f"came with {len(data)} of the {file.size_bytes} bytes of {path}")
             files[named[index] if named else path] = StateFile(data, file)
-        if not named:
-            files = {path: files[path] for path in sorted(files)}
-        missing = tuple(path for path in dict.fromkeys(named) if path not in files)
-        tree = self._request.tree if self._request.HasField("tree") else None
-        return State(MappingProxyType(files), missing, self._trailer.resume_token, tree)
+        return self._trailer.resume_token
+
+
+class TreeCopy:
+    """The files of a followed tree, to which answers are applied in place."""
+
+    def __init__(self, tree: str, base: State | None) -> None:
+        self._tree = tree
+        self._files = {} if base is None else dict(base.files)
+        self.resume_token = "" if base is None else base.resume_token
+
+    def apply(self, received: ReceivedState) -> None:
+        self.resume_token = received.apply_to(self._files)
+        root = self._files.get(self._tree) or self._files.get(unicodedata.normalize("NFC", self._tree))
+        if root is not None and root.file.type == FILE_TYPE_SYMLINK:
+            raise no_content(self._tree, root.file)
+
+    def state(self) -> State:
+        return _tree_state(self._tree, self._files, self.resume_token)
+
+
+def _tree_state(tree: str, files: Mapping[str, StateFile], token: str) -> State:
+    return State(MappingProxyType({path: files[path] for path in sorted(files)}), (), token, tree)
 
 
 def _broken(what: str) -> SafefileError:

@@ -15,7 +15,7 @@ from tests.conftest import Replica
 from tests.test_failover import using
 
 
-def test_a_follower_outlasts_a_timeout_skips_to_the_newest_state_and_ends_when_dropped(
+def test_a_follower_outlasts_a_timeout_reaches_the_newest_state_and_ends_when_dropped(
     replica: Replica, folder: str
 ) -> None:
     async def work(client: Any) -> None:
@@ -27,7 +27,10 @@ def test_a_follower_outlasts_a_timeout_skips_to_the_newest_state_and_ends_when_d
                 await anext(states)
         for text in "123":
             await client.transaction(Transaction().write(f"{folder}/a", text).write(f"{folder}/b", text))
-        assert [each.data for each in (await anext(states)).files.values()] == [b"3", b"3"]
+        texts: list[bytes] = []
+        while texts != [b"3", b"3"]:
+            texts = [each.data for each in (await anext(states)).files.values()]
+            assert texts[0] == texts[1]
         assert not first.files
         del states
         await asyncio.wait(asyncio.all_tasks() - tasks)
@@ -41,7 +44,7 @@ def test_a_damaged_state_is_an_error(data: bytes, summed: bytes, ends: bool) -> 
     entry = StateEntry(path="a", file=FileInfo(type=FILE_TYPE_FILE, size_bytes=2), data=data, crc32c=crc32c(summed))
     with pytest.raises(SafefileError) as raised:  # noqa: PT012
         received.take(ReadFilesResponse(entries=[entry], trailer=StateTrailer() if ends else None))
-        received.state(None)
+        received.state()
     assert raised.value.code is grpc.StatusCode.DATA_LOSS
 
 

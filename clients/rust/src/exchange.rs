@@ -18,15 +18,23 @@ use crate::transport_error::{broke, classify, deepest};
 /// The HTTP statuses of a proxy that gRPC maps to UNAVAILABLE.
 const PROXY_UNAVAILABLE: [u16; 4] = [429, 502, 503, 504];
 
+/// Marks the request of a stream that stays open until one side ends it.
+#[derive(Clone)]
+pub(crate) struct Endless;
+
 type Polled = Poll<Option<Result<Frame<Bytes>, Status>>>;
 
 /// Sends a request to the present replica. hyper notices a GOAWAY only by failing the next request. So a request whose
 /// body is still unread goes to a new connection, once.
 pub(crate) async fn send(failover: Arc<Failover>, request: Request<Body>) -> Result<Response<Body>, transport::Error> {
     let (head, mut body) = request.into_parts();
+    // The calls that may stay open for long, and those that must never wait behind them, may take further connections.
+    let method = head.uri.path();
+    let is_movable =
+        head.extensions.get::<Endless>().is_some() || method.contains("/Watch") || method.contains(".LockService/");
     let mut may_resend = true;
     let problem = loop {
-        let (Connection { transport, peer }, permit) = match failover.connection(head.uri.path()).await {
+        let (Connection { transport, peer }, permit) = match failover.connection(is_movable).await {
             Ok(connection) => connection,
             Err(problem) => break problem,
         };

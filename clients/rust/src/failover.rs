@@ -85,9 +85,7 @@ impl State {
         self.slots().filter(|slot| slot.has(&is_meant)).for_each(|slot| slot.present = None);
     }
 
-    fn slot_for(&mut self, method: &str) -> &mut Slot {
-        // The calls that may stay open for long, and those that must never wait behind them. They carry no content.
-        let is_movable = method.contains("/Watch") || method.contains(".LockService/");
+    fn slot_for(&mut self, is_movable: bool) -> &mut Slot {
         if !is_movable || self.first.open_calls() < SHARED_CALLS_MAX {
             return &mut self.first;
         }
@@ -131,11 +129,11 @@ impl Failover {
     }
 
     /// The connection for a new call. There is no reconnect backoff: a replica that has come back is found at once.
-    pub(crate) async fn connection(self: &Arc<Self>, method: &str) -> Result<(Connection, Permit), String> {
+    pub(crate) async fn connection(self: &Arc<Self>, is_movable: bool) -> Result<(Connection, Permit), String> {
         if self.closed.is_cancelled() {
             return Err(CLOSED.into());
         }
-        let (mut connecting, permit) = self.present(method);
+        let (mut connecting, permit) = self.present(is_movable);
         let done = connecting.wait_for(Option::is_some).await.ok().and_then(|done| done.clone());
         Ok((done.ok_or("the tokio runtime in which the client was made has ended")??, permit))
     }
@@ -160,9 +158,9 @@ impl Failover {
         }
     }
 
-    fn present(self: &Arc<Self>, method: &str) -> (Connecting, Permit) {
+    fn present(self: &Arc<Self>, is_movable: bool) -> (Connecting, Permit) {
         let mut state = self.state();
-        let slot = state.slot_for(method);
+        let slot = state.slot_for(is_movable);
         slot.present.take_if(|present| match &*present.borrow() {
             Some(Ok(connection)) => connection.peer.socket.closed.is_cancelled(),
             Some(Err(_)) => true,

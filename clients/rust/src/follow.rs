@@ -9,6 +9,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::call::{Caller, unless_cancelled};
 use crate::error::Outcome;
+use crate::exchange::Endless;
 use crate::retry::{Retry, cancelled};
 use crate::transport_error::read_failed;
 use crate::{BoxStream, trace_context};
@@ -141,6 +142,9 @@ where
         if self.stream.is_none() {
             let mut request = Request::new((self.followed.request)(self.followed.from.clone()));
             trace_context::inject(request.metadata_mut());
+            if self.followed.idle_max.is_some() {
+                request.extensions_mut().insert(Endless);
+            }
             self.stream = Some((self.start)(self.channel.clone(), request).await?.into_inner());
         }
         match &mut self.stream {

@@ -63,6 +63,7 @@ mod snapshots;
 mod socket;
 mod source;
 mod state;
+mod state_receiver;
 pub mod testing;
 #[cfg(test)]
 mod tests;

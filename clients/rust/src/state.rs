@@ -12,6 +12,7 @@ use unicode_normalization::is_nfc;
 use crate::call::CallContext;
 use crate::connection::files;
 use crate::own_locks::is_within;
+use crate::transport_error::read_failed;
 use crate::trouble::{Trouble, TroubleHandler};
 use crate::{CallOptions, Channel, Client, Error, Result, ServiceError, v1};
 
@@ -42,6 +43,16 @@ impl State {
         }
         let not_text = |_| ServiceError::new(Code::InvalidArgument, format!("{path} is not UTF-8. Use its content."));
         Ok(Some(str::from_utf8(content).map_err(not_text)?))
+    }
+
+    /// The empty state from which the first read of a tree begins.
+    pub(crate) fn of_tree(tree: &str) -> Self {
+        State { tree: tree.into(), ..Default::default() }
+    }
+
+    pub(crate) fn request_after(&self) -> v1::ReadFilesRequest {
+        let (tree, changed_since) = (Some(self.tree.clone()), self.resume_token.clone());
+        v1::ReadFilesRequest { tree, changed_since, ..Default::default() }
     }
 
     /// Fails unless the read has shown that nothing is at this path.
@@ -147,90 +158,124 @@ impl Client {
         options: &StateOptions,
     ) -> Result<State> {
         let request = v1::ReadFilesRequest { paths: paths.into_iter().map(Into::into).collect(), ..Default::default() };
-        self.read_state(request, &State::default(), options).await
+        let mut state = State { is_named: true, ..Default::default() };
+        self.read_parts(request, options).await?.apply_to(&mut state)?;
+        Ok(state)
     }
 
     /// Reads all that lies below a directory as one state, with the same limits. A missing tree has no entries.
     pub async fn read_tree(&self, tree: &str, options: &StateOptions) -> Result<State> {
-        self.read_tree_since(tree, &State::default(), options).await
+        self.read_tree_after(State::of_tree(tree), options).await
     }
 
-    /// Transfers only what has changed since `base`, if the service knows that.
-    pub(crate) async fn read_tree_since(&self, tree: &str, base: &State, options: &StateOptions) -> Result<State> {
-        let request = v1::ReadFilesRequest {
-            tree: Some(tree.into()),
-            changed_since: base.resume_token.clone(),
-            ..Default::default()
-        };
-        self.read_state(request, base, options).await
+    /// Transfers only what has changed since `state`, if the service knows that.
+    pub(crate) async fn read_tree_after(&self, mut state: State, options: &StateOptions) -> Result<State> {
+        self.read_parts(state.request_after(), options).await?.apply_to(&mut state)?;
+        Ok(state)
     }
 
-    async fn read_state(
-        &self,
-        mut request: v1::ReadFilesRequest,
-        base: &State,
-        options: &StateOptions,
-    ) -> Result<State> {
-        request.volume = self.caller.volume(&options.call);
-        request.without_contents = options.without_contents;
+    pub(crate) fn state_request(&self, request: v1::ReadFilesRequest, options: &StateOptions) -> v1::ReadFilesRequest {
+        let volume = self.caller.volume(&options.call);
+        v1::ReadFilesRequest { volume, without_contents: options.without_contents, ..request }
+    }
+
+    async fn read_parts(&self, request: v1::ReadFilesRequest, options: &StateOptions) -> Result<StateParts> {
         // Like any stream of content, it has no deadline by default.
         let context = CallContext {
             deadline: options.call.deadline.unwrap_or(Duration::MAX),
             ..self.caller.reading(&options.call)
         };
-        let stub = |channel, request| receive(channel, request, base, self.caller.options.idle_max);
-        self.caller.unary(context, request, stub).await
+        let stub = |channel, request| receive(channel, request, self.caller.options.idle_max);
+        self.caller.unary(context, self.state_request(request, options), stub).await
     }
 }
 
 async fn receive(
     channel: Channel,
     request: Request<v1::ReadFilesRequest>,
-    base: &State,
     idle_max: Duration,
-) -> Result<Response<State>, Status> {
-    let asked = request.get_ref().clone();
+) -> Result<Response<StateParts>, Status> {
+    let mut parts = StateParts::new(request.get_ref());
     let idle =
         |_| Status::deadline_exceeded(format!("The server sent nothing for {idle_max:?}. Read the files again."));
     let mut stream = timeout(idle_max, files(channel).read_files(request)).await.map_err(idle)??.into_inner();
-    let (mut entries, mut trailer) = (Vec::<(String, Option<v1::FileInfo>, Vec<u8>)>::new(), None);
     while let Some(message) = timeout(idle_max, stream.message()).await.map_err(idle)?? {
-        if trailer.is_some() {
+        parts.add(message)?;
+    }
+    Ok(Response::new(parts))
+}
+
+/// Collects and checks the messages of one state.
+pub(crate) struct StateParts {
+    asked: v1::ReadFilesRequest,
+    entries: Vec<(String, Option<v1::FileInfo>, Vec<u8>)>,
+    trailer: Option<v1::StateTrailer>,
+}
+
+impl StateParts {
+    pub(crate) fn new(asked: &v1::ReadFilesRequest) -> Self {
+        StateParts { asked: asked.clone(), entries: Vec::new(), trailer: None }
+    }
+
+    pub(crate) fn is_whole(&self) -> bool {
+        self.trailer.is_some()
+    }
+
+    pub(crate) fn has_begun(&self) -> bool {
+        self.is_whole() || !self.entries.is_empty()
+    }
+
+    pub(crate) fn add(&mut self, message: v1::ReadFilesResponse) -> Result<(), Status> {
+        if self.is_whole() {
             return Err(broken("went on after its end"));
         }
-        trailer = message.trailer;
+        self.trailer = message.trailer;
         for entry in message.entries {
             if crc32c::crc32c(&entry.data) != entry.crc32c {
                 return Err(broken("was damaged on the way"));
             }
             if !entry.continued {
-                entries.push((entry.path, entry.file, Vec::new()));
+                self.entries.push((entry.path, entry.file, Vec::new()));
             }
             // A copy, so that a small file does not keep a whole message in memory.
-            entries.last_mut().ok_or_else(|| broken("began within a file"))?.2.extend_from_slice(&entry.data);
+            self.entries.last_mut().ok_or_else(|| broken("began within a file"))?.2.extend_from_slice(&entry.data);
         }
+        Ok(())
     }
-    let v1::StateTrailer { resume_token, delta } = trailer.ok_or_else(|| broken("was cut short"))?;
-    if asked.tree.is_none() && entries.len() != asked.paths.len() {
-        return Err(broken("did not have one entry for each path"));
-    }
-    let files = if delta { base.files.clone() } else { BTreeMap::new() };
-    let (is_named, tree) = (asked.tree.is_none(), asked.tree.unwrap_or_default());
-    let mut state = State { files, missing: Vec::new(), resume_token, is_named, tree };
-    let mut spellings = asked.paths.into_iter();
-    for (path, info, content) in entries {
-        let path = spellings.next().unwrap_or(path);
-        let with_content = info.as_ref().filter(|it| it.r#type() == v1::FileType::File && !asked.without_contents);
-        if with_content.map_or(0, |it| it.size_bytes) != content.len() as i64 {
-            return Err(broken(&format!("came with a wrong number of bytes for {path}")));
+
+    /// Changes the state in `changed_since` into this one. After an error it is left as it was.
+    pub(crate) fn apply_to(self, state: &mut State) -> Result<()> {
+        let v1::StateTrailer { resume_token, delta } = self.checked_trailer().map_err(read_failed)?;
+        state.resume_token = resume_token;
+        if !delta {
+            state.files.clear();
         }
-        match info {
-            Some(info) => drop(state.files.insert(path, StateFile { info, content: content.into() })),
-            None if !is_named => drop(state.files.remove(&path)),
-            None => state.missing.push(path),
+        let mut spellings = self.asked.paths.into_iter();
+        for (path, info, content) in self.entries {
+            let path = spellings.next().unwrap_or(path);
+            match info {
+                Some(info) => drop(state.files.insert(path, StateFile { info, content: content.into() })),
+                None if !state.is_named => drop(state.files.remove(&path)),
+                None => state.missing.push(path),
+            }
         }
+        Ok(())
     }
-    Ok(Response::new(state))
+
+    fn checked_trailer(&self) -> Result<v1::StateTrailer, Status> {
+        let StateParts { asked, entries, trailer } = self;
+        let trailer = trailer.clone().ok_or_else(|| broken("was cut short"))?;
+        if asked.tree.is_none() && entries.len() != asked.paths.len() {
+            return Err(broken("did not have one entry for each path"));
+        }
+        for (path, info, content) in entries {
+            let with_content = info.as_ref().filter(|it| it.r#type() == v1::FileType::File && !asked.without_contents);
+            if with_content.map_or(0, |it| it.size_bytes) != content.len() as i64 {
+                return Err(broken(&format!("came with a wrong number of bytes for {path}")));
+            }
+        }
+        Ok(trailer)
+    }
 }
 
 fn broken(what: &str) -> Status {

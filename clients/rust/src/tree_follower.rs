@@ -1,20 +1,17 @@
-//! One whole state of a tree after another. The watch only says when to read, so each state is the service's own.
+//! One whole state of a tree after another. The service alone decides when there is one, and what it has.
 
 use std::sync::Arc;
 
-use futures_util::{FutureExt, StreamExt, stream};
+use futures_util::stream;
 use tonic::Code;
 
 use crate::call::unless_cancelled;
 use crate::retry::cancelled;
 use crate::retry_loop::RetryLoop;
 use crate::state::no_content;
+use crate::state_receiver::StateReceiver;
 use crate::trouble::TroubleReporter;
-use crate::v1::watch_files_response::Event;
-use crate::{BoxStream, Client, Outcome, Result, ServiceError, State, StateOptions, WatchOptions, v1};
-
-/// How many waiting events one read covers at most, so that steady changes cannot put it off.
-const COALESCED_MAX: usize = 100_000;
+use crate::{BoxStream, Client, Outcome, Result, State, StateOptions, v1};
 
 impl Client {
     /// Yields the state of a tree, and then each newer one that differs. A slow consumer skips states. It waits for the
@@ -24,7 +21,8 @@ impl Client {
         let reporter = TroubleReporter::new(format!("follow of {tree:?}"), options.on_trouble.clone());
         let retries = RetryLoop::new(&self.caller, reporter, options.call.cancel.clone());
         let client = Client { caller: self.caller.once(), ..self.clone() };
-        let follower = TreeFollower { client, retries, tree: tree.into(), options, last: None, events: None };
+        let follower =
+            TreeFollower { client, retries, tree: tree.into(), options, last: None, receiver: None, is_current: false };
         Box::pin(stream::try_unfold(follower, |mut follower| async move {
             let cancel = follower.options.call.cancel.clone();
             let next = unless_cancelled(cancel.as_ref(), follower.next()).await;
@@ -41,69 +39,45 @@ struct TreeFollower {
     tree: String,
     options: StateOptions,
     last: Option<Arc<State>>,
-    events: Option<BoxStream<v1::WatchFilesResponse>>,
+    receiver: Option<StateReceiver>,
+    is_current: bool,
 }
 
 impl TreeFollower {
     async fn next(&mut self) -> Result<State> {
         let is_first = self.last.is_none();
-        let (mut last, mut is_due) = (self.last.take().unwrap_or_default(), is_first);
+        let mut last = self.last.take().unwrap_or_else(|| Arc::new(State::of_tree(&self.tree)));
+        let mut is_refused = false;
         loop {
-            if self.events.is_some() {
+            if std::mem::take(&mut self.is_current) {
                 self.retries.recovered();
             }
-            let read = async {
-                if !is_due {
-                    self.trigger(&last).await?;
-                }
-                is_due = true;
-                let state = self.client.read_tree_since(&self.tree, &last, &self.options).await?;
-                refuse_link(&self.tree, &state)?;
-                self.retries.is_running = true;
-                Result::<State>::Ok(state)
+            let next = if is_first || is_refused {
+                self.client.read_tree_after(State::clone(&last), &self.options).await
+            } else {
+                self.receive(&last).await
             };
-            match read.await {
-                Ok(state) if is_first || state.files != last.files => return Ok(state),
-                Ok(state) => (last, is_due) = (Arc::new(state), false),
+            match next.and_then(|state| refuse_link(&self.tree, &state).map(|()| state)) {
+                Ok(state) if is_first || state.files != last.files => {
+                    self.retries.is_running = true;
+                    return Ok(state);
+                }
+                Ok(state) => (last, is_refused) = (Arc::new(state), false),
                 Err(error) => {
-                    self.events = None;
-                    // A follower that gets no stream for its watch still reads after each pause.
-                    is_due |= error.service().is_some_and(|it| it.code == Code::ResourceExhausted);
+                    (self.receiver, self.is_current) = (None, false);
+                    // A follower that gets no stream to keep open still reads after each pause.
+                    is_refused = error.service().is_some_and(|it| it.code == Code::ResourceExhausted);
                     self.retries.after(error, false).await?;
                 }
             }
         }
     }
 
-    /// Waits for the end of an operation or a gap. After an error, it waits for the first message of a new watch.
-    async fn trigger(&mut self, last: &State) -> Result<()> {
-        let mut events = self.events.take().unwrap_or_else(|| {
-            let options = WatchOptions {
-                volume: self.options.call.volume.clone(),
-                cancel: None,
-                recursive: true,
-                resume_token: last.resume_token.clone(),
-            };
-            self.client.watch_across_releases(&self.tree, options)
-        });
-        loop {
-            match events.next().await.ok_or_else(|| ServiceError::new(Code::Unavailable, "The watch ended."))??.event {
-                Some(Event::Change(change)) if change.ends_operation != Some(false) => break,
-                Some(Event::Gap(_)) => break,
-                _ if self.retries.is_failing => break,
-                _ => {}
-            }
-        }
-        for _ in 0..COALESCED_MAX {
-            match events.next().now_or_never() {
-                None => break,
-                Some(Some(Ok(_))) => {}
-                Some(Some(Err(error))) => return Err(error),
-                Some(None) => return Ok(()),
-            }
-        }
-        self.events = Some(events);
-        Ok(())
+    async fn receive(&mut self, last: &State) -> Result<State> {
+        let begin = || StateReceiver::begin(&self.client, &self.tree, &self.options, last);
+        let (state, is_current) = self.receiver.get_or_insert_with(begin).next().await?;
+        self.is_current = is_current;
+        Ok(state)
     }
 }
 

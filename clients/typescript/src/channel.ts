@@ -164,9 +164,10 @@ export class Channel {
   #begin<O extends DescMessage, C extends AnyCall>(
     method: DescMethod & { readonly output: O },
     begin: (client: grpc.Client, decode: (bytes: Buffer) => MessageShape<O>) => C,
+    isWatch = false,
   ): C {
     if (this.isClosed) throw closed(undefined);
-    const failover = this.#pool.pick(pathOf(method));
+    const failover = this.#pool.pick(pathOf(method), isWatch);
     const decode = (bytes: Buffer): MessageShape<O> => {
       failover.heard(call);
       return fromBinary<O>(method.output, bytes);
@@ -235,11 +236,13 @@ export class Channel {
     return call;
   }
 
+  /** `isWatch` says that the call stays open until one side ends it. */
   serverStream<I extends DescMessage, O extends DescMessage>(
     method: DescMethodServerStreaming<I, O>,
     request: MessageInitShape<I>,
+    isWatch = false,
   ): grpc.ClientReadableStream<MessageShape<O>> {
-    return this.#begin(method, (client, decode) =>
+    const begin = (client: grpc.Client, decode: (bytes: Buffer) => MessageShape<O>) =>
       client.makeServerStreamRequest(
         pathOf(method),
         (message: MessageShape<I>) => view(toBinary(method.input, message)),
@@ -247,8 +250,8 @@ export class Channel {
         create(method.input, request),
         traced(),
         this.#options,
-      ),
-    );
+      );
+    return this.#begin(method, begin, isWatch);
   }
 
   /**

@@ -10,12 +10,12 @@ export const CALLS_MAX = 100;
 const SHARED_CALLS_MAX = CALLS_MAX / 2;
 /** These carry more watches and waits than a replica takes. */
 const CONNECTIONS_MAX = 100;
-/** The calls that may stay open for long, and those that must never wait behind them. They carry no content. */
+/** The calls that may stay open for long, and those that must never wait behind them. */
 const MOVABLE = /\/Watch\w*$|\.LockService\//;
 
 /**
  * The connections of a client. Calls beyond a proxy's limit on streams wait unseen, so watches and calls about locks
- * take further connections when the first one is busy. Contents stay on the first, where the replica paces them.
+ * take further connections when the first one is busy. Transfers stay on the first, where the replica paces them.
  */
 export class ConnectionPool {
   /** The connection of changes and reads. */
@@ -30,9 +30,9 @@ export class ConnectionPool {
     this.#all = [this.first];
   }
 
-  /** The connection for a call that begins now. */
-  pick(method: string): Failover {
-    if (this.first.openCalls < SHARED_CALLS_MAX || !MOVABLE.test(method)) return this.first;
+  /** The connection for a call that begins now. `isWatch` is set if its request keeps it open, as that of `follow`. */
+  pick(method: string, isWatch = false): Failover {
+    if (this.first.openCalls < SHARED_CALLS_MAX || !(isWatch || MOVABLE.test(method))) return this.first;
     const free = this.#all.find((each) => each !== this.first && each.openCalls < CALLS_MAX);
     if (free) return free;
     if (this.#all.length < CONNECTIONS_MAX) this.#all.push(this.#open());

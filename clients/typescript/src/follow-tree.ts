@@ -8,56 +8,50 @@ import { Loop } from "./loop.js";
 import { ONE_ATTEMPT } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 import { LinkedAbort } from "./signals.js";
-import { noContent, readState, State, type StateOptions } from "./state.js";
+import {
+  noContent,
+  readState,
+  readStates,
+  State,
+  type StateAnswer,
+  type StateFile,
+  type StateOptions,
+} from "./state.js";
 import { type TroubleOptions, TroubleReporter } from "./trouble.js";
 import { watchFiles } from "./watch.js";
 
 export interface FollowOptions extends StateOptions, TroubleOptions {}
 
-/**
- * Yields one whole state of a tree after another. The watch only says when to read. Each read asks for the changes
- * since the read before, so the service alone decides what a state has.
- */
+/** Yields one whole state of a tree after another. The service alone decides when there is one, and what it has. */
 export async function* followTree(channel: Channel, tree: string, given: FollowOptions): AsyncGenerator<State> {
-  using trigger = new Trigger(channel, tree, given);
-  using _guard = new DropGuard(trigger);
-  const options = { ...given, ...ONE_ATTEMPT, signal: trigger.signal };
+  using receiver = new Receiver(channel, tree, given);
+  using _guard = new DropGuard(receiver);
+  const options = { ...given, ...ONE_ATTEMPT, signal: receiver.signal };
   const reporter = new TroubleReporter(`follow of ${JSON.stringify(tree)}`, given.onTrouble);
-  const loop = new Loop(channel.policy, reporter, trigger.signal);
+  const loop = new Loop(channel.policy, reporter, receiver.signal);
   let state: State | undefined;
-  for (let isDue = true; ; ) {
+  for (let isRefused = false; ; ) {
     const before = state;
     try {
-      if (before && !isDue) await trigger.next(before.resumeToken, loop.isFailing);
-      isDue = true;
-      state = await stateAfter(channel, tree, before, options);
-      isDue = false;
+      if (before && !isRefused) state = await receiver.next(before);
+      else {
+        const copy = new TreeCopy(tree, before);
+        copy.apply(await readState(channel, { tree, changedSince: before?.resumeToken }, options));
+        state = copy.state();
+      }
+      isRefused = false;
     } catch (error) {
-      trigger.endWatch();
-      // A follower that gets no stream for its watch still reads after each pause.
-      isDue ||= error instanceof SafefileError && error.code === Code.RESOURCE_EXHAUSTED;
+      receiver.end();
+      // A follower that gets no stream to keep open still reads after each pause.
+      isRefused = error instanceof SafefileError && error.code === Code.RESOURCE_EXHAUSTED;
       await loop.after(error);
       continue;
     }
     loop.isRunning = true;
+    const { isCurrent } = receiver;
     if (!before || !areEqual(before, state)) yield state;
-    if (trigger.isWatching) loop.recovered();
+    if (isCurrent) loop.recovered();
   }
-}
-
-async function stateAfter(
-  channel: Channel,
-  tree: string,
-  before: State | undefined,
-  options: StateOptions,
-): Promise<State> {
-  const { state, isDelta } = await readState(channel, { tree, changedSince: before?.resumeToken }, options);
-  const root = (state.files.get(tree) ?? state.files.get(tree.normalize()))?.file;
-  if (root?.type === FileType.SYMLINK) throw noContent(tree, root);
-  if (!before || !isDelta) return state;
-  const files = new Map([...before.files, ...state.files]);
-  for (const path of state.missing) files.delete(path);
-  return new State(files, [], state.resumeToken, tree);
 }
 
 function areEqual(one: State, other: State): boolean {
@@ -71,13 +65,50 @@ function areEqual(one: State, other: State): boolean {
   return true;
 }
 
-/** Watches the tree in the background, so that any number of changes between two reads cause one read. */
-class Trigger implements Disposable {
+/** The files of a tree, to which answers are applied in place. */
+class TreeCopy {
+  resumeToken: string;
+  readonly #files: Map<string, StateFile>;
+
+  constructor(
+    private readonly tree: string,
+    base: State | undefined,
+  ) {
+    this.#files = new Map(base?.files);
+    this.resumeToken = base?.resumeToken ?? "";
+  }
+
+  apply({ state, isDelta }: StateAnswer): void {
+    const root = (state.files.get(this.tree) ?? state.files.get(this.tree.normalize()))?.file;
+    if (root?.type === FileType.SYMLINK) throw noContent(this.tree, root);
+    if (!isDelta) this.#files.clear();
+    for (const [path, file] of state.files) this.#files.set(path, file);
+    for (const path of state.missing) this.#files.delete(path);
+    this.resumeToken = state.resumeToken;
+  }
+
+  state(): State {
+    return new State(new Map(this.#files), [], this.resumeToken, this.tree);
+  }
+}
+
+/** What the receiver knows from its start to its first failure. */
+interface Reception {
+  readonly copy: TreeCopy;
+  readonly stop: LinkedAbort;
+  due: ReturnType<typeof deferred<void>>;
+  /** The service has said that it watches the tree. */
+  isWatched: boolean;
+  /** A state has come after that. */
+  isCurrent: boolean;
+  failure?: unknown;
+}
+
+/** Receives states in the background, so that a slow caller skips to the newest one. */
+class Receiver implements Disposable {
   readonly signal: AbortSignal;
   readonly #stop: LinkedAbort;
-  #due = deferred<void>();
-  #watching: LinkedAbort | undefined;
-  #failure: unknown;
+  #reception: Reception | undefined;
 
   constructor(
     private readonly channel: Channel,
@@ -88,26 +119,23 @@ class Trigger implements Disposable {
     this.signal = this.#stop.signal;
   }
 
-  get isWatching(): boolean {
-    return this.#watching !== undefined && !this.#failure;
+  get isCurrent(): boolean {
+    return this.#reception?.isCurrent === true;
   }
 
-  /**
-   * Returns when the tree may have changed since this last returned. If there is no watch, it begins one at
-   * `resumeToken`. With `isStale`, the first message of that watch counts as a change.
-   */
-  async next(resumeToken: string, isStale: boolean): Promise<void> {
-    if (!this.#watching) void this.#watch(resumeToken, isStale);
-    await this.#due.promise;
-    if (this.#failure) throw this.#failure;
-    this.#due = deferred();
+  /** The newest state, once one has come since this last returned. If nothing is being received, it begins at `base`. */
+  async next(base: State): Promise<State> {
+    this.#reception ??= this.#begin(base);
+    const reception = this.#reception;
+    await reception.due.promise;
+    if (reception.failure) throw reception.failure;
+    reception.due = deferred();
+    return reception.copy.state();
   }
 
-  endWatch(): void {
-    this.#watching?.abort();
-    this.#watching = undefined;
-    this.#failure = undefined;
-    this.#due = deferred();
+  end(): void {
+    this.#reception?.stop.abort();
+    this.#reception = undefined;
   }
 
   cancel(): void {
@@ -119,23 +147,43 @@ class Trigger implements Disposable {
     this.cancel();
   }
 
-  async #watch(resumeToken: string, isStale: boolean): Promise<void> {
-    using watching = new LinkedAbort(this.signal);
-    this.#watching = watching;
-    const options = { ...ONE_ATTEMPT, recursive: true, followReleases: true, resumeToken, signal: watching.signal };
-    let isAnyDue = isStale;
-    try {
-      for await (const { event } of watchFiles(this.channel, this.options.volume ?? "", this.tree, options)) {
-        if (this.#watching !== watching) return;
-        if (isAnyDue || event.case === "gap" || (event.case === "change" && event.value.endsOperation !== false))
-          this.#due.resolve();
-        isAnyDue = false;
+  #begin(base: State): Reception {
+    const [copy, stop] = [new TreeCopy(this.tree, base), new LinkedAbort(this.signal)];
+    const reception: Reception = { copy, stop, due: deferred(), isWatched: false, isCurrent: false };
+    this.#receive(reception).catch((error: unknown) => {
+      stop[Symbol.dispose]();
+      reception.failure = error;
+      reception.due.resolve();
+    });
+    return reception;
+  }
+
+  async #receive(reception: Reception): Promise<never> {
+    const { copy, stop } = reception;
+    const options = { ...this.options, signal: stop.signal };
+    for (;;) {
+      const selection = { tree: this.tree, changedSince: copy.resumeToken };
+      for await (const answer of readStates(this.channel, selection, options)) {
+        reception.isWatched ||= answer === undefined;
+        if (!answer) continue;
+        copy.apply(answer);
+        reception.isCurrent = reception.isWatched;
+        reception.due.resolve();
       }
-      throw new SafefileError(Code.UNAVAILABLE, "The server ended the watch.");
-    } catch (error) {
-      if (this.#watching !== watching) return;
-      this.#failure = error;
-      this.#due.resolve();
+      await this.#awaitChange(reception);
     }
+  }
+
+  /** A replica before 0.7 ends its answer after one state. A watch then says when to ask again. */
+  async #awaitChange(reception: Reception): Promise<void> {
+    const { copy, stop, isWatched } = reception;
+    const { resumeToken } = copy;
+    const options = { ...ONE_ATTEMPT, recursive: true, followReleases: true, resumeToken, signal: stop.signal };
+    for await (const { event } of watchFiles(this.channel, this.options.volume ?? "", this.tree, options)) {
+      reception.isWatched = true;
+      if (!isWatched || event.case === "gap" || (event.case === "change" && event.value.endsOperation !== false))
+        return;
+    }
+    throw new SafefileError(Code.UNAVAILABLE, "The server ended the watch.");
   }
 }

@@ -40,7 +40,8 @@ export async function* follow<Method extends DescMethodServerStreaming>(
   let position: string | undefined = from;
   for (;;) {
     if (signal?.aborted) throw cancelled(signal, undefined, undefined);
-    const call: ClientReadableStream<unknown> = channel.untilClosed(channel.serverStream(method, request(position)));
+    const call: ClientReadableStream<unknown> = channel.serverStream(method, request(position), isEndless);
+    channel.untilClosed(call);
     using _guard = new DropGuard(call);
     const abort = () => call.cancel();
     const idle = new IdleTimer(channel.idleMsMax, abort);

@@ -3,11 +3,12 @@ import type { CallOptions } from "./call-options.js";
 import type { Channel } from "./channel.js";
 import { textIn } from "./content.js";
 import { crc32c } from "./crc32c.js";
+import { follow } from "./follow.js";
 import { type FileInfo, FileType } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type ReadFilesResponse, type StateTrailer } from "./gen/safefile/v1/file_ops_service_pb.js";
 import { Parts } from "./parts.js";
 import { problemOfPath } from "./paths/path-problem.js";
-import { POLICY, type PolicyOption } from "./retry.js";
+import { ONE_ATTEMPT, POLICY, type PolicyOption } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 
 export interface StateOptions extends Pick<CallOptions, "volume" | "signal"> {
@@ -102,7 +103,9 @@ export function readState(
     const call = channel.serverStream(FileOpsService.method.readFiles, request);
     const parts = new Parts(call, { path: tree || "the files", idleMsMax: channel.idleMsMax, signal });
     try {
-      return await receive(parts, request, withoutContents);
+      const answer = await receive(await parts.next(), parts, request, withoutContents);
+      if (await parts.next()) throw damaged("it went on after its end");
+      return answer;
     } finally {
       parts.cancel();
     }
@@ -110,16 +113,31 @@ export function readState(
   return channel.repeated(signal, attempt, policy);
 }
 
+/** Yields the states of a call with `follow`, and undefined for each heartbeat. It ends only at a replica before 0.7. */
+export async function* readStates(
+  channel: Channel,
+  { tree, changedSince }: Selection,
+  { volume, signal, withoutContents = false }: StateOptions,
+): AsyncGenerator<StateAnswer | undefined> {
+  const request = { volume, tree, withoutContents, changedSince, follow: true };
+  const method = FileOpsService.method.readFiles;
+  const followed = { method, from: "", request: () => request, positionOf: () => undefined, isEndless: true };
+  const messages = follow(channel, followed, signal, ONE_ATTEMPT[POLICY]);
+  const parts = { next: async () => (await messages.next()).value as ReadFilesResponse | undefined };
+  for await (const part of messages)
+    yield part.trailer || part.entries.length > 0 ? await receive(part, parts, request, withoutContents) : undefined;
+}
+
+/** Receives the state that begins with `first`. */
 async function receive(
-  parts: Parts<ReadFilesResponse>,
+  first: ReadFilesResponse | undefined,
+  parts: Pick<Parts<ReadFilesResponse>, "next">,
   { paths: named, tree }: Selection,
   withoutContents: boolean,
 ): Promise<StateAnswer> {
   const entries: { path: string; file: FileInfo | undefined; pieces: Uint8Array[] }[] = [];
   let trailer: StateTrailer | undefined;
-  for (let part = await parts.next(); part; part = await parts.next()) {
-    if (trailer) throw damaged("it went on after its end");
-    trailer = part.trailer;
+  for (let part = first; part; part = await parts.next()) {
     for (const { path, file, data, crc32c: sum, continued } of part.entries) {
       if (!continued) entries.push({ path: named?.[entries.length] ?? path, file, pieces: [] });
       const entry = entries.at(-1);
@@ -127,6 +145,8 @@ async function receive(
       if (crc32c(data) !== sum) throw damaged(`${entry.path} was damaged on the way`);
       entry.pieces.push(data);
     }
+    trailer = part.trailer;
+    if (trailer) break;
   }
   if (!trailer) throw damaged("it was cut off");
   if (named && named.length !== entries.length) throw damaged(`it had ${entries.length} of ${named.length} paths`);

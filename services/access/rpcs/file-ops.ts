@@ -58,6 +58,7 @@ export const FILE_OPS_RPCS = {
     uses: { changed_since: "position" },
     quotas: ["calls", "reads"],
     traffic: "transfer",
+    asWatch: { isAsked: ({ follow }: { readonly follow: boolean }) => follow, quotas: ["calls", "fileWatches"] },
     audit: "read",
     reads: {
       extent: "trees",

@@ -80,6 +80,8 @@ export interface RpcRow<Request = never, Quota = string, Task = string> {
    * - `upkeep`: apart from all other calls, so that a caller at its limit can still keep its locks.
    */
   readonly traffic: "plain" | "diff" | "transfer" | "changes" | "watch" | "upkeep";
+  /** Set if a request can make its call a watch. The call then has that `traffic`, and these quotas. */
+  readonly asWatch?: { readonly isAsked: (request: Request) => boolean; readonly quotas: readonly Quota[] };
   /**
    * - `change`: always gets an audit entry.
    * - `freeing`: a change that must work on a full volume, so its entry may use the reserve (I20).

@@ -54,7 +54,7 @@ interface RpcQuotas {
 export class CallQuotas {
   private readonly newStreams: Shares<"newStreams">;
   private readonly quotas: Partial<Record<RpcQuota, CallQuota>> = {};
-  private readonly ofRpcs: Record<string, RpcQuotas> = {};
+  private readonly ofRpcs = new Map<DescMethod, RpcQuotas>();
   private readonly crowds: Record<string, Crowd> = {};
   private readonly waitersOf = new WeakMap<Session, { count: number }>();
 
@@ -68,8 +68,8 @@ export class CallQuotas {
    */
   enter(caller: Caller, method: DescMethod, wire: Wire): CallHoldings {
     const { identity } = caller;
-    this.ofRpcs[method.name] ??= this.quotasOf(method);
-    const { refusing, queueing, crowd } = this.ofRpcs[method.name]!;
+    if (!this.ofRpcs.has(method)) this.ofRpcs.set(method, this.quotasOf(method));
+    const { refusing, queueing, crowd } = this.ofRpcs.get(method)!;
     for (const each of refusing) each.checkShare(identity);
     const sizeBytes = wire.request instanceof Undecoded ? wire.request.bytes.length : 0;
     const held: Disposable[] = [];

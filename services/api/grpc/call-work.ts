@@ -21,6 +21,13 @@ export async function countingWork(call: OpenCall, handler: () => Promise<void>)
   await (rowOf(method).audit === "read" && !isWatch(method) ? loopOwners.run(open, handler) : handler());
 }
 
+/** Runs one read of a watch that sends contents. It counts and gives way as a call of its own would. */
+export async function countingRead<T>({ caller, wire }: OpenCall, read: () => Promise<T>): Promise<T> {
+  using open = work.begin(caller.identity, sessionOf(wire) ?? wire, true);
+  open.charge(CALL_UNITS);
+  return await loopOwners.run(open, read);
+}
+
 /** Counts the entries and the content of a message. They lie in its own fields, or in those of its `part`. */
 export function unitsOf(message: object | undefined): number {
   if (!message) return 0;

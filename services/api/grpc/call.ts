@@ -3,6 +3,7 @@ import type * as grpc from "@grpc/grpc-js";
 import { type Caller, NO_NAME } from "../../access/caller.js";
 import type { Callers } from "../../access/callers.js";
 import type { Policies } from "../../access/policy-set.js";
+import type { RpcRow } from "../../access/rpc-table.js";
 import {
   CallEndedError,
   DrainingError,
@@ -19,11 +20,12 @@ import { toClientError } from "../../storage/protocol/client-error.js";
 import { cancellingLeaseWaits } from "../../volume/kernel-lease.js";
 import { Admission, identifying } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
+import { type AskedWatch, isAskedWatch, methodOf } from "./asked-watch.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
 import { traceIdsIn } from "./call-ids.js";
 import { type CallQuotaLimits, CallQuotas } from "./call-quotas.js";
 import { decode, decodeEarly, noteFailed } from "./call-request.js";
-import { countingWork, unitsOf } from "./call-work.js";
+import { countingRead, countingWork, unitsOf } from "./call-work.js";
 import { type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
 import { CallerWait } from "./caller-wait.js";
 import { credentialsOf, peerOf } from "./connection.js";
@@ -62,6 +64,8 @@ export interface CallContext {
   readonly facts: Map<string, string>;
   /** Marks the call as idempotent: the caller supplied a request id, so any retry layer may repeat it. */
   markRepeatable?(): void;
+  /** Set if the request has made the call a watch. Runs one of its reads in the queue of the RPC's ordinary calls. */
+  readonly inTurn?: (<T>(read: () => Promise<T>) => Promise<T>) | undefined;
 }
 
 /** The handlers of a service, by its methods' names. What is missing answers UNIMPLEMENTED. */
@@ -107,7 +111,7 @@ export interface CallsDependencies {
    * Returns an error if this replica must refuse the call, because its response could lack changes that clients already
    * know to be committed.
    */
-  refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
+  refusalOf(row: RpcRow<object>, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
 }
 
 /** Runs the handler of each call with a span and a signal for its end, and sends errors as google.rpc.Status. */
@@ -181,8 +185,9 @@ export class Calls {
   }
 
   /** Runs one call of any transport. `callback` takes the answer, unless the method streams its answers. */
-  run(method: DescMethod, handler: AnyHandler | undefined, wire: Wire, callback: UnaryCallback | undefined): void {
-    const rpc = { service: method.parent.typeName, method: method.name };
+  run(called: DescMethod, handler: AnyHandler | undefined, wire: Wire, callback: UnaryCallback | undefined): void {
+    const method = methodOf(called, wire.request);
+    const rpc = { service: method.parent.typeName, method: method.name, isWatch: isWatch(method) };
     const carrier = { get: (key: string) => wire.metadata.get(key)[0]?.toString() };
     traced(carrier, rpc, (span) => this.handle(this.begin(method, wire, callback, span), handler)).catch(
       (error: unknown) => this.dependencies.error(error, method.name),
@@ -217,10 +222,11 @@ export class Calls {
       if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
       renewal = this.scheduleRenewal(call);
       const serve = async () => {
-        const output = await handler(
-          inputOf(call),
-          contextOf(call, () => Object.assign(call, { isRepeatable: true })),
-        );
+        const inTurn: CallContext["inTurn"] = isAskedWatch(method)
+          ? (read) => this.inTurn(call, method, read)
+          : undefined;
+        const markRepeatable = () => Object.assign(call, { isRepeatable: true });
+        const output = await handler(inputOf(call), contextOf(call, markRepeatable, inTurn));
         traceIdsIn(call.span, output);
         if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
         else this.answer(call, output);
@@ -235,6 +241,14 @@ export class Calls {
       call.allowance?.[Symbol.dispose]();
       call.holdings?.[Symbol.dispose]();
     }
+  }
+
+  private async inTurn<T>(call: OpenCall, { plain }: AskedWatch, read: () => Promise<T>): Promise<T> {
+    this.checkVolume(call);
+    using holdings = this.quotas.enter(call.caller, plain, call.wire);
+    holdings.take(call.rights);
+    await holdings.turn(call.rights, call.ended);
+    return await countingRead(call, read);
   }
 
   private begin(method: DescMethod, wire: Wire, callback: UnaryCallback | undefined, span: RpcSpan): OpenCall {
@@ -300,7 +314,7 @@ export class Calls {
   }
 
   private checkVolume({ method, wire }: OpenCall): void {
-    const refusal = this.dependencies.refusalOf(method.name, wire.request);
+    const refusal = this.dependencies.refusalOf(rowOf(method), wire.request);
     if (refusal) throw refusal;
     if (!this.dependencies.volumeAnswers && !worksWithoutVolume(method))
       throw new VolumeUnavailableError(new Error("the volume has answered no call for volumeSilentMs"));
@@ -328,7 +342,7 @@ export class Calls {
 
   private async answerWithStream(call: OpenCall, messages: Several<object>): Promise<void> {
     const { method, wire, ended, wait, admission } = call;
-    const isDownload = !streamsRequests(method) && !isWatch(method);
+    const isDownload = isAskedWatch(method) || (!streamsRequests(method) && !isWatch(method));
     const pace = isDownload ? call.allowance?.pace : undefined;
     const idleMs = isDownload ? this.limits.readIdleMs : undefined;
     await sendStream(pace ? paced(messages, pace, call) : messages, wire, {
@@ -374,7 +388,9 @@ export class Calls {
 const contextOf = (
   { caller, rights, admission, audit, span, facts, ended, wire }: OpenCall,
   markRepeatable: () => void,
+  inTurn: CallContext["inTurn"],
 ): CallContext => ({
+  inTurn,
   markRepeatable,
   caller,
   rights,

@@ -8,6 +8,7 @@ import { Turns } from "../../access/turns.js";
 import { CallerLimitError } from "../../errors/index.js";
 import { forEachInSlices } from "../../model/async/event-loop.js";
 import { CallerTally } from "../../model/tally.js";
+import { isAskedWatch } from "./asked-watch.js";
 import { Encoded } from "./frames.js";
 import { hasManyChanges } from "./method-kind.js";
 import { rowOf } from "./rights.js";
@@ -89,7 +90,7 @@ export class CallerLimits {
     if (isCounted && this.streams.of(`${what} ${key}`) >= this.streamsMax)
       throw new CallerLimitError({ what, limit: this.streamsMax, setting: "callerStreamsMax" });
     this.calls?.take(key, 1);
-    const isTransfer = traffic === "transfer" || traffic === "changes";
+    const isTransfer = traffic === "transfer" || traffic === "changes" || isAskedWatch(method);
     const sizeBytes = this.bytes ? contentBytesOf(request()) : 0;
     if (isTransfer || sizeBytes > 0 || traffic === "diff") this.bytes?.take(key, sizeBytes);
     const held = isCounted ? this.streams.add(`${what} ${key}`) : undefined;

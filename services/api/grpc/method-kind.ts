@@ -1,11 +1,13 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import { rowNamed } from "../../access/rpc-table.js";
+import { isAskedWatch } from "./asked-watch.js";
 
 export const streamsRequests = ({ methodKind }: DescMethod): boolean =>
   methodKind === "client_streaming" || methodKind === "bidi_streaming";
 export const streamsAnswers = ({ methodKind }: DescMethod): boolean =>
   methodKind === "server_streaming" || methodKind === "bidi_streaming";
-export const isWatch = ({ name }: DescMethod): boolean => rowNamed(name).traffic === "watch";
+export const isWatch = (method: DescMethod): boolean =>
+  isAskedWatch(method) || rowNamed(method.name).traffic === "watch";
 
 /** Whether the RPC works while the volume hangs, because an administrator needs it then. */
 export const worksWithoutVolume = ({ name }: DescMethod): boolean => rowNamed(name).servedWhile === "hanging";

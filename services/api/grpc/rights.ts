@@ -10,6 +10,7 @@ import { AccessDeniedError, SafeOperationError } from "../../errors/index.js";
 import { forEachInSlices } from "../../model/async/event-loop.js";
 import { type FilePath, isWithin, parentOf } from "../../model/paths/path.js";
 import type { TaskName } from "../../scheduler/table.js";
+import { isAskedWatch } from "./asked-watch.js";
 import type { Requests } from "./descriptors.js";
 import { canonicalDirectory, checkLabels, refuse } from "./fields.js";
 import { streamsRequests } from "./method-kind.js";
@@ -172,7 +173,8 @@ type Row<Request> = RpcRow<Request, QuotaName, TaskName>;
 /** Fails to compile if an RPC has no row, or a row names an unknown quota, task or field of its request. */
 const ROWS: { readonly [Rpc in keyof Requests]: Row<Requests[Rpc]> } = RPC_TABLE;
 
-export const rowOf = ({ name }: DescMethod) => ROWS[name as keyof Requests] as Row<object>;
+export const rowOf = (method: DescMethod) =>
+  (isAskedWatch(method) ? method.row : ROWS[method.name as keyof Requests]) as Row<object>;
 
 /**
  * The rights of a caller under the access policies. Decisions are not cached here, because the policies may change

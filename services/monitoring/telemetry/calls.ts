@@ -29,11 +29,18 @@ work.charged.subscribe((identity, units) => {
   figures.callers.charge(identity, whole);
 });
 
+export interface Rpc {
+  /** Full name of the service: `safefile.v1.FileOpsService`. */
+  readonly service: string;
+  readonly method: string;
+  /** Set if the call lasts until one side ends it. */
+  readonly isWatch?: boolean;
+}
+
 /** Counts a call that has ended. `error` is undefined when it succeeded. */
-export function called(service: string, method: string, ms: number, error: unknown): void {
-  const { traffic, isUnreported } = rowNamed(method);
+export function called({ service, method, isWatch }: Rpc, ms: number, error: unknown): void {
+  const { isUnreported } = rowNamed(method);
   // A watch runs until one side cancels it, so its duration means nothing, and its end only if it was refused.
-  const isWatch = traffic === "watch";
   if (isWatch && !(error instanceof SafeOperationError && isRefusal(error))) return;
   if (!isWatch)
     durations.record(ms / 1000, {

@@ -9,8 +9,7 @@ import {
   SpanStatusCode,
   trace,
 } from "@opentelemetry/api";
-import { rowNamed } from "../../access/rpc-table.js";
-import { called } from "./calls.js";
+import { called, type Rpc } from "./calls.js";
 import { nowMs } from "./clock.js";
 import { isRenewal, reasonOf, statusOf } from "./reason.js";
 import { isTraced } from "./register.js";
@@ -19,12 +18,6 @@ import type { OwnAttributes } from "./stage-span.js";
 /** The headers of a call. This interface stands in for gRPC's `Metadata`, because only `api/` may import gRPC. */
 export interface Carrier {
   get(key: string): string | undefined;
-}
-
-export interface Rpc {
-  /** Full name of the service: `safefile.v1.FileOpsService`. */
-  readonly service: string;
-  readonly method: string;
 }
 
 export interface RpcSpan {
@@ -56,7 +49,7 @@ export async function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan
   const measured = new MeasuredCall(carrier, rpc, sampled && trace.getSpan(sampled));
   // Do not make the span of a watch RPC the active span. A watch may start a polling loop that all watchers share, and
   // the spans of that loop would then all appear in this one call's trace.
-  const hasChildren = sampled && rowNamed(rpc.method).traffic !== "watch";
+  const hasChildren = sampled && !rpc.isWatch;
   try {
     return await (hasChildren ? context.with(sampled, call, undefined, measured) : call(measured));
   } catch (error) {
@@ -125,7 +118,7 @@ class MeasuredCall implements RpcSpan {
   }
 
   private count(error: unknown): void {
-    called(this.rpc.service, this.rpc.method, performance.now() - this.startMs, error);
+    called(this.rpc, performance.now() - this.startMs, error);
   }
 }
 

@@ -26,6 +26,11 @@ export class Watches {
     private readonly caughtUp: (signal: AbortSignal) => Promise<void>,
   ) {}
 
+  /** False while Redis does not answer the running watches. */
+  get isCurrent(): boolean {
+    return this.feed.isCurrent;
+  }
+
   /** Yields the changes in `scope` after `from`, or new ones only, until `signal` is aborted. */
   async *watch(scope: WatchScope, from: FeedPosition | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const { indexTimeoutMs } = this.limits;

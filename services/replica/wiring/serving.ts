@@ -195,7 +195,7 @@ export function serve(
       get volumeAnswers() {
         return state.volumeAnswers;
       },
-      refusalOf: (method, request) => state.refusalOf(method, request),
+      refusalOf: (row, request) => state.refusalOf(row, request),
     },
   );
   const server = new Server(calls, services, config, access.tls, (url) => log.info({ url }, "the console listens"));

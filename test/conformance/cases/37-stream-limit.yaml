@@ -13,6 +13,19 @@
   plants:
     - { on: WriteFile, refuse: { code: INTERNAL } }
 
+- name: stream-limit-follower
+  shows: when watches have their part of the first connection, the stream of a follower takes another
+  streamsMax: 51
+  steps:
+    - { do: watch, with: { path: a, handle: w }, times: 50 }
+    - { do: nextState, with: { path: t, handle: f } }
+    - { do: nextState, with: { path: t, handle: f }, later: true, as: next }
+    - { until: { on: ReadFiles, calls: 2 } }
+    - { do: write, with: { path: t/a, content: { text: x } } }
+    - { join: next, expect: { found: [{ path: t/a }] } }
+  plants:
+    - { on: WriteFile, refuse: { code: INTERNAL } }
+
 - name: stream-limit-calls
   shows: when other calls fill the connection, a renewal passes, and a call that cannot start says why
   addresses: [a, b]

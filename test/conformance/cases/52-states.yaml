@@ -132,11 +132,39 @@
   plants:
     - { on: ReadFiles, skip: 1, set: { trailer.delta: false } }
 
+- name: follow-tree-pushed
+  shows: one call brings all later states
+  steps:
+    - { do: nextState, with: { path: t, handle: f } }
+    - { do: write, with: { path: t/a, content: { text: x } } }
+    - { do: nextState, with: { path: t, handle: f }, expect: { found: [{ path: t/a }] } }
+    - { do: remove, with: { path: t/a } }
+    - { do: nextState, with: { path: t, handle: f }, expect: { found: { $absent: true } } }
+    - { wire: { on: ReadFiles, calls: 2 } }
+    - { wire: { on: WatchFiles, calls: 0 } }
+  plants:
+    - { on: ReadFiles, ignoresFollow: true }
+
+- name: follow-tree-older
+  shows: at a replica before 0.7 a watch says when to read, by changes and by gaps
+  steps:
+    - { fault: { on: ReadFiles, ignoresFollow: true } }
+    - { do: nextState, with: { path: t, handle: f } }
+    - { do: nextState, with: { path: t, handle: f }, later: true, as: next }
+    - { until: { on: WatchFiles, calls: 2 } }
+    - { fault: { on: WatchFiles, gaps: true } }
+    - { do: write, with: { path: t/a, content: { text: x } } }
+    - { join: next, expect: { found: [{ path: t/a }] } }
+    - { until: { on: WatchFiles, calls: 3 } }
+    - { do: write, with: { path: t/b, content: { text: x } } }
+    - { do: nextState, with: { path: t, handle: f }, expect: { found: [{ path: t/a }, { path: t/b }] } }
+  plants:
+    - { on: ReadFiles, skip: 4, set: { trailer.delta: false } }
+
 - name: follow-tree-persists
-  shows: gaps and an outage do not end it
+  shows: an outage does not end it
   settings: { retry: { attemptsMax: 2, backoffMsMin: 10, backoffMsMax: 20 } }
   steps:
-    - { fault: { on: WatchFiles, gaps: true } }
     - { do: nextState, with: { path: t, handle: f }, expect: { found: { $absent: true } } }
     - { fault: { on: ReadFiles, times: 4, refuse: { code: UNAVAILABLE } } }
     - { do: write, with: { path: t/a, content: { text: x } } }

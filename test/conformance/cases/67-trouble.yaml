@@ -54,15 +54,15 @@
     - { on: ReadFiles, skip: 1, refuse: { code: INVALID_ARGUMENT } }
 
 - name: trouble-no-stream
-  shows: a follower whose watch is refused says so, and still gets changes
+  shows: a follower whose stream is refused says so, and still gets changes
   steps:
-    - { fault: { on: WatchFiles, refuse: { code: RESOURCE_EXHAUSTED, reason: LIMIT_EXCEEDED } } }
+    - { fault: { on: ReadFiles, onlyFollowing: true, refuse: { code: RESOURCE_EXHAUSTED, reason: LIMIT_EXCEEDED } } }
     - { do: nextState, with: { path: t, handle: f } }
     - { do: write, with: { path: t/a, content: { text: x } } }
     - { do: nextState, with: { path: t, handle: f }, expect: { found: [{ path: t/a }] } }
     - { do: troubles, with: { handle: f }, expect: { troubles: { $matches: LIMIT_EXCEEDED } } }
   plants:
-    - { on: WatchFiles, refuse: { code: RESOURCE_EXHAUSTED, reason: VOLUME_FULL } }
+    - { on: ReadFiles, onlyFollowing: true, refuse: { code: RESOURCE_EXHAUSTED, reason: VOLUME_FULL } }
 
 - name: trouble-link
   shows: a link or directory does not pass for an empty file or tree

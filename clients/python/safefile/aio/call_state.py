@@ -18,7 +18,7 @@ import grpc
 import grpc.aio
 
 from safefile.aio.closing import calls_of
-from safefile.failover import Failover, Route, no_replica_in_time, status_of
+from safefile.failover import Failover, Route, is_movable, no_replica_in_time, status_of
 from safefile.method import Method
 
 # How the gRPC library describes a message that it could not send. The server's status may come before or after it.
@@ -60,7 +60,11 @@ class CallState:
         def start() -> None:
             context.run(self._start, method, request, options)
 
-        self.route = Route(method.name, lambda: soon(loop, start), lambda error: soon(loop, lambda: self.abort(error)))
+        self.route = Route(
+            is_movable(method.name, request),
+            lambda: soon(loop, start),
+            lambda error: soon(loop, lambda: self.abort(error)),
+        )
         if failover.begin(self.route):
             start()
         elif timeout is not None:

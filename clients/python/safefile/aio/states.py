@@ -2,47 +2,36 @@
 
 from __future__ import annotations
 
-import math
 import os
 import weakref
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from types import TracebackType
 from typing import Self
 
 import grpc
 
-from safefile.aio.connection import Connection, Incoming
-from safefile.aio.follow import Watch
+from safefile.aio.connection import Connection
+from safefile.aio.state_receiver import FollowedTree, StateReceiver
 from safefile.cancellation import Cancellation, following
-from safefile.errors import SafefileError, cancelled
+from safefile.errors import SafefileError
 from safefile.loop import Loop
-from safefile.state import State
+from safefile.state import State, TreeCopy
 from safefile.trouble import TroubleReporter
-from safefile.v1.file_ops_service_pb2 import WatchFilesResponse
 
 
 class States(AsyncIterator[State]):
-    """The result of `follow`. It ends when it is closed or dropped.
-
-    Each state comes from one ReadFiles, so the service vouches for it. The watch only says when to read again.
-    """
+    """The result of `follow`. It ends when it is closed or dropped."""
 
     def __init__(
-        self,
-        connection: Connection,
-        read: Callable[[State | None, Cancellation], Awaitable[State]],
-        watch: Callable[[str], Incoming[WatchFilesResponse]],
-        cancel: Cancellation | None,
-        reporter: TroubleReporter,
+        self, connection: Connection, tree: FollowedTree, cancel: Cancellation | None, reporter: TroubleReporter
     ) -> None:
         self._connection = connection
-        self._read = read
+        self._tree = tree
         self._stop = following(cancel, connection.closing)
         self._loop = Loop(connection.settings.retry, reporter, self._stop)
-        self._watch = watch
-        self._trigger = _Trigger(connection, watch, self._stop)
-        # It stays set when a caller's own timeout ends a read, so that the caller may ask again.
-        self._is_due = True
+        self._receiver: StateReceiver | None = None
+        self._is_refused = False
+        self._is_current = False
         self._state: State | None = None
         self._is_closed = False
         weakref.finalize(self, self._stop.cancel).atexit = False
@@ -64,23 +53,34 @@ class States(AsyncIterator[State]):
             raise
 
     async def _after(self, before: State | None) -> State:
-        if not self._is_due and self._trigger.is_watching:
+        if self._is_current:
             self._loop.recovered()
         while True:
+            self._is_current = False
             try:
-                if before is not None and not self._is_due:
-                    await self._trigger.wait(before.resume_token, is_stale=self._loop.is_failing)
-                self._is_due = True
-                state = await self._read(before, self._stop)
+                state = await (self._read(before) if before is None or self._is_refused else self._receive(before))
             except SafefileError as failure:
-                self._trigger.stop.cancel()
-                self._trigger = _Trigger(self._connection, self._watch, self._stop)
-                # A follower that gets no stream for its watch still reads after each pause.
-                self._is_due |= failure.code is grpc.StatusCode.RESOURCE_EXHAUSTED
+                if self._receiver is not None:
+                    self._receiver.stop.cancel()
+                self._receiver = None
+                # A follower that gets no stream to keep open still reads after each pause.
+                self._is_refused = failure.code is grpc.StatusCode.RESOURCE_EXHAUSTED
                 await self._connection.wait(self._loop.pause_after(failure), self._stop)
             else:
-                self._is_due, self._loop.is_running = False, True
+                self._is_refused, self._loop.is_running = False, True
                 return state
+
+    async def _read(self, before: State | None) -> State:
+        copy = TreeCopy(self._tree.path, before)
+        copy.apply(await self._tree.read(self._tree.request_after(copy.resume_token), self._stop))
+        return copy.state()
+
+    async def _receive(self, before: State) -> State:
+        # A child of a fork has none of its parent's threads.
+        if self._receiver is None or self._receiver.pid != os.getpid():
+            self._receiver = StateReceiver(self._connection, self._tree, before, self._stop)
+        state, self._is_current = await self._receiver.take()
+        return state
 
     async def aclose(self) -> None:
         self._is_closed = True
@@ -93,55 +93,3 @@ class States(AsyncIterator[State]):
         self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None
     ) -> None:
         await self.aclose()
-
-
-class _Trigger:
-    """Watches in the background, so that all changes since the last `wait` cause one read. A failure ends it."""
-
-    def __init__(
-        self, connection: Connection, start: Callable[[str], Incoming[WatchFilesResponse]], stop: Cancellation
-    ) -> None:
-        self._connection = connection
-        self._start = start
-        self.stop = following(stop)
-        self._fired = Cancellation()
-        self._failure: Exception | None = None
-        self._watching_pid = 0
-        self._has_fired = False
-
-    @property
-    def is_watching(self) -> bool:
-        return self._has_fired and self._failure is None
-
-    async def wait(self, token: str, *, is_stale: bool) -> None:
-        """The first call in a process begins the watch, at `token`. With `is_stale`, its first message counts as a
-        change.
-        """
-        if self._watching_pid != os.getpid():
-            self._watching_pid = os.getpid()
-            self._connection.spawn(lambda: self._run(token, is_stale))
-        await self._connection.wait(math.inf, self._fired, self.stop)
-        self._fired, self._has_fired = Cancellation(), True
-        if self._failure is not None:
-            self._fired.cancel()
-            raise self._failure
-        if self.stop.cancelled:
-            raise cancelled(None, None)
-
-    async def _run(self, token: str, is_stale: bool) -> None:
-        events = Watch(
-            self._connection, self._start, lambda e: e.resume_token, token, self.stop, is_endless=True, is_once=True
-        )
-        try:
-            async for event in events:
-                if is_stale or event.HasField("gap") or _ends_operation(event):
-                    self._fired.cancel()
-                is_stale = False
-            self._failure = SafefileError(grpc.StatusCode.UNAVAILABLE, "The replica has ended the watch.")
-        except Exception as failure:
-            self._failure = failure
-        self._fired.cancel()
-
-
-def _ends_operation(event: WatchFilesResponse) -> bool:
-    return event.HasField("change") and (event.change.ends_operation or not event.change.HasField("ends_operation"))

@@ -96,18 +96,20 @@ class ReadFileResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ContentHeader, _Mapping]] = ..., chunk: _Optional[_Union[_common_pb2.ContentChunk, _Mapping]] = ..., trailer: _Optional[_Union[_common_pb2.ContentTrailer, _Mapping]] = ...) -> None: ...
 
 class ReadFilesRequest(_message.Message):
-    __slots__ = ("volume", "paths", "tree", "without_contents", "changed_since")
+    __slots__ = ("volume", "paths", "tree", "without_contents", "changed_since", "follow")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATHS_FIELD_NUMBER: _ClassVar[int]
     TREE_FIELD_NUMBER: _ClassVar[int]
     WITHOUT_CONTENTS_FIELD_NUMBER: _ClassVar[int]
     CHANGED_SINCE_FIELD_NUMBER: _ClassVar[int]
+    FOLLOW_FIELD_NUMBER: _ClassVar[int]
     volume: str
     paths: _containers.RepeatedScalarFieldContainer[str]
     tree: str
     without_contents: bool
     changed_since: str
-    def __init__(self, volume: _Optional[str] = ..., paths: _Optional[_Iterable[str]] = ..., tree: _Optional[str] = ..., without_contents: _Optional[bool] = ..., changed_since: _Optional[str] = ...) -> None: ...
+    follow: bool
+    def __init__(self, volume: _Optional[str] = ..., paths: _Optional[_Iterable[str]] = ..., tree: _Optional[str] = ..., without_contents: _Optional[bool] = ..., changed_since: _Optional[str] = ..., follow: _Optional[bool] = ...) -> None: ...
 
 class StateEntry(_message.Message):
     __slots__ = ("path", "file", "data", "crc32c", "continued")

@@ -2695,6 +2695,13 @@ pub struct ReadFilesRequest {
     /// that may have changed since, missing ones included. Empty reads the whole tree.
     #[prost(string, tag="5")]
     pub changed_since: ::prost::alloc::string::String,
+    /// With `tree`: keeps the call open, and sends the next state after each change, as a delta where that is possible.
+    /// Changes that come while a state is read or sent share the next one. The call counts as a watch, and ends like one:
+    /// call again with the last `resume_token`. Its first message is a heartbeat, which has no entries and no trailer, and
+    /// a quiet tree gets one each `watchHeartbeatMs`. A replica before 0.7 ignores this field: it sends one state, and
+    /// ends the call with OK.
+    #[prost(bool, tag="6")]
+    pub follow: bool,
 }
 /// One path of a state.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2731,7 +2738,7 @@ pub struct ReadFilesResponse {
     /// The next entries.
     #[prost(message, repeated, tag="1")]
     pub entries: ::prost::alloc::vec::Vec<StateEntry>,
-    /// Set in the last message. A stream that ends without it was cut off.
+    /// Set in the last message of a state. A stream that ends without it was cut off.
     #[prost(message, optional, tag="2")]
     pub trailer: ::core::option::Option<StateTrailer>,
 }

@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import { type LoopOwner, loopOwners } from "../../../model/async/event-loop.js";
 import { pause } from "../../../model/async/waiting.js";
 import { cancellingLeaseWaits } from "../../../volume/kernel-lease.js";
@@ -97,7 +98,9 @@ export class SharedReads<Request, Answer> {
 
   private async serve(key: string, lane: Lane<Request, Answer>): Promise<void> {
     this.lanes.set(key, lane);
-    do {
+    // Callers that ask in the same turn of the event loop share the first run, too.
+    await setImmediate();
+    while (lane.next.waiters.size > 0) {
       const batch = lane.next;
       lane.next = new Batch();
       const { signal } = batch.deserted;
@@ -107,7 +110,7 @@ export class SharedReads<Request, Answer> {
         for (const waiter of batch.waiters.keys()) waiter.fail(error);
       });
       await gather(lane, Math.min(QUIET_MS_MAX, performance.now() - beganMs));
-    } while (lane.next.waiters.size > 0);
+    }
     this.lanes.delete(key);
   }
 }

@@ -153,7 +153,8 @@ final class Connection implements AutoCloseable {
                 position -> {
                     // gRPC would answer UNAVAILABLE, and the watch would try for ever.
                     if (isClosed()) throw Failures.own(Status.Code.CANCELLED, "The client was closed.", Map.of(), null);
-                    MessageCall<Q, A> call = messages(method, CallOptions.DEFAULT, Watch.PREFETCHED);
+                    var options = CallOptions.DEFAULT.withOption(ConnectionPool.IS_ENDLESS, idleMax != null);
+                    MessageCall<Q, A> call = messages(method, options, Watch.PREFETCHED);
                     call.send(request.apply(position));
                     call.end();
                     return call;

@@ -14,7 +14,7 @@ import java.util.function.Supplier;
 
 /**
  * The connections of a client. Calls beyond a proxy's limit on streams wait unseen, so watches and calls about locks
- * take further connections when the first one is busy. Contents stay on the first, where the replica paces them.
+ * take further connections when the first one is busy. Transfers stay on the first, where the replica paces them.
  */
 final class ConnectionPool extends Channel {
     /** The least limit on streams that HTTP/2 recommends. nginx and AWS's load balancers have 128. */
@@ -23,6 +23,9 @@ final class ConnectionPool extends Channel {
     private static final int SHARED_CALLS_MAX = CALLS_MAX / 2;
     /** These carry more watches and waits than a replica takes. */
     private static final int CONNECTIONS_MAX = 100;
+
+    /** Marks a stream that stays open until one side ends it. */
+    static final CallOptions.Key<Boolean> IS_ENDLESS = CallOptions.Key.createWithDefault("safefile-endless", false);
 
     /** The connection of changes and reads. */
     final ReplicaChannel first;
@@ -43,7 +46,8 @@ final class ConnectionPool extends Channel {
 
     @Override
     public <Q, A> ClientCall<Q, A> newCall(MethodDescriptor<Q, A> method, CallOptions options) {
-        ReplicaChannel picked = isMovable(method.getFullMethodName()) ? takeRoom() : take(first);
+        boolean isMovable = options.getOption(IS_ENDLESS) || isMovable(method.getFullMethodName());
+        ReplicaChannel picked = isMovable ? takeRoom() : take(first);
         return new SimpleForwardingClientCall<>(picked.channel.newCall(method, options)) {
             @Override
             public void start(Listener<A> listener, Metadata headers) {

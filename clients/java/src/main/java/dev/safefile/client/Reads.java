@@ -92,7 +92,7 @@ abstract class Reads extends Calls {
     }
 
     public State readTree(String tree, Consumer<StateOptions> fill) {
-        return new StateReader(this, filled(new StateOptions(), fill)).tree(tree, State.EMPTY);
+        return new StateReader(this, filled(new StateOptions(), fill)).tree(tree);
     }
 
     /** Yields one whole state of a tree after another, and reads only what has changed. */

@@ -1,14 +1,12 @@
 package dev.safefile.client;
 
-import dev.safefile.v1.FileType;
-import dev.safefile.v1.WatchFilesResponse;
 import io.grpc.Context;
 import io.grpc.Status;
-import java.text.Normalizer;
-import java.time.Duration;
+import java.lang.ref.Cleaner;
 import java.util.Iterator;
-import java.util.Map;
+import java.util.List;
 import java.util.NoSuchElementException;
+import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
@@ -16,8 +14,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
  * It waits for the service, and after the first state outlasts all trouble. It can be iterated once.
  */
 public final class TreeFollower implements Iterable<State>, AutoCloseable {
-    /** How long waiting events are skipped before a read, so that steady changes cannot put it off. */
-    private static final Duration COALESCING_MAX = Duration.ofMillis(100);
+    private static final Cleaner CLEANER = Cleaner.create();
 
     private final Reads client;
     private final String tree;
@@ -27,8 +24,8 @@ public final class TreeFollower implements Iterable<State>, AutoCloseable {
     private final AtomicBoolean taken = new AtomicBoolean();
     private volatile boolean closed;
     private State last;
-    /** It only says when to read, so each state is the service's own. */
-    private Watch<WatchFilesResponse> watch;
+    private StateReceiver receiver;
+    private boolean isCurrent;
 
     TreeFollower(Reads client, String tree, StateOptions given) {
         this.client = client;
@@ -36,6 +33,8 @@ public final class TreeFollower implements Iterable<State>, AutoCloseable {
         given.isOnce = true;
         loop = new Loop(client.connection, new TroubleReporter("follow of \"" + tree + "\"", given.onTrouble));
         reader = new StateReader(client, given);
+        // The receiver's thread would otherwise keep the stream of a follower that was dropped.
+        CLEANER.register(this, context::close);
     }
 
     @Override
@@ -82,51 +81,36 @@ public final class TreeFollower implements Iterable<State>, AutoCloseable {
 
     private void awaitDifferent() {
         State yielded = last;
-        boolean isDue = last == null;
+        boolean isRefused = false;
         while (last == null || (yielded != null && last.files().equals(yielded.files()))) {
-            if (watch != null) loop.recovered();
+            if (isCurrent) loop.recovered();
+            isCurrent = false;
             try {
-                if (!isDue) awaitTrigger();
-                isDue = true;
-                last = read();
-                isDue = false;
+                last = last == null || isRefused ? read() : receive();
+                isRefused = false;
                 loop.isRunning = true;
             } catch (SafefileException failure) {
-                if (watch != null) watch.close();
-                watch = null;
-                // A follower that gets no stream for its watch still reads after each pause.
-                isDue |= failure.code() == Status.Code.RESOURCE_EXHAUSTED;
+                if (receiver != null) receiver.close();
+                receiver = null;
+                // A follower that gets no stream to keep open still reads after each pause.
+                isRefused = failure.code() == Status.Code.RESOURCE_EXHAUSTED;
                 loop.after(failure, false);
             }
         }
     }
 
     private State read() {
-        State next = reader.tree(tree, last == null ? State.EMPTY : last);
-        var files = next.files();
-        State.Entry root = files.getOrDefault(tree, files.get(Normalizer.normalize(tree, Normalizer.Form.NFC)));
-        if (root != null && root.file().getType() == FileType.FILE_TYPE_SYMLINK)
-            throw State.noContent(tree, root.file());
-        return next;
+        State base = last == null ? State.EMPTY : last;
+        var request = reader.request().setTree(tree).setChangedSince(base.resumeToken());
+        var files = new TreeMap<>(base.files());
+        String resumeToken = reader.read(request.build()).applyToFollowed(files);
+        return new State(files, List.of(), resumeToken, tree);
     }
 
-    /** Waits for the end of an operation or a gap. After an error, it waits for the first message of a new watch. */
-    private void awaitTrigger() {
-        if (watch == null) {
-            watch = client.watch(tree, options -> {
-                options.isOnce = true;
-                options.volume(reader.given().volume)
-                        .recursive(true)
-                        .followReleases(true)
-                        .resumeToken(last.resumeToken());
-            });
-        }
-        while (true) {
-            WatchFilesResponse event = watch.take();
-            if (event == null) throw Failures.own(Status.Code.UNAVAILABLE, "The watch ended.", Map.of(), null);
-            if (loop.isFailing || event.hasGap()) break;
-            if (event.hasChange() && ChangeWatch.endsOperation(event.getChange())) break;
-        }
-        watch.skipWaiting(Deadline.in(COALESCING_MAX));
+    private State receive() {
+        if (receiver == null) receiver = new StateReceiver(client, reader, tree, last);
+        var received = receiver.next();
+        isCurrent = received.isCurrent();
+        return received.state();
     }
 }

@@ -6,7 +6,6 @@ import java.time.Duration;
 import java.util.Iterator;
 import java.util.Map;
 import java.util.NoSuchElementException;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
 /**
@@ -20,9 +19,6 @@ import java.util.function.Function;
 public final class Watch<E> implements Iterable<E>, AutoCloseable {
     /** How many messages may be received ahead of the reader. */
     static final int PREFETCHED = 16;
-
-    /** How long gRPC may take to hand over a message that it has received. */
-    private static final long HAND_OVER_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
 
     private final Function<String, MessageCall<?, E>> open;
     private final Function<E, String> positionOf;
@@ -85,14 +81,6 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
     Watch<E> limitedBy(WatchOptions given) {
         retry.limitedBy(given);
         return this;
-    }
-
-    /** Skips the messages that have come already, but not beyond `end`. */
-    void skipWaiting(Deadline end) {
-        while (!closed
-                && end.leftNanos() > 0
-                && current().isAnsweredWithin(HAND_OVER_NANOS)
-                && current().hasMessage()) take();
     }
 
     /** The next message. Null at the end of the stream. */

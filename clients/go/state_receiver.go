@@ -1,0 +1,109 @@
+package safefile
+
+import (
+	"context"
+	"sync"
+
+	"google.golang.org/grpc"
+
+	"github.com/safefile/safefile/clients/go/safefilev1"
+)
+
+// stateReceiver receives the states of a tree in the background, so that a slow caller skips to the newest one. Its
+// first failure ends it.
+type stateReceiver struct {
+	client   *Client
+	settings *settings
+	cancel   context.CancelFunc
+	changed  chan struct{}
+	// The service has said that it watches the tree.
+	isWatched bool
+
+	mutex sync.Mutex
+	state *State
+	// A state has come after isWatched was set.
+	isCurrent bool
+	failure   error
+}
+
+func (c *Client) receiveStates(ctx context.Context, s *settings, base *State) *stateReceiver {
+	r := &stateReceiver{client: c, settings: s, changed: make(chan struct{}, 1), state: copyOf(base)}
+	ctx, r.cancel = context.WithCancel(ctx)
+	go func() {
+		var err error
+		for err == nil {
+			if err = r.receive(ctx); err == nil {
+				err = r.awaitChange(ctx)
+			}
+		}
+		_ = r.publish(func() error { return err })
+	}()
+	return r
+}
+
+// next returns the newest state, once one has come since it last returned.
+func (r *stateReceiver) next() (state *State, isCurrent bool, err error) {
+	<-r.changed
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if r.failure != nil {
+		return nil, false, r.failure
+	}
+	return copyOf(r.state), r.isCurrent, nil
+}
+
+func (r *stateReceiver) end() {
+	if r != nil {
+		r.cancel()
+	}
+}
+
+func (r *stateReceiver) publish(change func() error) error {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.failure, r.isCurrent = change(), r.isWatched
+	notify(r.changed)
+	return r.failure
+}
+
+// receive returns nil only at a replica before 0.7, which ends its answer after one state.
+func (r *stateReceiver) receive(ctx context.Context) error {
+	request := treeRequest(r.state.tree, r.settings, r.state.ResumeToken)
+	request.Follow = true
+	start := func(ctx context.Context, _ string) (grpc.ServerStreamingClient[safefilev1.ReadFilesResponse], error) {
+		return r.client.files.ReadFiles(ctx, request)
+	}
+	parts := &stateParts{request: request}
+	for message, err := range resumed(ctx, r.client.conn, "", start, nil, true) {
+		if err == nil {
+			r.isWatched = r.isWatched || message.GetTrailer() == nil && len(message.GetEntries()) == 0
+			err = parts.add(message)
+		}
+		if err == nil && parts.trailer != nil {
+			err = r.publish(func() error { return applyToFollowed(parts, r.state) })
+			parts = &stateParts{request: request}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(parts.entries) > 0 {
+		return damagedState("was cut short")
+	}
+	return nil
+}
+
+// awaitChange lets a watch say when to ask such a replica again.
+func (r *stateReceiver) awaitChange(ctx context.Context) error {
+	options := []WatchOption{InVolume(r.settings.volume), Recursive(), FollowReleases(), ResumeAfter(r.state.ResumeToken)}
+	for event, err := range r.client.Watch(ctx, r.state.tree, options...) {
+		if err != nil {
+			return err
+		}
+		if !r.isWatched || event.GetGap() != nil || event.GetChange() != nil && changeIn(event).EndsOperation {
+			r.isWatched = true
+			return nil
+		}
+	}
+	return broken("The replica has ended the watch.")
+}

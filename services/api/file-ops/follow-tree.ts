@@ -1,0 +1,39 @@
+import type { FilePath } from "../../model/paths/path.js";
+import type { HeldState, StatePosition } from "../../read/query/state/states.js";
+import type { ApiDependencies } from "../dependencies.js";
+import type { CallContext } from "../grpc/call.js";
+import { Encoded } from "../grpc/frames.js";
+import { stateMessages } from "./state-messages.js";
+import { TreeWatches } from "./tree-watches.js";
+
+const HEARTBEAT = new Encoded([], 0, 0);
+
+interface Following {
+  readonly tree: FilePath | "";
+  readonly since: StatePosition | undefined;
+  read(since: StatePosition | undefined): Promise<HeldState>;
+}
+
+/** The answer of ReadFiles with `follow`: a heartbeat, a state, and the next state after each change. */
+export function followTree(on: ApiDependencies) {
+  const trees = new TreeWatches(on);
+  return async function* ({ tree, since: first, read }: Following, { rights, signal }: CallContext) {
+    using follower = trees.join(tree, (path) => rights.mayRead(path));
+    await follower.next(Number.POSITIVE_INFINITY, signal);
+    yield HEARTBEAT;
+    for (let since = first; ; ) {
+      const rules = rights.rulesDigest;
+      since = yield* sent(on.volumeName, await read(since));
+      // Other rights may show other files, although none has changed.
+      while (!(await follower.next(on.limits.watchHeartbeatMs, signal)) && rules === rights.rulesDigest)
+        // While Redis does not answer, silence does not mean that nothing has changed.
+        if (on.watches.isCurrent) yield HEARTBEAT;
+    }
+  };
+}
+
+async function* sent(volumeName: string, { state, memory }: HeldState): AsyncGenerator<Encoded, StatePosition> {
+  using _held = memory;
+  yield* await stateMessages(volumeName, state);
+  return state.position;
+}
