@@ -32,7 +32,7 @@ spec:
       terminationGracePeriodSeconds: 45
       containers:
         - name: safefile
-          image: localhost/safefile:0.6.0
+          image: localhost/safefile:0.7.0
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
