@@ -270,6 +270,7 @@ bench-peers: ## install what the benchmarks compare with: etcd, MinIO, SeaweedFS
 # MINUTES (60), KILL_SECONDS (60) and SEED say how long, how often, and which; SAFEFILE_BENCH_DIR where. Some GiB an hour.
 # RETENTION_MINUTES sets a retention and judges that the store stays flat; RATE limits the calls a second.
 # CAPTURE_SECONDS, SNAPSHOT_SECONDS and MIRROR_SECONDS add captures of files from outside, snapshots and a mirror.
+# PRODUCTION=1 turns all guards on, and adds a leader, followers, a rotated log and restores.
 # It also judges the replicas' memory and the time of snapshots (bench/soak/goals.ts).
 soak: build ## an hour of mixed load with a kill every minute; judges every answer, adds to bench/RESULTS.md
 	@$(redis) && exec node --enable-source-maps dist/bench/soak/main.js

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { status as Code } from "@grpc/grpc-js";
-import { type ChangeOptions, SafefileClient, SafefileError } from "@safefile/client";
+import { type ChangeOptions, type ClientOptions, SafefileClient, SafefileError } from "@safefile/client";
 import type { Rng } from "../../test/locks/leases/rng.js";
 import type { Kind, Meter } from "./meter.js";
 import { Violation } from "./violation.js";
@@ -11,6 +11,15 @@ const RECEIVE_BYTES = 4 * 1024 * 1024;
  * would stay with a replica that was not killed yet. But the callers stand for many separate programs.
  */
 let connections = 0;
+
+/** Connects to a random replica, and to the next ones when that one is gone. */
+export function connectToAny(addresses: readonly string[], rng: Rng, options: ClientOptions): SafefileClient {
+  const first = rng.below(addresses.length);
+  const inTurn = [...addresses.slice(first), ...addresses.slice(0, first)];
+  connections += 1;
+  const windows = { receiveBytes: RECEIVE_BYTES + connections };
+  return new SafefileClient({ ...options, address: `ipv4:${inTurn.join(",")}`, windows });
+}
 
 /** What every attempt of a change carries. */
 export type Options = Required<Pick<ChangeOptions, "requestId" | "labels">>;
@@ -54,6 +63,7 @@ export class Caller {
     private readonly addresses: readonly string[],
     private readonly rng: Rng,
     private readonly meter: Meter,
+    private readonly credentials: ClientOptions,
   ) {
     this.client = this.connect();
   }
@@ -148,14 +158,9 @@ export class Caller {
     this.client = this.connect();
   }
 
-  /** Connects to a random replica, and to the next ones when that one is gone. */
   connect(): SafefileClient {
-    const first = this.rng.below(this.addresses.length);
-    const inTurn = [...this.addresses.slice(first), ...this.addresses.slice(0, first)];
     const retry = this.rng.chance(HASTY_ODDS) ? { attemptsMax: 1 } : {};
-    connections += 1;
-    const windows = { receiveBytes: RECEIVE_BYTES + connections };
-    return new SafefileClient({ address: `ipv4:${inTurn.join(",")}`, retry, windows });
+    return connectToAny(this.addresses, this.rng, { ...this.credentials, retry });
   }
 
   private judged(error: unknown): SafefileError {

@@ -7,9 +7,10 @@ import { Redis } from "ioredis";
 import type { Rng } from "../../test/locks/leases/rng.js";
 import type { Cleanup } from "../../test/support/cleanup.js";
 import { startRedis } from "../../test/support/redis.js";
+import { credentialsOf, type Keys, writeGuards } from "./guards.js";
 import { Member, type MemberOptions } from "./member.js";
 import type { Kill, Usage } from "./recording.js";
-import { environmentOf, type Settings } from "./settings.js";
+import { environmentOf, type Settings, workerNamesOf } from "./settings.js";
 import { storeSizeOf } from "./store-size.js";
 
 /** Two replicas are killed again and again. The third one never is, so it shows whether memory stays flat. */
@@ -21,7 +22,7 @@ const MiB = 2 ** 20;
 
 /** Replicas on one volume, with one Redis that syncs every write. */
 export class Cluster {
-  /** One client per replica. */
+  /** One client per replica, which may do everything. */
   readonly clients: readonly SafefileClient[];
   /** Rejects when a replica ends by itself. */
   readonly failed: Promise<never>;
@@ -34,21 +35,23 @@ export class Cluster {
     private readonly members: readonly Member[],
     private readonly redis: Redis,
     private readonly options: MemberOptions,
+    /** Undefined if the replicas have no guards. */
+    readonly keys: Keys | undefined,
   ) {
     this.volume = options.volume;
     this.mirrorUrl = options.env.SAFEFILE_MIRROR_URL;
-    // The callers of these clients turn to another replica when one is dead.
-    this.clients = this.addresses.map((address) => new SafefileClient({ address, retry: { attemptsMax: 5 } }));
+    this.clients = this.clientsOf("admin");
     this.failed = Promise.race(members.map((member) => member.failed));
     this.failed.catch(() => undefined);
   }
 
-  /** Keeps the volume, the data of Redis and any mirror in `base`. */
+  /** Keeps the volume, the data of Redis, any mirror and the files of any guards in `base`. */
   static async start(cleanup: Cleanup, base: string, settings: Settings): Promise<Cluster> {
     const volume = path.join(base, "volume");
     const dir = path.join(base, "redis");
     for (const directory of [volume, dir]) await mkdir(directory);
-    const env = environmentOf(settings);
+    const guards = settings.isProduction ? await writeGuards(cleanup, base, workerNamesOf(settings)) : undefined;
+    const env: Record<string, string> = { ...environmentOf(settings), ...guards?.env };
     if (Number.isFinite(settings.mirrorMs)) {
       await mkdir(path.join(base, "mirror"));
       env.SAFEFILE_MIRROR_URL = pathToFileURL(path.join(base, "mirror")).href;
@@ -59,13 +62,19 @@ export class Cluster {
     const options = { cleanup, volume, redis: url, env };
     const members: Member[] = [];
     for (const name of MEMBERS) members.push(await Member.start(name, options));
-    const cluster = new Cluster(members, redis, options);
-    cleanup.defer(() => cluster.clients.map((client) => client.close()));
-    return cluster;
+    return new Cluster(members, redis, options, guards?.keys);
   }
 
   get addresses(): readonly string[] {
     return this.members.map(({ address }) => address);
+  }
+
+  /** One client per replica. Their callers turn to another replica when one is dead. */
+  clientsOf(subject: string, lifeSeconds?: number): SafefileClient[] {
+    const options = { ...credentialsOf(this.keys, subject, lifeSeconds), retry: { attemptsMax: 5 } };
+    const clients = this.addresses.map((address) => new SafefileClient({ ...options, address }));
+    this.options.cleanup.defer(() => clients.map((client) => client.close()));
+    return clients;
   }
 
   /** Starts a replica with default settings for another volume. */

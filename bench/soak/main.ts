@@ -14,11 +14,13 @@ import { Cluster } from "./cluster.js";
 import { describeEnd } from "./evidence.js";
 import { figureOf } from "./figure.js";
 import { budgetGoal, growthGoal, mirrorGoal, snapshotGoal } from "./goals.js";
+import { credentialsOf } from "./guards.js";
 import { KINDS } from "./meter.js";
+import { Programs } from "./programs.js";
 import { Protection } from "./protection.js";
 import { READING_MS, Recording } from "./recording.js";
 import { figureNameOf, sectionOf } from "./section.js";
-import { settingsFrom, showsGrowth, workersOf } from "./settings.js";
+import { settingsFrom, showsGrowth, workerNamesOf } from "./settings.js";
 import { growthOf } from "./store-size.js";
 import { judge } from "./verdict.js";
 import { Watcher } from "./watcher.js";
@@ -41,11 +43,11 @@ await mkdir(books);
 const recording = new Recording();
 
 async function run(cluster: Cluster): Promise<void> {
-  const { addresses, clients, volume } = cluster;
-  const names = Array.from({ length: workersOf(settings) }, (_, at) => `w${at}`);
+  const { addresses, clients, volume, keys } = cluster;
+  const names = workerNamesOf(settings);
   for (const directory of ["shared", ...names.map((name) => `own/${name}`)]) await clients[0]?.makeDirectory(directory);
   if (hasRetention) await clients[0]?.setRetention([{ keepWithin: { seconds: BigInt(retentionMs / 1_000) } }]);
-  const watcher = await Watcher.start(addresses, hasRetention);
+  const watcher = await Watcher.start(addresses, credentialsOf(keys, "admin"), hasRetention);
   cleanup.defer(() => watcher.end());
 
   const startMs = Date.now();
@@ -53,13 +55,26 @@ async function run(cluster: Cluster): Promise<void> {
   const orders = Array.from({ length: PROCESSES }, (_, at): Order => {
     const workers = names.filter((_, index) => index % PROCESSES === at);
     const callMs = (1_000 * names.length) / callsPerSecond;
-    return { name: `load-${at}`, workers, addresses, seed, books, startMs, readingMs: READING_MS, retentionMs, callMs };
+    return {
+      name: `load-${at}`,
+      workers,
+      addresses,
+      keys,
+      seed,
+      books,
+      startMs,
+      readingMs: READING_MS,
+      retentionMs,
+      callMs,
+    };
   });
   const pool = WorkerPool.start(cleanup, orders, (reading, at) => recording.hear(reading, at));
   const protection = new Protection(settings, cluster, pool, watcher);
-  const protecting = protection.run(AbortSignal.timeout(Math.ceil(untilMs)));
+  const programs = settings.isProduction ? new Programs(cluster, seed) : undefined;
+  const stop = AbortSignal.timeout(Math.ceil(untilMs));
+  const beside = Promise.all([protection.run(stop), programs?.run(stop)]);
   const never = new Promise<never>(() => undefined);
-  const failed = Promise.race([pool.failed, watcher.failed, cluster.failed, protecting.then(() => never)]);
+  const failed = Promise.race([pool.failed, watcher.failed, cluster.failed, beside.then(() => never)]);
 
   const measureAll = async (): Promise<void> => {
     for (let at = 0; at * READING_MS <= untilMs; at++) {
@@ -72,12 +87,13 @@ async function run(cluster: Cluster): Promise<void> {
     recording.kills.push(kill),
   );
   await Promise.race([Promise.all([measureAll(), killing, sleep(untilMs)]), failed]);
-  const [worked] = await Promise.race([Promise.all([pool.stop(), protecting]), failed]);
+  const [worked] = await Promise.race([Promise.all([pool.stop(), beside]), failed]);
+  const otherHeads = await Promise.race([programs?.judge(), failed]);
   const dues = [...worked, ...(protection.outsider?.dues ?? [])];
   const pictures = protection.snapshotter?.pictures ?? [];
   process.stderr.write(`${progress(now())}comparing ${dues.length} paths with their histories\n`);
   const judged = await Promise.race([
-    judge({ clients, volume, dues, pictures, watcher, rng: new Rng(seed), retentionMs }),
+    judge({ clients, volume, dues, otherHeads, pictures, watcher, rng: new Rng(seed), retentionMs }),
     failed,
   ]);
   process.stderr.write(`${(now() / 60_000).toFixed(1)} min: compared ${judged.revisions} revisions\n`);
@@ -94,7 +110,7 @@ async function run(cluster: Cluster): Promise<void> {
     ...(snapshots ? [snapshotGoal(snapshots, recording.kills)] : []),
     ...(drill ? [mirrorGoal(drill.sentBytes, recording.writtenBytes + (outsider?.writtenBytes ?? 0))] : []),
   ];
-  await publish(await sectionOf(settings, recording, judged, watcher, protection, volume, goals));
+  await publish(await sectionOf(settings, recording, judged, watcher, protection, programs, volume, goals));
   const missed = goals.filter(({ isMet }) => isMet === false);
   if (missed.length > 0) throw new Error(missed.map(({ what, found }) => `missed: ${what}; ${found}`).join("\n"));
   if (showsGrowth(settings) && !growthOf(recording.usages, retentionMs).every(({ isFlat }) => isFlat))

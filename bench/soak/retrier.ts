@@ -11,17 +11,22 @@ import { Violation } from "./violation.js";
 export const PATIENCE_MS = 600_000;
 export const AGAIN_MS = 500;
 
+/** Whether a kill or a slow machine explains an error. */
+export const passes = (error: unknown): boolean =>
+  error instanceof SafefileError &&
+  ([undefined, "LOCK_FENCED"].includes(error.reason) ||
+    [Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED].includes(error.code));
+
 /** Makes the long calls, which must succeed in the end, at whichever replica lives. */
 export class Retrier {
-  /** The errors after which a call was repeated, by reason. */
-  readonly errors = new Map<string, number>();
-
   constructor(
     private readonly clients: readonly SafefileClient[],
     private readonly rng: Rng,
+    /** The errors after which a call was repeated, by reason. */
+    readonly errors = new Map<string, number>(),
   ) {}
 
-  /** Repeats `call` after the errors that a kill or a slow machine explains. Any other error is a violation. */
+  /** Repeats `call` after an error that `passes`. Any other error is a violation. */
   async call<T>(about: string, call: (client: SafefileClient, signal: AbortSignal) => Promise<T>): Promise<T> {
     const signal = AbortSignal.timeout(PATIENCE_MS);
     for (;;) {
@@ -29,9 +34,8 @@ export class Retrier {
         return await call(this.rng.of(this.clients), signal);
       } catch (error) {
         if (!(error instanceof SafefileError)) throw error;
-        const { reason, code, status } = error;
-        const passes = reason === undefined || code === Code.UNAVAILABLE || code === Code.DEADLINE_EXCEEDED;
-        if (!passes || signal.aborted)
+        const { reason, status } = error;
+        if (!passes(error) || signal.aborted)
           throw Violation.at(about, `an answer within ${PATIENCE_MS} ms`, `${reason ?? status}: ${error}`);
         increment(this.errors, reason ?? status);
         await sleep(AGAIN_MS);

@@ -3,8 +3,12 @@ import { promisify } from "node:util";
 import { median } from "../load.js";
 import { machine } from "../results.js";
 import { MEMBERS } from "./cluster.js";
+import { CANDIDATES } from "./election.js";
+import { FOLLOWERS } from "./followers.js";
 import { type Goal, goalTable } from "./goals.js";
+import { TOKEN_SECONDS } from "./guards.js";
 import { KINDS } from "./meter.js";
+import type { Programs } from "./programs.js";
 import type { Protection } from "./protection.js";
 import { READING_MS, type Recording, type Usage, WINDOW_CALLS_MIN, warmMsOf } from "./recording.js";
 import { environmentOf, hasProtection, type Settings, showsGrowth, workersOf } from "./settings.js";
@@ -35,6 +39,8 @@ export function slopeOf(usages: readonly Usage[], read: (usage: Usage) => number
 
 /** Each kind of run has its own section and figure. */
 function kindOf(settings: Settings): { readonly title: string; readonly figure: string } {
+  if (settings.isProduction)
+    return { title: "A soak with programs and all guards (`make soak PRODUCTION=1`)", figure: "soak-production.svg" };
   if (hasProtection(settings))
     return { title: "A soak with captures, snapshots or a mirror", figure: "soak-protection.svg" };
   if (!Number.isFinite(settings.retentionMs)) return { title: "A soak (`make soak`)", figure: "soak.svg" };
@@ -50,6 +56,7 @@ export async function sectionOf(
   judged: Judged,
   watcher: Watcher,
   protection: Protection,
+  programs: Programs | undefined,
   volume: string,
   goals: readonly Goal[],
 ): Promise<string> {
@@ -90,6 +97,7 @@ export async function sectionOf(
         ]
       : []),
     ...(hasProtection(settings) ? ["", ...protectionLines(settings, protection, judged)] : []),
+    ...(programs ? ["", ...programLines(programs)] : []),
     "",
     ...goalTable(goals),
     "",
@@ -140,6 +148,22 @@ function protectionLines(settings: Settings, protection: Protection, judged: Jud
     `- Errors after which these calls were repeated: ${listed(retrier.errors) || "none"}.`,
   ];
   return lines.filter((line) => line !== undefined);
+}
+
+function programLines({ election, followers, log, drill, probe, errors }: Programs): string[] {
+  return [
+    `With PRODUCTION=1, the replicas had TLS, tokens of ${TOKEN_SECONDS} s, policies, limits for each caller, content rules, and an audit trail with reads.`,
+    "",
+    `- Guards: ${probe.refusals} calls that broke one were refused. The trail was intact, with ${number(probe.auditEvents)} events.`,
+    `- Leader: ${CANDIDATES} candidates had ${number(election.terms)} terms with rising tokens, whose ${number(election.acknowledged.length)} writes never interleaved. ` +
+      `${election.fenced} writes of deposed leaders were refused. The longest time without a write was ${number(election.pauseMsMax)} ms.`,
+    `- Followers: ${FOLLOWERS} got ${number(followers.states)} whole states of ${number(followers.publishedMs.length)} transactions in order, and each got the last. ` +
+      `The longest lag was ${number(followers.lagMsMax)} ms.`,
+    `- Log: all ${number(log.acknowledged.size)} acknowledged lines were in the files after ${number(log.rotations)} rotations. ` +
+      `${log.repeats} were repeated, and none without an incident that said so.`,
+    `- Restores: ${drill.restores} brought a damaged tree back exactly, in turn from a snapshot and as of a time.`,
+    `- Errors after which the programs repeated a call: ${listed(errors) || "none"}.`,
+  ];
 }
 
 function used(name: string, usages: readonly Usage[], read: (usage: Usage) => number | undefined, hasSlope: boolean) {

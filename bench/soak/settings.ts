@@ -13,10 +13,27 @@ export interface Settings {
   readonly snapshotMs: number;
   /** The replicas' `mirrorMs`. Infinite for no mirror. */
   readonly mirrorMs: number;
+  /** Turns all guards on, and adds a leader, followers, a rotated log and restores. */
+  readonly isProduction: boolean;
 }
 
+export const CALLER_LOCKS_MAX = 20;
+
+const PRODUCTION_SETTINGS = {
+  SAFEFILE_AUDIT_READS: "true",
+  // The verdict reads as fast as it can, and must stay below these rates.
+  SAFEFILE_CALLER_CALLS_PER_SECOND_MAX: "5000",
+  SAFEFILE_CALLER_BYTES_PER_SECOND_MAX: `${2 ** 29}`,
+  SAFEFILE_CALLER_STREAMS_MAX: "64",
+  SAFEFILE_CALLER_LOCKS_MAX: `${CALLER_LOCKS_MAX}`,
+  // Each rotation and each damage is an incident. Those must not push out the ones that the verdict looks for.
+  SAFEFILE_INCIDENTS_MAX: "100000",
+  SAFEFILE_INCIDENTS_PER_MINUTE_MAX: "1000",
+};
+
 export function settingsFrom(env: NodeJS.ProcessEnv): Settings {
-  const { MINUTES, KILL_SECONDS, SEED, RETENTION_MINUTES, RATE } = env;
+  const { MINUTES, KILL_SECONDS, SEED, RETENTION_MINUTES, RATE, PRODUCTION = "" } = env;
+  if (!["", "1"].includes(PRODUCTION)) throw new RangeError(`PRODUCTION must be 1 or unset, and is ${PRODUCTION}`);
   const minutes = positive("MINUTES", MINUTES, 60);
   const killSeconds = positive("KILL_SECONDS", KILL_SECONDS, 60);
   const seed = positive("SEED", SEED, 1 + Math.floor(Math.random() * 1_000_000));
@@ -35,6 +52,7 @@ export function settingsFrom(env: NodeJS.ProcessEnv): Settings {
     captureMs: periodMs("CAPTURE_SECONDS"),
     snapshotMs: periodMs("SNAPSHOT_SECONDS"),
     mirrorMs: periodMs("MIRROR_SECONDS"),
+    isProduction: PRODUCTION === "1",
   };
 }
 
@@ -50,14 +68,19 @@ export const hasProtection = ({ captureMs, snapshotMs, mirrorMs }: Settings): bo
  */
 export const workersOf = ({ callsPerSecond }: Settings): number => 2 * Math.min(8, Math.ceil(callsPerSecond / 8));
 
+export const workerNamesOf = (settings: Settings): string[] =>
+  Array.from({ length: workersOf(settings) }, (_, at) => `w${at}`);
+
 /**
- * The settings of the replicas. With a retention, compaction, request ids and the states of the mirror follow its
- * scale.
+ * The settings of the replicas. With a retention, compaction, request ids, the audit trail and the states of the
+ * mirror follow its scale.
  */
-export function environmentOf({ retentionMs, mirrorMs }: Settings): Record<string, string> {
+export function environmentOf({ retentionMs, mirrorMs, isProduction }: Settings): Record<string, string> {
   const mirror = Number.isFinite(mirrorMs) ? { SAFEFILE_MIRROR_MS: `${mirrorMs}` } : undefined;
-  if (!Number.isFinite(retentionMs)) return { ...mirror };
+  const guards = isProduction ? PRODUCTION_SETTINGS : undefined;
+  if (!Number.isFinite(retentionMs)) return { ...guards, ...mirror };
   return {
+    ...(guards && { ...guards, SAFEFILE_AUDIT_KEEP_MS: `${retentionMs}` }),
     ...(mirror && { ...mirror, SAFEFILE_MIRROR_KEEP_MS: `${retentionMs}` }),
     SAFEFILE_COMPACT_MS: `${retentionMs / 10}`,
     SAFEFILE_REQUEST_ID_KEEP_MS: "60000",

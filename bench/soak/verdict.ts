@@ -4,6 +4,7 @@ import { snapshotTree } from "../../test/support/volume.js";
 import { piecesIn, sha256Of } from "./content.js";
 import { Fold } from "./fold.js";
 import { increment } from "./meter.js";
+import { isOfPrograms } from "./programs.js";
 import { describe, hasExpired, type Reported, reportedBy } from "./reported.js";
 import type { SnapshotRecord } from "./snapshot-record.js";
 import { Violation } from "./violation.js";
@@ -40,6 +41,8 @@ export interface Case {
   readonly clients: readonly SafefileClient[];
   readonly volume: string;
   readonly dues: readonly Due[];
+  /** The newest revisions of the paths that have no dues, because their programs have judged them. */
+  readonly otherHeads: ReadonlyMap<string, Reported> | undefined;
   readonly pictures: readonly SnapshotRecord[];
   readonly watcher: Watcher;
   readonly rng: Rng;
@@ -47,8 +50,9 @@ export interface Case {
 }
 
 /** Compares the final state of the volume with all answers. Throws the first violation. */
-export async function judge({ clients, volume, dues, pictures, watcher, rng, retentionMs }: Case): Promise<Judged> {
-  const heads = new Map<string, Reported>();
+export async function judge(given: Case): Promise<Judged> {
+  const { clients, volume, dues, otherHeads, pictures, watcher, rng, retentionMs } = given;
+  const heads = new Map(otherHeads);
   const judged: Judged = {
     paths: 0,
     revisions: 0,
@@ -83,10 +87,12 @@ export async function judge({ clients, volume, dues, pictures, watcher, rng, ret
   judged.liveFiles = await compareLive(clients, volume, heads);
   for await (const { event } of (clients[0] as SafefileClient).verifyStore({ dryRun: true }))
     if (event.case === "finding") throw Violation.at(event.value.path, "a sound store", event.value.message);
-  for await (const { kind, message, path } of (clients[0] as SafefileClient).incidents()) {
+  for await (const incident of (clients[0] as SafefileClient).incidents()) {
+    const { kind, message, path } = incident;
     const name = IncidentKind[kind] ?? `${kind}`;
     increment(judged.incidents, name);
-    if (NEVER_HAPPENED.includes(name)) throw Violation.at(path, "no incident of the kind", `${name}: ${message}`);
+    if (NEVER_HAPPENED.includes(name) && !isOfPrograms(incident))
+      throw Violation.at(path, "no incident of the kind", `${name}: ${message}`);
   }
   return judged;
 }

@@ -1,4 +1,4 @@
-import { isReason, type Revision, SafefileClient } from "@safefile/client";
+import { type ClientOptions, isReason, type Revision, SafefileClient } from "@safefile/client";
 import { describe, reportedBy } from "./reported.js";
 import { Violation } from "./violation.js";
 
@@ -30,9 +30,13 @@ export class Watcher {
   }
 
   /** Returns when the watch is live. It must report every later commit. */
-  static async start(addresses: readonly string[], keepsRevisions: boolean): Promise<Watcher> {
+  static async start(
+    addresses: readonly string[],
+    credentials: ClientOptions,
+    keepsRevisions: boolean,
+  ): Promise<Watcher> {
     const watcher = new Watcher(
-      new SafefileClient({ address: `ipv4:${addresses.join(",")}`, retry: RETRY }),
+      new SafefileClient({ ...credentials, address: `ipv4:${addresses.join(",")}`, retry: RETRY }),
       keepsRevisions,
     );
     const live = Promise.withResolvers<void>();

@@ -8,6 +8,7 @@ import { AnswerLog } from "./answer-log.js";
 import { Auditor } from "./auditor.js";
 import { Caller } from "./caller.js";
 import type { Fold } from "./fold.js";
+import { credentialsOf, type Keys } from "./guards.js";
 import { Meter, type Reading } from "./meter.js";
 import { OwnPaths } from "./own-paths.js";
 import { Owner } from "./owner.js";
@@ -19,6 +20,8 @@ export interface Order {
   /** The names of the workers, from which the names of their paths are made. */
   readonly workers: readonly string[];
   readonly addresses: readonly string[];
+  /** Undefined if the replicas have no guards. */
+  readonly keys: Keys | undefined;
   readonly seed: number;
   /** The directory for the logs of answers. */
   readonly books: string;
@@ -72,7 +75,7 @@ const known = (): Known => [
 
 async function work(name: string, order: Order, meter: Meter, book: AnswerLog, stop: AbortSignal) {
   const rng = new Rng(order.seed + 7_919 * Number(name.slice(1)));
-  const caller = new Caller(order.addresses, rng, meter);
+  const caller = new Caller(order.addresses, rng, meter, credentialsOf(order.keys, name));
   const own = new OwnPaths(name, caller, rng);
   owned.push(own);
   const owner = new Owner(name, own, caller, rng, meter, book);

@@ -2,10 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Account, Change, type Effect } from "../../bench/soak/account.js";
 import { Content, piecesIn, sha256Of } from "../../bench/soak/content.js";
+import { compareTerms } from "../../bench/soak/election.js";
 import { Fold } from "../../bench/soak/fold.js";
+import { confOf, versionOf } from "../../bench/soak/followers.js";
 import { budgetGoal, growthGoal, snapshotGoal } from "../../bench/soak/goals.js";
 import { Latencies } from "../../bench/soak/latencies.js";
 import type { Reported } from "../../bench/soak/reported.js";
+import { compareLines } from "../../bench/soak/rotated-log.js";
 import { SnapshotRecord } from "../../bench/soak/snapshot-record.js";
 import { growthOf } from "../../bench/soak/store-size.js";
 import { Violation } from "../../bench/soak/violation.js";
@@ -168,4 +171,28 @@ test("the soak misses its goals with a peak above the budget, a replica that gro
     [isQuick(0, 5_000), isQuick(0, 70_000), isQuick(55_000, 80_000), isQuick(65_000, 80_000), isQuick(80_000, 90_000)],
     [true, false, true, true, false],
   );
+});
+
+test("the soak refuses terms that interleave, share a token or lose a write", () => {
+  compareTerms(["3 1 a", "3 1 b", "10 2 a"], ["3 1 b"]);
+  assert.throws(() => compareTerms(["3 1 a", "10 2 a", "3 1 b"], []), /term 2 under token 10/);
+  assert.throws(() => compareTerms(["3 1 a", "3 2 a"], []), /term 1 under token 3/);
+  assert.throws(() => compareTerms(["3 1 a", "3 1 a"], []), /each line once/);
+  assert.throws(() => compareTerms(["3 1 a"], ["3 1 b"]), /no such line/);
+});
+
+test("the soak refuses a follower's state that has part of a transaction, or goes back", () => {
+  assert.equal(versionOf(confOf(6), 4), 6);
+  assert.throws(() => versionOf(confOf(6), 7), /had version 7/);
+  assert.throws(() => versionOf(new Map([...confOf(5), ...confOf(6)]), 0), /all of a transaction/);
+  assert.throws(() => versionOf(new Map([...confOf(6), ...[...confOf(7)].slice(0, 1)]), 0), /all of a transaction/);
+});
+
+test("the soak refuses a log with a lost or torn line, or a repeat that no incident reports", () => {
+  const acknowledged = new Map(Object.entries({ a: 1, b: 9 }));
+  const incident = "The append of revision 9 was interrupted, so the log may have the added bytes twice.";
+  assert.equal(compareLines(["b", "a", "b"], acknowledged, [incident]), 1);
+  assert.throws(() => compareLines(["a", "a", "b"], acknowledged, [incident]), /2 times/);
+  assert.throws(() => compareLines(["a"], acknowledged, [incident]), /0 times/);
+  assert.throws(() => compareLines(["a", "b", "ab"], acknowledged, []), /whole lines/);
 });
