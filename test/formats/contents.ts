@@ -7,3 +7,18 @@ export const CONTENTS: Readonly<Record<string, readonly (string | undefined)[]>>
 
 /** Only in the volume of format 3: a large file and what was appended to it, whose revisions are stored as deltas. */
 export const LOG = { path: "team/events.log", parts: ["an event\n".repeat(20_000), "packed\n", "journaled\n"] };
+
+/**
+ * Only in the volume `3-external-deltas`: a log to which the service and another program have added in turn. Each part
+ * is a revision. The first three are in a pack, and the last two in a journal.
+ */
+export const SHARED_LOG = {
+  path: "team/shared.log",
+  parts: [
+    "an entry\n".repeat(20_000),
+    "theirs, packed\n",
+    "ours, packed\n",
+    "theirs, journaled\n",
+    "ours, journaled\n",
+  ],
+};

@@ -1,13 +1,12 @@
 /**
  * Writes a volume for formats.slow.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [KIND]`, as root.
- * KIND is `first`, `exact-trees`, `path-order`, `lean-commits`,
- * or `history-root` for an archive with the directories `tree` and
- * `history`. With `first`, version 0.1 writes it. The replica is killed in the end, so that the next one has something
- * to recover.
+ * KIND is `first`, `exact-trees`, `path-order`, `lean-commits`, `external-deltas`, or `history-root` for an archive
+ * with the directories `tree` and `history`. With `first`, version 0.1 writes it. The replica is killed in the end, so
+ * that the next one has something to recover.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync } from "node:fs";
+import { appendFileSync, mkdirSync } from "node:fs";
 import { server } from "../history/root/site.js";
 import { firstVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -16,7 +15,7 @@ import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
 import { allCold, compacted } from "./compacted.js";
-import { CONTENTS, LOG } from "./contents.js";
+import { CONTENTS, LOG, SHARED_LOG } from "./contents.js";
 import { fillExactTrees } from "./exact-trees.js";
 import { olderVolume } from "./older-volume.js";
 import { beginPathOrder } from "./path-order.js";
@@ -41,7 +40,13 @@ try {
   const { client } = connect(cleanup, replica);
   if (version && !main) await fillExactTrees(client, volume);
   if (version === "path-order") await beginPathOrder(volume);
-  const inPlace = version === "lean-commits";
+  const inPlace = version === "lean-commits" || version === "external-deltas";
+  const share = async (from: number, to: number): Promise<void> => {
+    for (let at = from; at < to && version === "external-deltas"; at++)
+      if (at % 2 === 1) appendFileSync(`${volume}/${SHARED_LOG.path}`, SHARED_LOG.parts[at]!);
+      else await client.append(SHARED_LOG.path, SHARED_LOG.parts[at]!, { inPlace });
+  };
+  await share(0, 3);
   const changes = Object.entries(CONTENTS).flatMap(([path, texts]) => texts.map((text) => ({ path, text })));
   for (const part of main ? [] : LOG.parts.slice(0, -1)) await client.append(LOG.path, Buffer.from(part), { inPlace });
   for (const [at, { path, text }] of changes.entries()) {
@@ -50,6 +55,7 @@ try {
     await (text === undefined ? client.remove(path) : client.write(path, Buffer.from(text)));
   }
   if (!main) await client.append(LOG.path, Buffer.from(LOG.parts.at(-1) ?? ""), { inPlace });
+  await share(3, SHARED_LOG.parts.length);
   await replica.kill();
   if (version === "history-root") {
     mkdirSync(`${top}/history`);
