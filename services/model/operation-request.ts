@@ -155,6 +155,8 @@ export interface Intent {
   readonly isLog?: true;
   /** For an append that could not be made in place in this inode, or found no file (0). Any other file it tries anew. */
   readonly replacesOnly?: bigint | undefined;
+  /** For an append in place: a revision that did not read back. If it is still the head, the live file is stored again. */
+  readonly damagedRevision?: number | undefined;
   /** The path must hold nothing, as with `ifRevision` 0. */
   readonly createOnly?: boolean;
   readonly precondition: Precondition;

@@ -18,7 +18,7 @@ before(async () => {
   directory = await tempDir(cleanup);
   const rules = [{ name: "text", paths: ["logs"], format: "utf-8", sizeBytesMax: 2_000_000 }];
   const file = await writeRules(directory, { "rules.yaml": { rules } });
-  world = await startWorld(cleanup, { SAFEFILE_CONTENT_RULES_FILE: file });
+  world = await startWorld(cleanup, { SAFEFILE_CONTENT_RULES_FILE: file, SAFEFILE_LOCK_WAIT_MS: "2000" });
 });
 after(() => cleanup.end());
 
@@ -88,7 +88,7 @@ test("a log of another program keeps its rights through the manual's rotation", 
   assert.deepEqual([textOf("foreign"), statSync(at("foreign")).mode & 0o777], ["y\n", 0o600]);
 });
 
-test("whole lines of a running program reach the log, also through an outage", async (t) => {
+test("whole lines of a running program reach the log, also through a lock and an outage", async (t) => {
   const relay = new Relay(() => Number(world.replica.address.split(":")[1]));
   const address = `127.0.0.1:${await relay.start()}`;
   t.after(() => relay.stop());
@@ -103,9 +103,14 @@ test("whole lines of a running program reach the log, also through an outage", a
   await world.client.append("logs/piped", "other\n", inPlace);
   command.stdin.write("o\n");
   assert.ok(await until({ msMax: 60_000, pauseMs: 50 }, () => textOf("logs/piped").endsWith("two\n")));
+  const held = await world.client.locks.hold("logs/piped");
+  command.stdin.write("locked\n");
+  assert.match(String(await once(command.stderr, "data")), /trying again.*was busy/);
+  await held.release();
+  assert.ok(await until({ msMax: 60_000, pauseMs: 50 }, () => textOf("logs/piped").endsWith("locked\n")));
   await relay.stop();
   command.stdin.end("end");
   assert.match(String(await once(command.stderr, "data")), /trying again/);
   await relay.start();
-  assert.deepEqual([await closed, textOf("logs/piped")], [[0, null], "one\nother\ntwo\nend"]);
+  assert.deepEqual([await closed, textOf("logs/piped")], [[0, null], "one\nother\ntwo\nlocked\nend"]);
 });

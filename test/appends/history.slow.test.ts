@@ -55,6 +55,16 @@ test("I4: another program's line is no delta against a damaged revision", async 
   await core.store.check((await core.revisions.find(LOG, 0)).content!);
 });
 
+test("a log whose stored copy is damaged is stored again, and keeps its inode", async (t) => {
+  const { core, text, inode, stored } = await withLargeLog(t);
+  const [before, old] = [inode(), text()];
+  writeFileSync(stored("objects/*/*")[0]!, "#", { flag: "r+" });
+  const { inPlace: wasInPlace, record } = await append(core, "ours\n");
+  assert.deepEqual([wasInPlace, inode(), text() === `${old}ours\n`], [true, before, true]);
+  assert.ok(record?.changes[0]?.external, "the live file was not stored again");
+  await core.store.check((await core.revisions.find(LOG, 0)).content!);
+});
+
 test("beside a replica of 0.6.0, another program's change is stored whole", async (t) => {
   const { world, core, file, stored } = await withLargeLog(t);
   const [member] = stored(`{members,incarnations}/${(await world.core()).incarnation.id}`);

@@ -90,7 +90,7 @@ export async function appendLines(
   throw new CliError(`All lines were added to ${path}, except the ${rejectedLines} printed above.`, EXIT.failed);
 }
 
-/** Repeats one append through an outage. Meanwhile the pipe holds the program's next lines, or makes it wait. */
+/** Repeats one append through an outage or a lock. Meanwhile the pipe holds the program's next lines, or makes it wait. */
 async function appendWithin(
   msMax: number,
   { client, output }: CommandContext,
@@ -108,7 +108,8 @@ async function appendWithin(
       if (!(error instanceof SafefileError)) throw error;
       // A later attempt that reaches no server says nothing about this one.
       if (error.outcome === "UNKNOWN") doubt = error;
-      if (!AWAY.includes(error.status) || performance.now() >= untilMs) throw doubt ?? error;
+      const mayPass = AWAY.includes(error.status) || error.reason === "LOCK_TIMEOUT";
+      if (!mayPass || performance.now() >= untilMs) throw doubt ?? error;
       if (attempt === 1) output.doubt(path, `the lines wait, and the command is trying again: ${error.message}`);
       await sleep(RETRY_MS);
     }

@@ -351,11 +351,17 @@ export class Backup {
     stored: BackupCheck,
   ): Promise<boolean> {
     const content = head?.change.content;
-    // For a log that grows in place, `LogDigests` asks the store, at a cost that does not grow with the log.
-    if (!content || (intent.inPlace && head.change.inPlace !== undefined)) return true;
-    if (destroys(intent, plan.operation.intents) && !(await stored.isSound(head))) return false;
-    // Unlike the check above, this asks the newest manifest, and also covers a content that is too large to read.
-    return (await this.store.holds(content).catch(ignoreDamage)) === true;
+    if (!content) return true;
+    if (intent.damagedRevision !== head.change.revision) {
+      // For a log that grows in place, `LogDigests` asks the store, at a cost that does not grow with the log.
+      if (intent.inPlace && head.change.inPlace !== undefined) return true;
+      if (destroys(intent, plan.operation.intents) && !(await stored.isSound(head))) return false;
+      // Unlike the check above, this asks the newest manifest, and also covers a content that is too large to read.
+      if (await this.store.holds(content).catch(ignoreDamage)) return true;
+    }
+    // The check reports the damage. Without that, the new copy would pass for a change by another program.
+    await stored.isSound(head);
+    return false;
   }
 
   private async keep(

@@ -40,6 +40,7 @@ export const INTENT_FIELDS = {
   isLog: { group: "equal", digest: "derived" },
   inPlace: { group: "equal", digest: "neutral" },
   replacesOnly: { group: "unset", digest: "derived" },
+  damagedRevision: { group: "unset", digest: "derived" },
   createOnly: { group: "unset", digest: "hashed" },
   precondition: { group: "own", digest: "hashed" },
 } as const satisfies Record<keyof Intent, FieldRules>;

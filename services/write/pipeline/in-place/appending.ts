@@ -41,7 +41,8 @@ export class Appending {
     const reason = await this.obstacleOf(live, before);
     if (reason) throw refusal(reason);
     const hash = base.hash?.copy() ?? (await this.digests.of({ live, content: before, revision }, operation.signal));
-    if (!hash) throw refusal("the history has to store it anew");
+    if (!hash && !base.external) throw new OtherWayError(undefined, revision);
+    if (!hash) throw refusal("its new copy in the history does not read back");
 
     const members = [...(locked.group?.followers.map((follower) => follower.operation) ?? []), operation];
     const bytes = Buffer.concat(members.map(payloadOf));

@@ -44,16 +44,17 @@ export function withFallback(submit: Submit, feature: Feature, contents: Content
     const { inPlace: _, ...plain } = { ...asked, isLog: true as const };
     let obstacle = await obstacleOf(asked).catch((error: unknown) => Promise.reject(toClientError(error)));
     const pausesMs = [...ROTATION_PAUSES_MS];
+    let damagedRevision: number | undefined;
     for (let attempt = 0, obstacles = 0; attempt < ATTEMPTS_MAX; attempt++)
       try {
         // One replacement ends most obstacles. So of many appends that have met the same one, only the first replaces.
         const intent = obstacle
           ? { ...plain, replacesOnly: obstacles < OBSTACLES_MAX ? obstacle.inode : undefined }
-          : asked;
+          : { ...asked, damagedRevision };
         return explained(await submit({ ...wanted, intents: [intent] }, onBegin), obstacle);
       } catch (error) {
         if (error instanceof OtherWayError) {
-          obstacle = error.obstacle;
+          ({ obstacle, damagedRevision } = error);
           if (obstacle?.inode) obstacles += 1;
           continue;
         }

@@ -10,10 +10,14 @@ export interface Obstacle {
 
 /**
  * An append has to begin again as a new operation, like a change that leaves its group: with an obstacle it replaces
- * the file, and without one it tries in place. Clients never see this error.
+ * the file, and without one it tries in place. With `damagedRevision` it stores the live file again first.
+ * Clients never see this error.
  */
 export class OtherWayError extends NotGroupedError {
-  constructor(readonly obstacle?: Obstacle) {
+  constructor(
+    readonly obstacle?: Obstacle,
+    readonly damagedRevision?: number,
+  ) {
     super();
   }
 }
