@@ -24,10 +24,15 @@ export function followTree(on: ApiDependencies) {
     for (let since = first; ; ) {
       const rules = rights.rulesDigest;
       since = yield* sent(on.volumeName, await read(since));
-      // Other rights may show other files, although none has changed.
-      while (!(await follower.next(on.limits.watchHeartbeatMs, signal)) && rules === rights.rulesDigest)
-        // While Redis does not answer, silence does not mean that nothing has changed.
-        if (on.watches.isCurrent) yield HEARTBEAT;
+      for (let wasOut = false; !(await follower.next(on.limits.watchHeartbeatMs, signal)); ) {
+        // Other rights may show other files, although none has changed.
+        if (rules !== rights.rulesDigest) break;
+        // While Redis does not answer, silence does not mean that nothing has changed. A brief outage ends no call.
+        const { outage } = on.watches;
+        if (outage && wasOut) throw outage;
+        wasOut = outage !== undefined;
+        if (!outage) yield HEARTBEAT;
+      }
     }
   };
 }

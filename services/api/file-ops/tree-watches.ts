@@ -1,4 +1,3 @@
-import { IndexUnavailableError } from "../../errors/index.js";
 import { waitFor } from "../../model/async/waiting.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";
@@ -60,7 +59,8 @@ export class TreeWatches {
   /** The first `next` of the result returns true once the watch has begun. A read after that misses no change. */
   join(tree: FilePath | "", mayRead: (path: string) => boolean): Follower {
     const known = this.open.get(tree);
-    if (known?.hasBegun && !this.on.watches.isCurrent) throw new IndexUnavailableError();
+    const outage = known?.hasBegun && this.on.watches.outage;
+    if (outage) throw outage;
     const watch = known ?? { followers: new Set(), stop: new AbortController(), hasBegun: false };
     const follower = new Follower(mayRead, () => {
       watch.followers.delete(follower);

@@ -52,6 +52,8 @@ export class Feed {
   private begun = Promise.withResolvers<void>();
   private running: Promise<void> | undefined;
   private answering = false;
+  /** Why the last read from Redis failed. Undefined if it was answered. */
+  failure: unknown;
 
   constructor(
     private readonly source: ChangesSource,
@@ -87,7 +89,9 @@ export class Feed {
       while (this.listeners.size > 0) {
         try {
           await this.poll(tail);
+          this.failure = undefined;
         } catch (error) {
+          this.failure = error;
           if (this.answering) this.onError(error);
           this.answering = false;
           await sleep(RETRY_MS);
@@ -95,7 +99,7 @@ export class Feed {
       }
     } finally {
       tail.close();
-      this.position = undefined;
+      this.position = this.failure = undefined;
       this.answering = false;
       this.begun = Promise.withResolvers();
       this.running = undefined;

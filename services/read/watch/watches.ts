@@ -26,9 +26,9 @@ export class Watches {
     private readonly caughtUp: (signal: AbortSignal) => Promise<void>,
   ) {}
 
-  /** False while Redis does not answer the running watches. */
-  get isCurrent(): boolean {
-    return this.feed.isCurrent;
+  /** The reason while the running watches cannot learn of changes. */
+  get outage(): IndexUnavailableError | undefined {
+    return this.feed.isCurrent ? undefined : new IndexUnavailableError(this.feed.failure);
   }
 
   /** Yields the changes in `scope` after `from`, or new ones only, until `signal` is aborted. */
@@ -39,7 +39,7 @@ export class Watches {
     const end = (): void => ended.abort(this.leaving.signal.aborted ? new DrainingError() : signal.reason);
     for (const each of [signal, this.leaving.signal]) each.addEventListener("abort", end, { once: true });
     if (signal.aborted) end();
-    const slow = setTimeout(() => ended.abort(new IndexUnavailableError()), indexTimeoutMs);
+    const slow = setTimeout(() => ended.abort(new IndexUnavailableError(this.feed.failure)), indexTimeoutMs);
     try {
       // A new watch starts at the end of the log, which is written asynchronously. Wait for the log to catch up, or the
       // watch would report changes that its caller made before starting it.

@@ -139,3 +139,12 @@ test("a replica that stops does not wait for followers, which go on at the next 
   await client.write("conf/app", "elsewhere");
   assert.equal((await second).value.text("conf/app"), "elsewhere");
 });
+
+test("an outage of Redis ends the call, and the error names it", async () => {
+  callers.amy = guarded.as(await guarded.start({ watchHeartbeatMs: 200 }), "amy").raw;
+  const { answer } = await follow("amy", "conf");
+  redis.disconnect();
+  await guarded.redis.kill();
+  const { info } = await answer;
+  assert.deepEqual([info?.reason, typeof info?.metadata.redis], ["INDEX_UNAVAILABLE", "string"]);
+});

@@ -370,7 +370,8 @@ export type ReadFilesRequest = Message<"safefile.v1.ReadFilesRequest"> & {
 
   /**
    * With `tree`: the `resume_token` of an earlier read of that tree. The server may then send a delta: only the entries
-   * that may have changed since, missing ones included. Empty reads the whole tree.
+   * that may have changed since, missing ones included. A missing entry removes only its own path, and that may be the
+   * tree's directory, which no state has. Empty reads the whole tree.
    *
    * @generated from field: string changed_since = 5;
    */
@@ -380,8 +381,8 @@ export type ReadFilesRequest = Message<"safefile.v1.ReadFilesRequest"> & {
    * With `tree`: keeps the call open, and sends the next state after each change, as a delta where that is possible.
    * Changes that come while a state is read or sent share the next one. The call counts as a watch, and ends like one:
    * call again with the last `resume_token`. Its first message is a heartbeat, which has no entries and no trailer, and
-   * a quiet tree gets one each `watchHeartbeatMs`. A replica before 0.7 ignores this field: it sends one state, and
-   * ends the call with OK.
+   * a quiet tree gets one each `watchHeartbeatMs`. While Redis does not answer, the first heartbeat is left out, and the
+   * second is INDEX_UNAVAILABLE. A replica before 0.7 ignores this field: it sends one state, and ends the call with OK.
    *
    * @generated from field: bool follow = 6;
    */
