@@ -10,7 +10,14 @@ import { Throttle } from "../../history/packs/throttle.js";
 import { Layouts } from "../../history/store/layouts.js";
 import { headAfter, headsOf } from "../../history/writers/new-heads.js";
 import { idOf, NewPack, OvertakenError, successorOf } from "../../history/writers/new-pack.js";
-import { commitPacks, discard, newTable, rowsOf } from "../../history/writers/new-table.js";
+import {
+  commitPacks,
+  discard,
+  isListedIn,
+  mayHaveCommitted,
+  newTable,
+  rowsOf,
+} from "../../history/writers/new-table.js";
 import { Tentative } from "../../history/writers/tentative.js";
 import { isIncarnationId, partsOf } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -42,7 +49,6 @@ const RIVAL_MS = { min: 500, max: 60_000 };
 /** The result of one successful attempt. */
 interface Swapped {
   readonly records: readonly OperationRecord[];
-  readonly recorded: readonly Item[];
   /**
    * The items that were not committed, as when a writer has taken the path or has added a revision since it was read.
    */
@@ -88,12 +94,13 @@ export class ColdCommit {
       const some = batch.coldItems.slice(at, at + this.share);
       await this.yieldToRivals();
       try {
-        const { records, recorded, outdated } = await this.notifier.around(() =>
-          history.maintain("batch of a capture", this.request.signal, (run) => this.attempt(run, batch, some)),
+        const { records, outdated } = await this.notifier.around(() =>
+          history.maintain("batch of a capture", this.request.signal, (run) =>
+            this.attempt(run, batch, some, onRecorded),
+          ),
         );
         for (const record of records) this.request.onRecord?.(record);
         records.forEach(onRecord);
-        recorded.forEach(onRecorded);
         rest.push(...outdated);
         this.share = Math.min(PATHS_MAX, 2 * this.share);
       } catch (error) {
@@ -136,8 +143,16 @@ export class ColdCommit {
       (await waitForReplica("pack", retryLimits, probe, (name) => name?.split(".")[1])) ?? this.waitedFor;
   }
 
-  /** Makes one attempt to commit the items in `all`. Throws OvertakenError on a conflict. */
-  private async attempt(run: Maintenance, batch: CaptureBatch, all: readonly ColdItem[]): Promise<Swapped> {
+  /**
+   * Makes one attempt to commit the items in `all`. Throws OvertakenError on a conflict. `onRecorded` gets the committed
+   * items even if a later step fails, because a repeated capture would find them unchanged.
+   */
+  private async attempt(
+    run: Maintenance,
+    batch: CaptureBatch,
+    all: readonly ColdItem[],
+    onRecorded: (item: Item) => void,
+  ): Promise<Swapped> {
     const { dependencies, throttle } = this;
     const { volume, archive } = dependencies;
     // Each commit adds a head table (a sorted list of heads), so the tables need merging from time to time. Merge
@@ -167,9 +182,9 @@ export class ColdCommit {
     for (const record of records)
       for (const change of record.changes)
         entries.push(headAfter(manifest, heads.get(change.path), [{ record: { ...record, changes: [change] } }]));
-    if (entries.length > 0)
-      await run.under(manifest, this.swap(run, manifest, batch, { differing, records, entries, pendingDeltas }));
-    return { records, recorded: differing.map(({ item }) => item), outdated: outdated.map(({ item }) => item) };
+    const plan = { differing, records, entries, pendingDeltas, onRecorded };
+    if (entries.length > 0) await run.under(manifest, this.swap(run, manifest, batch, plan));
+    return { records, outdated: outdated.map(({ item }) => item) };
   }
 
   /**
@@ -220,6 +235,9 @@ export class ColdCommit {
     const packs = tentative ? [await this.write(run, manifest, tentative, batch, plan)] : [];
     const files: { name: string }[] = [...packs];
     let isHandedOver = false;
+    const count = (): void => {
+      for (const { item } of plan.differing) plan.onRecorded(item);
+    };
     try {
       const table = await newTable(dependencies, generation, rowsOf(plan.entries), throttle);
       files.push(table);
@@ -233,7 +251,9 @@ export class ColdCommit {
         return { ...next, packs: [...next.packs, ...packs], heads: next.heads && [...next.heads, table] };
       });
       tentative?.counts();
+      count();
     } catch (error) {
+      if (mayHaveCommitted(error) && isListedIn(dependencies.archive.manifests.known.manifest, files)) count();
       if (!isHandedOver) await discard(dependencies, files).catch(() => undefined);
       throw error;
     }
@@ -273,6 +293,7 @@ interface Plan {
   readonly pendingDeltas: ReadonlyMap<CapturedDelta, PendingDelta>;
   /** The entries of the new head table. */
   readonly entries: readonly HeadEntry[];
+  onRecorded(item: Item): void;
 }
 
 /** Updates the inode and times in a head, so that the next capture sees without a read that the file is unchanged. */

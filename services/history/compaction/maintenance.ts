@@ -22,6 +22,7 @@ import { isScanDue, RetentionScan } from "../retention/scan.js";
 import { buildHeads } from "../writers/build.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { mergeTables, tablesToMerge } from "../writers/table-merges.js";
+import { mayHaveCommitted } from "../writers/new-table.js";
 import { Compaction } from "./compaction.js";
 import { DueRewrites } from "./due-rewrites.js";
 import { Erasing } from "./erasing.js";
@@ -379,7 +380,7 @@ export class Maintenance {
     try {
       return await work;
     } catch (error) {
-      if (error instanceof DurabilityError) throw error;
+      if (error instanceof DurabilityError || mayHaveCommitted(error)) throw error;
       throw (await this.manifest()).generation === generation ? error : new OvertakenError();
     }
   }

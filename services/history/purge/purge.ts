@@ -18,6 +18,7 @@ import { hotAmong } from "../coordination/reservation.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { needOf } from "../manifest/deleted.js";
 import { Removals } from "../retention/removals.js";
+import { mayHaveCommitted } from "../writers/new-table.js";
 import { CopySearch } from "./copies.js";
 import { asUncaptured, needsBelow } from "./live-paths.js";
 import { PurgeMemory, purgePartsOf } from "./purge-memory.js";
@@ -106,7 +107,7 @@ export class Purge implements AsyncDisposable {
     try {
       return await this.remove();
     } catch (error) {
-      throw this.run.removed.revisions > 0 ? unfinished(error) : error;
+      throw this.run.removed.revisions > 0 || mayHaveCommitted(error) ? unfinished(error) : error;
     }
   }
 

@@ -1,6 +1,6 @@
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { readVolumeId } from "../../storage/protocol/format.js";
-import { succeeded } from "../../volume/volume.js";
+import { DurabilityError, succeeded } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { byKey, toRow } from "../heads/entry.js";
 import { type Rows, writeTable } from "../heads/table-writer.js";
@@ -40,6 +40,11 @@ export async function discard({ volume }: TableDependencies, files: readonly { n
     await succeeded(volume.unlink(volume.control(`${PACKS_DIRECTORY}/${name}`)), ["ENOENT"]);
 }
 
+const doubts = new WeakSet<object>();
+
+/** Whether `commitPacks` has thrown `error` although the manifest may list the files. That is no lost conflict. */
+export const mayHaveCommitted = (error: unknown): boolean => doubts.has(error as object);
+
 /**
  * Commits new packs and tables by applying `change` to the manifest. If `change` throws at its first call, the files
  * are removed.
@@ -49,11 +54,12 @@ export async function commitPacks(
   files: readonly { name: string }[],
   change: (manifest: Manifest) => Manifest,
 ): Promise<void> {
+  const { manifests } = dependencies.archive;
   let mayBeListed = false;
   try {
-    await dependencies.archive.manifests.update((manifest) => {
+    await manifests.update((manifest) => {
       // Already committed: an earlier attempt's rename succeeded, but its reply was lost.
-      if ([...manifest.packs, ...(manifest.heads ?? [])].some(({ name }) => name === files[0]?.name)) return undefined;
+      if (isListedIn(manifest, files)) return undefined;
       const next = change(manifest);
       mayBeListed = true;
       return next;
@@ -62,6 +68,17 @@ export async function commitPacks(
     // Delete the files only if no commit was attempted. A commit that reported a failure may still have taken effect,
     // so in that case the files are left to garbage collection.
     if (!mayBeListed) await discard(dependencies, files);
-    throw error;
+    if (!mayBeListed || error instanceof DurabilityError) throw error;
+    try {
+      if (!isListedIn((await manifests.current()).manifest, files)) throw error;
+      // The error came after the commit point. An update without a change repeats the steps that follow it.
+      await manifests.update(() => undefined);
+    } catch (again) {
+      if (again !== error) doubts.add(again as object);
+      throw again;
+    }
   }
 }
+
+export const isListedIn = ({ packs, heads = [] }: Manifest, [first]: readonly { name: string }[]): boolean =>
+  [...packs, ...heads].some(({ name }) => name === first?.name);

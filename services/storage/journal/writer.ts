@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { fromReserve, isFull, mayUseReserve, withoutReserve } from "../../volume/reserve/reserve-use.js";
-import { DurabilityError, type Handle, ignoreRefusal, type Volume } from "../../volume/volume.js";
+import { DurabilityError, type Handle, ignoreRefusal, succeeded, type Volume } from "../../volume/volume.js";
 import { bytesIn, encodeFrameHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
 import { statMember } from "./members.js";
 import { journalDirectory, type Mark, type Position, segmentName } from "./position.js";
@@ -80,6 +80,7 @@ export class JournalWriter {
   private sealed = 0;
   /** Whether `seal` has asked for the current batch to start a new segment. */
   private isSealing = false;
+  private mayHaveSuccessor = false;
   private sequence = 0;
   private durableSequence = 0;
   private segment = 0;
@@ -253,6 +254,7 @@ export class JournalWriter {
 
   private async writeBatch(batch: Waiting[]): Promise<void> {
     if (this.failure) throw this.failure;
+    if (this.mayHaveSuccessor) await this.removeSuccessor();
     await this.grow(sizeOf(batch));
     const buffers: Uint8Array[] = [];
     const appended: Appended[] = [];
@@ -353,11 +355,13 @@ export class JournalWriter {
   private async beginSegment(sizeBytes: number, stepBytes = this.zeros.length): Promise<void> {
     const segment = this.segment + 1;
     const name = this.volume.control(segmentName(this.incarnation, segment));
+    await this.removeSuccessor();
+    this.mayHaveSuccessor = true;
     const handle = await this.volume.create(name);
     const zeros = this.zeros.subarray(0, stepBytes);
     const discard = async (): Promise<void> => {
       await handle[Symbol.asyncDispose]();
-      await this.volume.unlink(name);
+      await this.removeSuccessor();
     };
     let allocatedBytes = 0;
     try {
@@ -372,9 +376,8 @@ export class JournalWriter {
       this.inode = inode;
     } catch (error) {
       if (error instanceof DurabilityError) throw this.fail(error);
-      // No flush has failed: the directory could not be opened, for example. The old segment can take more records, but
-      // only if the new one is gone, because readers take a segment with a successor for complete.
-      await discard().catch((cause: unknown) => Promise.reject(this.fail(cause)));
+      // No flush has failed: the directory could not be opened, for example.
+      await discard();
       throw error;
     }
     try {
@@ -384,8 +387,17 @@ export class JournalWriter {
     }
     this.handle = handle;
     this.segment = segment;
+    this.mayHaveSuccessor = false;
     this.offset = 0;
     this.allocatedBytes = allocatedBytes;
+  }
+
+  /** Readers take a segment with a successor for complete. So it gets no record until a failed new segment is gone. */
+  private async removeSuccessor(): Promise<void> {
+    if (!this.mayHaveSuccessor) return;
+    const name = this.volume.control(segmentName(this.incarnation, this.segment + 1));
+    await succeeded(this.volume.unlink(name), ["ENOENT"]);
+    this.mayHaveSuccessor = false;
   }
 
   private fail(cause: unknown): DurabilityError {

@@ -137,6 +137,25 @@ test("a lack of descriptors at the beginning of a segment fails one record, and 
   assert.deepEqual(left, []);
 });
 
+test("an outage at the beginning of a segment ends no replica, and no record hides behind an empty segment", async (t) => {
+  const failing = new Set<string>();
+  const unless = (call: string, work: () => Promise<void>) =>
+    failing.has(call) ? Promise.reject(ioError("EIO")) : work();
+  const { append, left, texts } = await open(t, {
+    syncDirectory: (real, name) => unless("open", () => real.syncDirectory(name)),
+    unlink: (real, name) => unless("unlink", () => real.unlink(name)),
+  });
+  const text = "x".repeat(30_000);
+  for (let n = 0; n < 2; n++) await append(text);
+  failing.add("open").add("unlink");
+  await assert.rejects(append(text), { code: "EIO" });
+  failing.delete("open");
+  await assert.rejects(append("refused"), { code: "EIO" });
+  failing.clear();
+  assert.deepEqual([(await append("short")).segment, (await append(text)).segment], [1, 2]);
+  assert.deepEqual([await texts(), left], [[text, text, "short", text], []]);
+});
+
 test("I10: a segment whose name is not durable takes no record", async (t) => {
   let isFailing = false;
   const { append, left, texts } = await open(t, {
