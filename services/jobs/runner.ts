@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { IndexUnavailableError, LockUnavailableError } from "../errors/index.js";
-import { pause } from "../model/async/waiting.js";
+import { pause, retry } from "../model/async/waiting.js";
 import { annotateStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
 import { cancellingLeaseWaits } from "../volume/kernel-lease.js";
 import { orFromReserve } from "../volume/reserve/reserve-use.js";
@@ -22,6 +22,7 @@ const ENTRY_SHARE = 0.01;
  * has handed the job over.
  */
 const REDIS_MS_MAX = 6_000;
+const END_ATTEMPTS_MAX = 3;
 /**
  * A job fails once more replicas than this have died running it without progress. The job may be the cause, for example
  * by exhausting memory, and must not crash every replica in turn.
@@ -237,7 +238,12 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     const last = { ...progress, state, counting: false } as Partial<ProgressOf<Entry>>;
     this.isEnding = true;
     if (error) parts.rights.failed(job, error);
-    await this.announce({ ...status, endTimeMs: Date.now(), error }, last);
+    // A runner that takes over would not know the progress since the last entry, so one error does not end this one.
+    await retry(
+      { attemptsMax: END_ATTEMPTS_MAX, pauseMs: TICK_MS },
+      (cause) => !(cause instanceof SupersededError),
+      () => this.announce({ ...status, endTimeMs: Date.now(), error }, last),
+    );
     if (error) parts.warn(`a ${parts.jobs.kind.noun} failed`, job.id, failure);
     parts.onEnded?.({ job, status: this.recorder.status });
   }

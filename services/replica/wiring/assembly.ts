@@ -165,6 +165,9 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     onRedisError,
     connect,
   );
+  // The connections would keep a process alive whose replica has not started.
+  using onFailure = new DisposableStack();
+  for (const each of [redis, index, leases]) onFailure.defer(() => each.close());
   watchLeases(() => leases.counts);
   // The ledger needs the space reserve, because an alarm must open and close on a full volume (I20).
   const reserve = await Reserve.open(volume, config);
@@ -255,5 +258,6 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     nameOf: async (id) => (await monitoring.reports.nameOf(id)) ?? id,
   });
   parts = { ...served, volume, redis, redisReport, peers, placement, rollCall, keySpace, files, guard, ...serving };
+  onFailure.move();
   return parts;
 }
