@@ -47,6 +47,7 @@ test("followers start together at a replica that is killed, and another program'
   await killed;
   await program.write("conf/mode", "last");
   await until(() => [...seen.values()].every(({ mode, files }) => mode === "last" && files === FILES + 1));
+  assert.equal(seen.size, FOLLOWERS);
   held.throwIfLost();
   await held.release();
   t.diagnostic(`the longest write took ${Math.round(longestMs)} ms`);
