@@ -19,15 +19,19 @@ function reads() {
 
 test("I23: callers who ask during a read share the next one, and none joins the one under way", async () => {
   const { runs, join } = reads();
-  const answers = [join("a"), join("b"), join("c"), join("other", NEVER, "another tree")];
+  const answers = [join("a"), join("in the same turn")];
+  await until(() => runs[0]);
+  answers.push(join("b"), join("c"), join("other", NEVER, "another tree"));
+  await until(() => runs[1]);
   for (const at of [0, 1, 2]) (await until(() => runs[at])).end.resolve();
-  assert.deepEqual(await Promise.all(answers), [1, 3, 3, 2]);
+  assert.deepEqual(await Promise.all(answers), [1, 1, 3, 3, 2]);
 });
 
 test("a read goes on while one of its callers waits, and stops when all have gone", async () => {
   const { runs, join } = reads();
   const callers = [new AbortController(), new AbortController()] as const;
   const first = join("first");
+  await until(() => runs[0]);
   const left = callers.map(({ signal }) => assert.rejects(join("leaving", signal), { name: "AbortError" }));
   runs[0]?.end.resolve();
   await first;
@@ -43,6 +47,7 @@ test("a read goes on while one of its callers waits, and stops when all have gon
 test("neither a failed read nor callers who have gone harm a later caller", async () => {
   const { runs, join } = reads();
   const failed = assert.rejects(join("first"), /the disk/);
+  await until(() => runs[0]);
   const gone = new AbortController();
   const left = assert.rejects(join("leaving", gone.signal));
   gone.abort();
