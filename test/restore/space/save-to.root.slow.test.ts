@@ -152,8 +152,20 @@ async function tell(site: Site, seed: number, disturb: (rescue: Rescue) => Promi
         });
     }
   // More than fits, in so many files that the command is still copying when it is disturbed.
-  for (let at = 0; at < 96; at++) fs.writeFileSync(`${top}/${story.pick([..."abc"])}/new${at}`, story.bytes(88_000));
-  notePaths();
+  let added = 0;
+  const addFiles = (count: number): void => {
+    site.release();
+    for (const end = added + count; added < end; added++)
+      fs.writeFileSync(`${top}/${story.pick([..."abc"])}/new${added}`, story.bytes(88_000));
+    notePaths();
+    site.leave(FREE_MIB);
+  };
+  // The restore gains the space of the captured files that it deletes, so the first files may still fit.
+  const dryRun = `restore ${tree} --snapshot ${tree} --delete-extra --make-room --dry-run`;
+  addFiles(64);
+  while (!(await site.run(dryRun)).includes("gone for good")) addFiles(32);
+  addFiles(32);
+  site.release();
   const contents = await contentsOf(site, tree, paths);
   const words = `restore ${tree} --snapshot ${tree} --delete-extra --make-room --save-to ${saveTo}`;
   const during: Rescue["during"] = async (act) => {
