@@ -1,17 +1,11 @@
 package safefile
 
 import (
-	"bytes"
 	"context"
 	"iter"
-	"maps"
 
-	"golang.org/x/text/unicode/norm"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
-
-	"github.com/safefile/safefile/clients/go/safefilev1"
 )
 
 // Follow yields the state of a tree, and a new one after each change, until ctx ends. No state has half a transaction.
@@ -20,29 +14,28 @@ import (
 // [OnTrouble].
 func (c *Client) Follow(ctx context.Context, tree string, options ...StateOption) iter.Seq2[*State, error] {
 	return func(yield func(*State, error) bool) {
-		take := func(state *State) bool { return yield(copyOf(state), nil) }
+		take := func(state *State) bool { return yield(state, nil) }
 		if err := c.follow(ctx, tree, settingsOf(c, options), take); err != nil {
 			yield(nil, err)
 		}
 	}
 }
 
-func (c *Client) follow(ctx context.Context, tree string, s *settings, take func(*State) bool) error {
+func (c *Client) follow(ctx context.Context, path string, s *settings, take func(*State) bool) error {
 	ctx = withOneAttempt(ctx)
-	loop, last := c.conn.newLoop("follow", tree, s), &State{Files: map[string]File{}, tree: tree}
+	loop, tree := c.conn.newLoop("follow", path, s), &followedTree{path: path}
 	var receiver *stateReceiver
 	defer func() { receiver.end() }()
 	for isRefused := false; ; {
-		var next *State
 		var isCurrent bool
 		var err error
 		if !loop.isRunning || isRefused {
-			next, err = c.readAfter(ctx, s, last)
+			err = c.readInto(ctx, s, tree)
 		} else {
 			if receiver == nil {
-				receiver = c.receiveStates(ctx, s, last)
+				receiver = c.receiveStates(ctx, s, tree)
 			}
-			next, isCurrent, err = receiver.next()
+			isCurrent, err = receiver.next()
 		}
 		// A follower that gets no stream to keep open still reads after each pause.
 		isRefused = status.Code(err) == codes.ResourceExhausted
@@ -54,42 +47,20 @@ func (c *Client) follow(ctx context.Context, tree string, s *settings, take func
 			}
 			continue
 		}
-		if isNew := !loop.isRunning || !maps.EqualFunc(last.Files, next.Files, isSameFile); isNew && !take(next) {
+		if state := tree.take(); state != nil && !take(state) {
 			return nil
 		}
-		last, loop.isRunning = next, true
+		loop.isRunning = true
 		if isCurrent {
 			loop.recovered()
 		}
 	}
 }
 
-func (c *Client) readAfter(ctx context.Context, s *settings, last *State) (*State, error) {
-	parts, err := c.readParts(ctx, treeRequest(last.tree, s, last.ResumeToken))
+func (c *Client) readInto(ctx context.Context, s *settings, tree *followedTree) error {
+	parts, err := c.readParts(ctx, tree.request(s))
 	if err != nil {
-		return nil, err
-	}
-	next := copyOf(last)
-	return next, applyToFollowed(parts, next)
-}
-
-func applyToFollowed(parts *stateParts, state *State) error {
-	if err := parts.applyTo(state); err != nil {
 		return err
 	}
-	for _, path := range []string{state.tree, norm.NFC.String(state.tree)} {
-		if root := state.Files[path].Info; root.GetType() == safefilev1.FileType_FILE_TYPE_SYMLINK {
-			return noContent(state.tree, root)
-		}
-	}
-	return nil
-}
-
-func copyOf(state *State) *State {
-	return &State{Files: maps.Clone(state.Files), ResumeToken: state.ResumeToken, tree: state.tree}
-}
-
-// A file that no delta has replaced is the same entry in both states.
-func isSameFile(a, b File) bool {
-	return a.Info == b.Info || proto.Equal(a.Info, b.Info) && bytes.Equal(a.Data, b.Data)
+	return tree.apply(parts)
 }

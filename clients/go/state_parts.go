@@ -66,23 +66,17 @@ func (p *stateParts) add(message *safefilev1.ReadFilesResponse) error {
 	return nil
 }
 
+// state returns what was received. Of a delta, that is only the files that have changed.
 func (p *stateParts) state() (*State, error) {
-	state := &State{Files: map[string]File{}, isNamed: p.request.Tree == nil, tree: p.request.GetTree()}
-	if err := p.applyTo(state); err != nil {
-		return nil, err
-	}
-	return state, nil
-}
-
-// applyTo changes state into the one that was received. After an error it is no state of the files.
-func (p *stateParts) applyTo(state *State) error {
 	isTree := p.request.Tree != nil
 	if p.trailer == nil || !isTree && len(p.entries) != len(p.request.GetPaths()) {
-		return damagedState("was cut short")
+		return nil, damagedState("was cut short")
 	}
-	state.ResumeToken = p.trailer.GetResumeToken()
-	if !p.trailer.GetDelta() {
-		clear(state.Files)
+	state := &State{
+		Files:       make(map[string]File, len(p.entries)),
+		ResumeToken: p.trailer.GetResumeToken(),
+		isNamed:     !isTree,
+		tree:        p.request.GetTree(),
 	}
 	for at, entry := range p.entries {
 		path, file, size := entry.GetPath(), entry.GetFile(), int64(0)
@@ -94,16 +88,33 @@ func (p *stateParts) applyTo(state *State) error {
 		}
 		switch {
 		case int64(len(entry.GetData())) != size:
-			return dataLoss(path, fmt.Sprintf("came with %d bytes of %d", len(entry.GetData()), size))
+			return nil, dataLoss(path, fmt.Sprintf("came with %d bytes of %d", len(entry.GetData()), size))
 		case file != nil:
 			state.Files[path] = File{Info: file, Data: slices.Clip(entry.GetData())}
-		case isTree:
-			delete(state.Files, path)
-		default:
+		case !isTree:
 			state.Missing = append(state.Missing, path)
 		}
 	}
-	return nil
+	return state, nil
+}
+
+// removedFrom returns the paths of a tree that are gone: those that a delta names without a file, or else those of
+// earlier that the new state lacks.
+func (p *stateParts) removedFrom(earlier map[string]File, arrived *State) (paths []string) {
+	if p.trailer.GetDelta() {
+		for _, entry := range p.entries {
+			if entry.GetFile() == nil {
+				paths = append(paths, entry.GetPath())
+			}
+		}
+		return paths
+	}
+	for path := range earlier {
+		if _, ok := arrived.Files[path]; !ok {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 func damagedState(what string) *Error {

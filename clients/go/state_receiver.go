@@ -14,20 +14,20 @@ import (
 type stateReceiver struct {
 	client   *Client
 	settings *settings
+	tree     *followedTree
 	cancel   context.CancelFunc
 	changed  chan struct{}
 	// The service has said that it watches the tree.
 	isWatched bool
 
 	mutex sync.Mutex
-	state *State
 	// A state has come after isWatched was set.
 	isCurrent bool
 	failure   error
 }
 
-func (c *Client) receiveStates(ctx context.Context, s *settings, base *State) *stateReceiver {
-	r := &stateReceiver{client: c, settings: s, changed: make(chan struct{}, 1), state: copyOf(base)}
+func (c *Client) receiveStates(ctx context.Context, s *settings, tree *followedTree) *stateReceiver {
+	r := &stateReceiver{client: c, settings: s, tree: tree, changed: make(chan struct{}, 1)}
 	ctx, r.cancel = context.WithCancel(ctx)
 	go func() {
 		var err error
@@ -41,15 +41,12 @@ func (c *Client) receiveStates(ctx context.Context, s *settings, base *State) *s
 	return r
 }
 
-// next returns the newest state, once one has come since it last returned.
-func (r *stateReceiver) next() (state *State, isCurrent bool, err error) {
+// next waits until a state has come since it last returned.
+func (r *stateReceiver) next() (isCurrent bool, err error) {
 	<-r.changed
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	if r.failure != nil {
-		return nil, false, r.failure
-	}
-	return copyOf(r.state), r.isCurrent, nil
+	return r.isCurrent, r.failure
 }
 
 func (r *stateReceiver) end() {
@@ -68,7 +65,7 @@ func (r *stateReceiver) publish(change func() error) error {
 
 // receive returns nil only at a replica before 0.7, which ends its answer after one state.
 func (r *stateReceiver) receive(ctx context.Context) error {
-	request := treeRequest(r.state.tree, r.settings, r.state.ResumeToken)
+	request := r.tree.request(r.settings)
 	request.Follow = true
 	start := func(ctx context.Context, _ string) (grpc.ServerStreamingClient[safefilev1.ReadFilesResponse], error) {
 		return r.client.files.ReadFiles(ctx, request)
@@ -80,7 +77,7 @@ func (r *stateReceiver) receive(ctx context.Context) error {
 			err = parts.add(message)
 		}
 		if err == nil && parts.trailer != nil {
-			err = r.publish(func() error { return applyToFollowed(parts, r.state) })
+			err = r.publish(func() error { return r.tree.apply(parts) })
 			parts = &stateParts{request: request}
 		}
 		if err != nil {
@@ -95,8 +92,8 @@ func (r *stateReceiver) receive(ctx context.Context) error {
 
 // awaitChange lets a watch say when to ask such a replica again.
 func (r *stateReceiver) awaitChange(ctx context.Context) error {
-	options := []WatchOption{InVolume(r.settings.volume), Recursive(), FollowReleases(), ResumeAfter(r.state.ResumeToken)}
-	for event, err := range r.client.Watch(ctx, r.state.tree, options...) {
+	options := []WatchOption{InVolume(r.settings.volume), Recursive(), FollowReleases(), ResumeAfter(r.tree.resumeToken())}
+	for event, err := range r.client.Watch(ctx, r.tree.path, options...) {
 		if err != nil {
 			return err
 		}
