@@ -240,8 +240,12 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     if (error) parts.rights.failed(job, error);
     // A runner that takes over would not know the progress since the last entry, so one error does not end this one.
     await retry(
-      { attemptsMax: END_ATTEMPTS_MAX, pauseMs: TICK_MS },
-      (cause) => !(cause instanceof SupersededError),
+      { pauseMs: TICK_MS },
+      (cause, attempt) => {
+        if (cause instanceof SupersededError || attempt === END_ATTEMPTS_MAX) return false;
+        parts.warn(`the end of a ${parts.jobs.kind.noun} could not be logged, and is tried again`, job.id, cause);
+        return true;
+      },
       () => this.announce({ ...status, endTimeMs: Date.now(), error }, last),
     );
     if (error) parts.warn(`a ${parts.jobs.kind.noun} failed`, job.id, failure);
