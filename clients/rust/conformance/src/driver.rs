@@ -69,7 +69,15 @@ impl Driver {
             Some(traceparent) => remote(&traceparent)?,
             None => Context::current(),
         };
+        // Unoptimised, `dispatch` takes half a megabyte of stack, so it must not be a part of the recursion.
+        if verb == "within" {
+            return self.within(name, &self.client(name)?, args).with_context(context).await;
+        }
         self.dispatch(name, verb, args).with_context(context).await
+    }
+
+    fn client(&self, name: &str) -> Result<Client, Failure> {
+        lock(&self.clients).get(name).cloned().ok_or_else(|| Failure::other(format!("no client {name:?}")))
     }
 
     /// Runs steps in the scope of a lock. The future is boxed because a step may be `within` again.
@@ -132,8 +140,7 @@ impl Driver {
             }
             _ => {}
         }
-        let client = lock(&self.clients).get(name).cloned();
-        let client = &client.ok_or_else(|| Failure::other(format!("no client {name:?}")))?;
+        let client = &self.client(name)?;
         match verb {
             "readFiles" | "readTree" => recipes::read(client, verb, args).await,
             "nextState" => self.recipes.next_state(client, args).await,
@@ -171,7 +178,6 @@ impl Driver {
             "listLocks" => locks::list(client, args).await,
             "breakLock" => locks::break_lock(client, args).await,
             "hold" => locks::hold(client, args, &self.held).await,
-            "within" => self.within(name, client, args).await,
             _ => history::run(client, verb, args).await,
         }
     }
