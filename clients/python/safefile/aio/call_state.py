@@ -35,6 +35,8 @@ class CallState:
     done:     the callbacks have run.
     """
 
+    _inner: Any = None
+
     def __init__(
         self, failover: Failover, method: Method, request: Any, timeout: float | None, options: dict[str, Any]
     ) -> None:
@@ -42,7 +44,6 @@ class CallState:
         self._failover = failover
         self._deadline = None if timeout is None else loop.time() + timeout
         self._outer: Any = None
-        self._inner: Any = None
         self._error: grpc.aio.AioRpcError | None = None
         """The status with which the client has ended the call."""
         self._has_status = False
@@ -70,6 +71,12 @@ class CallState:
         elif timeout is not None:
             timer = loop.call_later(timeout, lambda: self._started.is_set() or self.abort(no_replica_in_time()))
             self.on_done(timer.cancel)
+
+    def __del__(self) -> None:
+        # The garbage collector has cleared the weak references by now. But the finalizer of an asynchronous generator
+        # keeps the call alive until the next full collection, and `close_channel` must still find it.
+        if self._inner is not None:
+            self._calls.add(self._inner)
 
     @property
     def is_cancelled(self) -> bool:

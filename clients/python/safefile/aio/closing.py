@@ -23,10 +23,14 @@ def calls_of(channel: grpc.aio.Channel) -> WeakSet[Any]:
 
 async def close_channel(channel: grpc.aio.Channel, grace: float | None = None) -> None:
     await channel.close(grace)
-    for call in list(_calls.pop(channel, ())):
-        call.cancel()
-        with contextlib.suppress(AttributeError):
-            call._cython_call = _Ended(call._cython_call)
+    calls = _calls.pop(channel, WeakSet())
+    # The garbage collector may add and remove calls at any moment, so the set cannot be iterated.
+    with contextlib.suppress(KeyError):
+        while True:
+            call = calls.pop()
+            call.cancel()
+            with contextlib.suppress(AttributeError):
+                call._cython_call = _Ended(call._cython_call)
 
 
 class _Ended:
