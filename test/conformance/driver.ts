@@ -22,6 +22,8 @@ export class Driver {
   readonly exited: Promise<number | null>;
   #next = 1;
   #said = "";
+  /** What each command gets once the process has ended. */
+  #ended: Answer | undefined;
 
   constructor(command: readonly string[], cwd: string, cleanup: Cleanup, env: Readonly<Record<string, string>> = {}) {
     const [program, ...args] = command;
@@ -44,6 +46,7 @@ export class Driver {
   }
 
   tell({ verb, client, args }: Command): Promise<Answer> {
+    if (this.#ended) return Promise.resolve(this.#ended);
     const id = this.#next++;
     return new Promise((resolve) => {
       this.#open.set(id, resolve);
@@ -80,8 +83,9 @@ export class Driver {
   }
 
   #end(code: number | null): void {
-    for (const resolve of this.#open.values())
-      resolve({ error: { other: `the driver ended with ${code}: ${this.#said.slice(-2000)}` } });
+    const how = code ?? this.#child.signalCode;
+    this.#ended = { error: { other: `the driver ended with ${how}: ${this.#said.slice(-2000)}` } };
+    for (const resolve of this.#open.values()) resolve(this.#ended);
     this.#open.clear();
   }
 }

@@ -20,7 +20,7 @@ export interface Service {
   /** For replicas that speak TLS. */
   readonly proxyTls?: ProxyTls;
   /** Arguments with which every client is opened. */
-  readonly credentials?: object;
+  readonly credentials?: { readonly token?: string };
 }
 
 /** A local port where no server listens. */
@@ -182,7 +182,10 @@ class Run {
     // The client named "other" is connected to the second replica.
     const known = client === "other" ? (["b"] as const) : this.one.addresses;
     if (known.join() === "a,b") this.#preferFirst();
-    const args = { addresses: known.map((name) => address[name]), ...this.service.credentials, ...this.one.settings };
+    const { credentials } = this.service;
+    // A service that checks tokens knows none of those that a case makes up.
+    const tokens = credentials?.token && "tokens" in (this.one.settings ?? {}) && { tokens: [credentials.token] };
+    const args = { addresses: known.map((name) => address[name]), ...credentials, ...this.one.settings, ...tokens };
     const { error } = await this.#withinTime(
       this.driver.tell({ verb: "open", client: this.#named(client), args }),
       "open",
