@@ -13,6 +13,12 @@ const CONNECT_MS_MIN = 3_000;
 const CONNECT_MS_MAX = 24_000;
 const same = (bytes: Buffer): Buffer => bytes;
 
+/** grpc-js reports an IP address a moment after the first call, and then connects even if its channel is closed. */
+function closeForGood(client: grpc.Client): void {
+  client.close();
+  setImmediate(() => client.close());
+}
+
 /**
  * Keeps a client at one connection while that works. When a call is UNAVAILABLE or the connection is silent, it makes a
  * new one: to the next replica, or else to the same address.
@@ -118,7 +124,7 @@ export class Failover {
     for (const connection of this.#connections) connection.release();
     this.#connections.clear();
     this.#calls.clear();
-    this.#client.close();
+    closeForGood(this.#client);
   }
 
   get #authority(): string {
@@ -223,7 +229,7 @@ export class Failover {
     return () => {
       isEnded = true;
       call.cancel();
-      client.close();
+      closeForGood(client);
     };
   }
 }
