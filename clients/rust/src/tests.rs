@@ -65,10 +65,11 @@ fn the_first_program_of_the_readme_runs() {
     let (program, _) = rest.split_once("```").unwrap();
     assert_eq!(program, include_str!("../examples/first.rs"));
     assert!(program.lines().count() <= 12);
-    let built = env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/first");
+    // With CARGO_BUILD_BUILD_DIR, the examples do not lie beside this test's own program.
+    let built = concat!(env!("CARGO_MANIFEST_DIR"), "/target/debug/examples/first");
     let before = fs::read_to_string(volume().join("hello.txt")).unwrap_or_default();
     for _ in 0..2 {
-        assert!(Command::new(&built).env_clear().env("SAFEFILE_ADDRESS", address()).status().unwrap().success());
+        assert!(Command::new(built).env_clear().env("SAFEFILE_ADDRESS", address()).status().unwrap().success());
     }
     assert_eq!(fs::read_to_string(volume().join("hello.txt")).unwrap(), before + "hello\nhello\n");
 }
