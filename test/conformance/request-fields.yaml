@@ -137,7 +137,7 @@ builders:
     TreeCopy: [function actionOf, function copyOf, function moveOf]
   go:
     TreeOperation: [safefilev1.TreeOperation_]
-    ReadFilesRequest: [treeRequest(]
+    ReadFilesRequest: [treeRequest(, tree.request(]
   python:
     StartRestoreRequest: [requests.start_restore(]
   java:
