@@ -115,7 +115,9 @@ const DISTURBANCES: Record<string, (rescue: Rescue) => Promise<unknown>> = {
         contents.add(digestOf(file));
       }
     });
-    assert([0, 7].includes(code ?? -1), said);
+    // The changed files are not saved, so they may not be dropped. The rest may then free too little.
+    const isRefused = code === 1 && /even after all that it may drop.*Nothing was changed/.test(said);
+    assert(isRefused || code === 0 || code === 7, said);
   },
   "the volume fills up": async ({ site, during }) => {
     const { code, said } = await during(() => site.leave(FREE_MIB / 2));
