@@ -15,6 +15,8 @@ import { fits } from "./refusal.js";
  * a dry run and the job that applies its plan.
  */
 const SPARE_BYTES = 1024 * 1024;
+/** The margin where the contents of one worth cannot give the usual one. It holds the files of a small plan and job. */
+const SPARE_BYTES_MIN = 256 * 1024;
 /**
  * The most binary searches that `DropChoice.fewest` makes. Each finds one content that must be dropped. The next search
  * takes that drop as given, and may find that fewer of the other contents suffice.
@@ -108,7 +110,11 @@ export class DropChoice {
       // Only the contents that the accident has ruined are dropped to leave space for the next capture.
       if (worth === WORTH.accident)
         return (await this.fewest(worth, (disk) => this.spareBytes + captureBytesOf(disk))) ?? all;
-      return (await this.fewest(worth, () => this.spareBytes)) ?? (await this.fewest(worth, () => 0)) ?? all;
+      // Without any margin, the plan's own files would take the space that its job needs, and so would each new plan.
+      // So if even the smaller margin is out of reach, all of this worth goes, which is less than that margin more.
+      return (
+        (await this.fewest(worth, () => this.spareBytes)) ?? (await this.fewest(worth, () => SPARE_BYTES_MIN)) ?? all
+      );
     }
     return ALL;
   }

@@ -180,6 +180,8 @@ async function tell(site: Site, seed: number, disturb: (rescue: Rescue) => Promi
       if (hasActed || JSON.parse(line).event !== "saved") continue;
       hasActed = true;
       await act(() => child.kill("SIGKILL"));
+      // A second plan deletes the files that were renamed, and keeps them in the history of their new paths.
+      for (const file of filesIn(top)) paths.add(path.relative(site.volume, file));
       child.stdin.destroy();
     }
     const [code] = await closed;
