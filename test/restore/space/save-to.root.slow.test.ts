@@ -164,9 +164,12 @@ async function tell(site: Site, seed: number, disturb: (rescue: Rescue) => Promi
   };
   // The restore gains the space of the captured files that it deletes, so the first files may still fit.
   const dryRun = `restore ${tree} --snapshot ${tree} --delete-extra --make-room --dry-run`;
-  addFiles(64);
-  while (!(await site.run(dryRun)).includes("gone for good")) addFiles(32);
   addFiles(32);
+  // Further files change the plan, so the last dry run must see the very state of the rescue.
+  for (let plansWithDrops = 0; plansWithDrops < 2; ) {
+    addFiles(32);
+    plansWithDrops = (await site.run(dryRun)).includes("gone for good") ? plansWithDrops + 1 : 0;
+  }
   site.release();
   const contents = await contentsOf(site, tree, paths);
   const words = `restore ${tree} --snapshot ${tree} --delete-extra --make-room --save-to ${saveTo}`;
