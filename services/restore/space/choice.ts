@@ -111,10 +111,12 @@ export class DropChoice {
       if (worth === WORTH.accident)
         return (await this.fewest(worth, (disk) => this.spareBytes + captureBytesOf(disk))) ?? all;
       // Without any margin, the plan's own files would take the space that its job needs, and so would each new plan.
-      // So if even the smaller margin is out of reach, all of this worth goes, which is less than that margin more.
-      return (
-        (await this.fewest(worth, () => this.spareBytes)) ?? (await this.fewest(worth, () => SPARE_BYTES_MIN)) ?? all
-      );
+      // That is still the last choice: a refused job destroys nothing.
+      for (const spareBytes of [this.spareBytes, SPARE_BYTES_MIN, 0]) {
+        const chosen = await this.fewest(worth, () => spareBytes);
+        if (chosen) return chosen;
+      }
+      return all;
     }
     return ALL;
   }
