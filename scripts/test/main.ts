@@ -35,6 +35,8 @@ const RUN_MS_MAX = Number(process.env.SAFEFILE_TEST_MINUTES ?? 75) * 60_000;
 const FEW_FILES = 10;
 /** The assumed time of a file without a recorded one. It starts early, but not before the tours. */
 const NEW_FILE_SECONDS = 60;
+/** Four release files with so much processor time, on two processors, exceed their time limits. */
+const HEAVY_PROCESSOR_SECONDS = 100;
 const UNTRACKED_PROMISES = ["--import", new URL("./untracked-promises.js", import.meta.url).href];
 const KNOWN_MODULES = ["--import", new URL("./known-modules.js", import.meta.url).href];
 /** The tests of the command, as scripts/lowest-node.sh names them. */
@@ -52,8 +54,10 @@ interface Choice {
   readonly without?: readonly string[];
 }
 
-const recorded = new Map(recordedTimes().map(({ file, seconds }) => [file, seconds]));
-const secondsOf = ({ source }: TestFile): number => recorded.get(source) ?? NEW_FILE_SECONDS;
+const recorded = new Map(recordedTimes().map((time) => [time.file, time]));
+const secondsOf = ({ source }: TestFile): number => recorded.get(source)?.seconds ?? NEW_FILE_SECONDS;
+const isHeavy = ({ source }: TestFile): boolean =>
+  tierOf(source) === "release" && (recorded.get(source)?.processorSeconds ?? Infinity) >= HEAVY_PROCESSOR_SECONDS;
 
 /** The files to run: the longest first, so that no long file runs alone in the end, and then the rotation. */
 function plan({ tier, part, without = [] }: Choice, words: readonly string[]): TestFile[] {
@@ -129,6 +133,7 @@ async function runAll(files: readonly TestFile[], secondsMax: number, progress?:
   await inSlots(
     files.filter(({ source }) => !runsAlone(source)),
     runOne,
+    isHeavy,
   );
   for (const file of files) if (runsAlone(file.source)) await runOne(file);
 
