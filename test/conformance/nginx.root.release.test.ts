@@ -24,12 +24,12 @@ import { Relay } from "./relay.js";
 import { runCase, type Service } from "./run.js";
 import { startService } from "./service.js";
 
-/** The first build downloads and compiles everything that it needs. */
+/** For each client. The first build downloads and compiles everything that it needs. */
 const SUITE_MS_MAX = 25 * 60_000;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 const CONCURRENCY = 4;
 
-describe("behind nginx", { skip: !ALL_REQUIRED && whyNoNginx, timeout: SUITE_MS_MAX }, () => {
+describe("behind nginx", { skip: !ALL_REQUIRED && whyNoNginx }, () => {
   const cleanup = new Cleanup();
   let service: Service;
   let authority: Authority;
