@@ -64,10 +64,14 @@ function noting(calls: string[]): Tamper {
   };
 }
 
-for (const [moment, call] of [
-  ["it makes its file", "createWith"],
-  ["it makes the directory", "makeDirectory"],
-  ["it moves its file into the directory", "rename"],
+const BEFORE_LEAN_COMMITS = { features: [] };
+for (const [moment, call, format] of [
+  ["it makes its file", "createWith", {}],
+  ["it makes the directory", "makeDirectory", {}],
+  ["it takes its blank", "rename", {}],
+  ["it makes its file, without lean-commits", "createWith", BEFORE_LEAN_COMMITS],
+  ["it makes the directory, without lean-commits", "makeDirectory", BEFORE_LEAN_COMMITS],
+  ["it moves its file into the directory, without lean-commits", "rename", BEFORE_LEAN_COMMITS],
 ] as const)
   test(`I3: a path gets no second baton from a writer that froze before ${moment}`, async () => {
     const world = await newWorld();
@@ -76,7 +80,7 @@ for (const [moment, call] of [
       [call]: (real: Record<string, (...rest: unknown[]) => unknown>, ...rest: unknown[]) =>
         stop.pass().then(() => real[call]?.(...rest)),
     };
-    const core = await world.core({ config });
+    const core = await world.core({ config, ...format });
     const slow = await world.core({ tamper });
     stop.isArmed = true;
     const raising = raise(slow);

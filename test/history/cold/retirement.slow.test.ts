@@ -64,7 +64,8 @@ test("I3: fencing tokens grow across retirements, also of a path that was never 
   const core = await world.core();
   let token = 0;
   for (let round = 0; round < 3; round++) {
-    const next = await tokenOf(core, "locked");
+    // A lock's token also rises with the clock, which would hide a floor that is too low.
+    const next = (await core.fence.raise(["locked" as FilePath])).tokens[0]!;
     assert(next > token, `${next} after ${token}`);
     token = next;
     await retire(core);

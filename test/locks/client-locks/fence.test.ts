@@ -113,6 +113,13 @@ test("a fencing token is durable before any caller gets it", async () => {
   assert.equal(calls.at(-1), "syncAll", "many directories are flushed at once");
 });
 
+test("a fencing token rises without the help of the clock", async () => {
+  const { fence } = await parts();
+  const first = await fence.raise(["a" as FilePath]);
+  const second = await fence.raise(["a" as FilePath]);
+  assert.ok(second.tokens[0]! > first.tokens[0]!);
+});
+
 test("a lock whose place is taken loses its file durably before the token rises, and the new file comes last", async () => {
   const { calls, locks } = await parts();
   const { lock: old } = await locks.acquire(wanted("a", 50), OWN_WORK);
