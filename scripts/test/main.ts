@@ -88,8 +88,10 @@ async function runAll(files: readonly TestFile[], secondsMax: number, progress?:
   const ending = new AbortController();
   const { signal } = ending;
   setTimeout(() => ending.abort(new Error("SAFEFILE_TEST_MINUTES")), RUN_MS_MAX).unref();
-  // The runner stays until the running files have ended their servers and mounts.
-  for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => ending.abort(new Error(name)));
+  // The runner stays until the running files have ended their servers and mounts. The replica that has filled the
+  // compile cache has left handlers that would exit at once.
+  for (const name of ["SIGINT", "SIGTERM"])
+    process.removeAllListeners(name).on(name, () => ending.abort(new Error(name)));
   // After an abort, Node does not always end the report of a file.
   const aborted = once(signal, "abort").then(() => undefined);
   // Each running file listens to these.
