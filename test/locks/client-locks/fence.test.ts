@@ -113,7 +113,7 @@ test("a fencing token is durable before any caller gets it", async () => {
   assert.equal(calls.at(-1), "syncAll", "many directories are flushed at once");
 });
 
-test("a fencing token rises without the help of the clock", async () => {
+test("I3: a fencing token rises without the help of the clock", async () => {
   const { fence } = await parts();
   const first = await fence.raise(["a" as FilePath]);
   const second = await fence.raise(["a" as FilePath]);
