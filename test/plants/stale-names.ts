@@ -4,7 +4,7 @@ import type { Plant } from "./plants.js";
 const NO_REPEAT = {
   name: "a read is not repeated when another host has replaced the file",
   file: "services/volume/network/stale-names.js",
-  text: "if (!isStale(error) || givenUp.has(error))",
+  text: "if (!needsNewOpen || givenUp.has(error))",
   planted: "if (true)",
 };
 

@@ -1,7 +1,10 @@
 /** Two hosts on the fake disk. test/network/stale-names.ts shows the same on real file servers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { FileCalls } from "../../services/volume/calls.js";
+import { withCurrentSize } from "../../services/volume/network/glusterfs.js";
 import { readWhole, untilFresh, withoutStaleNames } from "../../services/volume/network/stale-names.js";
+import { pool } from "../../services/volume/pool.js";
 import { FakeDisk, failure } from "../sim/fake-disk.js";
 import { FakeVolume } from "../sim/fake-volume.js";
 import { UNDISTURBED } from "../sim/interference.js";
@@ -61,6 +64,19 @@ test("a mount that stays stale is no missing file, and repeats within repeats do
   const volume = withoutStaleNames(new FakeVolume(disk, "network", "reader", { ...UNDISTURBED, turn }));
   await assert.rejects(withoutStaleNames(volume).readSmall(volume.control("note")), { code: "ESTALE" });
   assert.equal(opens, 65);
+});
+
+test("an open that only the server refuses is repeated, and is never taken for a file that is gone", async () => {
+  let refusalsLeft = 2;
+  const refusing: FileCalls = {
+    ...pool,
+    read: () => (refusalsLeft-- > 0 ? Promise.reject(failure("EACCES", "read")) : Promise.resolve(1)),
+  };
+  const read = async () => await withCurrentSize(refusing, "pack").read(-1, Buffer.alloc(1), 0);
+  assert.equal(await untilFresh(read), 1);
+  refusalsLeft = Number.POSITIVE_INFINITY;
+  await assert.rejects(read(), { code: "EACCES" });
+  await assert.rejects(untilFresh(read), { code: "EACCES" });
 });
 
 test("a stale name that each retry keeps in the cache is left alone until it has expired", async () => {

@@ -2,7 +2,7 @@ import type { FileCalls } from "../calls.js";
 import { askForFile, askServer } from "../native.js";
 import { fsync } from "../pool.js";
 import { unless } from "../volume.js";
-import { staleIfDropped, staleIfRefused } from "./stale-names.js";
+import { retriedIfRefused, staleIfDropped } from "./stale-names.js";
 
 /**
  * Refreshes the cached size of the file at `path`, which is open for reading as `fd`. For a second after any stat or
@@ -16,7 +16,7 @@ export async function askForSize(fd: number, path: string): Promise<void> {
     // The fsync may have failed because another host has deleted the file. Revalidate the cached name before throwing,
     // or a retry may open the same deleted file.
     await askForFile(path);
-    throw staleIfRefused(staleIfDropped(error));
+    throw retriedIfRefused(staleIfDropped(error));
   });
   await askServer(path);
 }
@@ -33,7 +33,7 @@ export const withCurrentSize = (calls: FileCalls, path: string): FileCalls => ({
   },
   async read(fd, into, position) {
     const bytesRead = await calls.read(fd, into, position).catch((error: unknown) => {
-      throw staleIfRefused(error);
+      throw retriedIfRefused(error);
     });
     if (bytesRead > 0) return bytesRead;
     await askForSize(fd, path);

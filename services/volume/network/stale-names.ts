@@ -23,6 +23,7 @@ const READ_ONLY_CALLS = ["examine", "extended", "rights", "locate", "find", "pee
 
 /** Errors whose retries are exhausted. Retry loops nest, and the outer ones must not retry these again. */
 const givenUp = new WeakSet<Error>();
+const refusedOpens = new WeakSet<Error>();
 
 export const isLive = (name: Name): name is LiveName => "path" in name;
 
@@ -33,12 +34,15 @@ export const staleIfDropped = (cause: unknown): unknown =>
   codeOf(cause) === "ENOENT" ? failure("ESTALE", "an open file has lost its name", cause) : cause;
 
 /**
- * Maps EACCES to ESTALE. For calls on an open descriptor of GlusterFS, which sends the open to the server only with the
- * first of them. The server may then refuse what the kernel has allowed, as in the race of late-owners.ts, and the
- * descriptor stays useless. If the refusal lasts, a later open fails with EACCES by itself.
+ * Makes `untilFresh` retry an EACCES. For calls on an open descriptor of GlusterFS, which sends the open to the server
+ * only with the first of them. The server may then refuse what the kernel has allowed, as in the race of
+ * late-owners.ts, and the descriptor stays useless. The error keeps its code, because some callers take ESTALE to mean
+ * that the file is gone.
  */
-export const staleIfRefused = (cause: unknown): unknown =>
-  codeOf(cause) === "EACCES" ? failure("ESTALE", "the server has refused a file that is open", cause) : cause;
+export function retriedIfRefused(error: unknown): unknown {
+  if (codeOf(error) === "EACCES") refusedOpens.add(error as Error);
+  return error;
+}
 
 const failure = (code: string, what: string, cause: unknown): Error =>
   Object.assign(new Error(`${code}: ${what}`, { cause }), { code });
@@ -52,7 +56,8 @@ export async function untilFresh<T>(call: () => Promise<T>, refresh?: () => Prom
     try {
       return await call();
     } catch (error) {
-      if (!isStale(error) || givenUp.has(error as Error)) throw error;
+      const needsNewOpen = isStale(error) || refusedOpens.has(error as Error);
+      if (!needsNewOpen || givenUp.has(error as Error)) throw error;
       if (refresh && !(await refresh())) throw error;
       const pauseMs = PAUSES_MS[repeats];
       if (pauseMs === undefined) {
