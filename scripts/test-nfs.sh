@@ -26,7 +26,9 @@ if [ ! -e "$kernel/lib/modules" ]; then
 fi
 
 machine=$(mktemp -d)
-trap 'rm -rf "$machine"' EXIT
+signal_kernel() { [ ! -s "$machine/nfs/pid" ] || kill "-$1" "$(<"$machine/nfs/pid")" || true; }
+# The kernel has a session of its own, so Ctrl-C does not reach it.
+trap 'signal_kernel TERM; rm -rf "$machine"' EXIT
 truncate -s 4G "$machine/disk"
 {
   echo '#!/bin/bash'
@@ -53,9 +55,14 @@ if grep -qw amx_tile /proc/cpuinfo; then
   cc -O2 -shared -fPIC -o "$preload" scripts/uml-xstate.c
 fi
 
+# User-mode Linux 6.1 can lose the signal of its one-shot timer, and then idles forever. Any SIGALRM makes it set the
+# timer again, and an early one does no harm.
+while sleep 1 && kill -0 $$; do signal_kernel ALRM; done >/dev/null 2>&1 &
+
 # It has one processor, and each system call is a switch between two processes here: that is fastest on one core.
 core=$(taskset -cp $$ | grep -o '[0-9]*$')
 LD_PRELOAD=$preload TMPDIR=/dev/shm taskset -c "$core" \
   "$kernel/usr/bin/linux.uml" mem=4G "ubda=$machine/disk" root=/dev/root rootfstype=hostfs \
-  rootflags=/ ro "init=$machine/init" "uml_dir=$machine" con=null con0=null,fd:1 quiet </dev/null 2>&1 | tee "$machine/output"
+  rootflags=/ ro "init=$machine/init" "uml_dir=$machine" umid=nfs con=null con0=null,fd:1 quiet </dev/null 2>&1 |
+  tee "$machine/output"
 grep -q '^exit code 0' "$machine/output"
