@@ -82,6 +82,8 @@ func (a *attempt) exchange(ctx context.Context, start int64) (*safefilev1.Mutati
 	case !errors.Is(err, errAnswered):
 		return nil, err
 	}
+	// A replica also copies the whole content before it answers.
+	a.copyMax += time.Duration(a.sent) * copyPerByte
 	err = a.idle.during(a.withCopy(a.answerMax), awaitAnswer)
 	if err != nil {
 		return nil, err

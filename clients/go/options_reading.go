@@ -126,7 +126,8 @@ func OnResume(tell func(offset int64)) TransferOption {
 	return TransferOption{option: func(s *settings) { s.upload.onResume = tell }}
 }
 
-// AnswerWithin is how long the answer may take after the last byte. Default: the client's deadline.
+// AnswerWithin is how long the answer may take after the last byte, plus 1 s for each MB. Default: the client's
+// deadline.
 func AnswerWithin(limit time.Duration) TransferOption {
 	return TransferOption{option: func(s *settings) { s.upload.answerWithin = limit }}
 }

@@ -22,7 +22,7 @@ const (
 	offsetsWithoutProgressMax = 3
 	// Stands for an unknown size: the largest integer that all languages hold exactly. No content is that long.
 	sizeUnknown = 1<<53 - 1
-	// The slowest copy of kept bytes that a resumed attempt allows for: 1 MB a second.
+	// The slowest copy that an attempt allows for: 1 MB a second.
 	copyPerByte = time.Microsecond
 	// A replica that ends an attempt sooner may have refused it.
 	workedAfter = 5 * time.Second

@@ -50,6 +50,10 @@ class Attempt(ABC, Generic[Q, A, R]):
     def cancelled(self) -> SafefileError:
         return cancelled(self._request_id, self._unanswered)
 
+    def storing_seconds(self) -> float:
+        """How much longer the answer may take for the bytes that were sent."""
+        return 0.0
+
     def expired(self) -> SafefileError:
         message = "The server took too long for the upload."
         return self.error(grpc.StatusCode.DEADLINE_EXCEEDED, message, self._unanswered)

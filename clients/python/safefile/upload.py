@@ -84,7 +84,7 @@ def send(
         with ending(cancel, call.cancel):
             _put_all(outbox, source, attempt)
             outbox.end()
-            return attempt.result_of(call.result(timeout=answer_timeout))
+            return attempt.result_of(call.result(timeout=answer_timeout + attempt.storing_seconds()))
     except (ExpiredError, grpc.FutureTimeoutError) as error:
         raise attempt.expired() from error
     except grpc.FutureCancelledError as error:

@@ -31,7 +31,8 @@ const OFFSETS_WITHOUT_PROGRESS_MAX: u32 = 3;
 const STEADY_AFTER: Duration = Duration::from_secs(10);
 /// A replica that ends an attempt sooner may have refused it.
 const WORKED_AFTER: Duration = Duration::from_secs(5);
-/// A replica copies the kept bytes before it reads on. A resumed attempt allows for a copy at this rate.
+/// A replica copies the kept bytes before it reads on, and the whole content before it answers. An attempt allows for
+/// copies at this rate.
 const COPY_BYTES_PER_MS: u64 = 1_000;
 /// No content is longer. A first chunk at this offset makes the service say how much it holds.
 pub(crate) const OFFSET_UNKNOWN: u64 = (1 << 53) - 1;
@@ -207,6 +208,7 @@ impl Upload<'_> {
                 None
             }
         };
+        self.copy_max += Duration::from_millis(self.sent_bytes / COPY_BYTES_PER_MS);
         let answer = match early {
             Some(answer) => answer,
             None => timeout(self.answer_max.saturating_add(self.copy_max), answer).await.map_err(|_| self.overdue())?,

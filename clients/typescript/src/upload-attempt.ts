@@ -27,7 +27,7 @@ export interface UploadSettings {
   readonly chunkBytes: number;
   /** How long the server may go without accepting data. */
   readonly idleMsMax: number;
-  /** How long the answer may take after the last byte. */
+  /** How long the answer may take after the last byte, beside the time for copies. */
   readonly answerMsMax: number;
   /** Size of the whole content, when known. */
   readonly sizeBytes: number | undefined;
@@ -37,7 +37,10 @@ export interface UploadSettings {
 /** How many chunks may wait for the connection. With the flow-control window of HTTP/2 this bounds the memory. */
 const CHUNKS_IN_FLIGHT_MAX = 4;
 
-/** A replica copies the kept bytes before it reads on. A resumed attempt allows for a copy at this rate. */
+/**
+ * A replica copies the kept bytes before it reads on, and the whole content before it answers. An attempt allows for
+ * copies at this rate.
+ */
 const COPY_BYTES_PER_MS = 1_000;
 /** Two weeks. Timers overflow at 24 days. */
 const COPY_MS_MAX = 14 * 86_400_000;
@@ -123,7 +126,8 @@ export class UploadAttempt {
       if (signal?.aborted) abort();
       await this.#send(source, start);
       this.#call.end();
-      const { result } = await this.#idle.during(this.#response, this.settings.answerMsMax + this.#copyMs);
+      const moreMs = Math.min(COPY_MS_MAX, this.#copyMs + this.sentBytes / COPY_BYTES_PER_MS);
+      const { result } = await this.#idle.during(this.#response, this.settings.answerMsMax + moreMs);
       if (result === undefined) throw this.#error(Code.INTERNAL, "The server's answer holds no result.", "UNKNOWN");
       if (this.#ended) this.#compare(result);
       return result;

@@ -30,3 +30,12 @@
     - { wire: { on: UploadFile, callsAtLeast: 3 } }
   plants:
     - { on: UploadFile, refuse: { code: UNAVAILABLE, reason: REPLICA_DRAINING } }
+
+- name: large-upload-waits
+  shows: the wait for the answer grows with the content, which the replica verifies and stores first
+  steps:
+    - do: upload
+      with: { path: a, content: { fill: { size: 30000000, seed: 2 } }, deadlineMs: 1 }
+      expect: { result: { revision: { revision: 1 } } }
+  plants:
+    - { on: UploadFile, refuse: { code: DEADLINE_EXCEEDED } }

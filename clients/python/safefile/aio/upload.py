@@ -74,7 +74,7 @@ async def send(
             if await _write_all(stream, source, attempt):
                 await stream.end()
             # An answer before the last byte is final: the server has not been asked to commit.
-            return attempt.result_of(await stream.answer(answer_timeout))
+            return attempt.result_of(await stream.answer(answer_timeout + attempt.storing_seconds()))
     except InterruptionError as error:
         raise attempt.cancelled() from error
     except ExpiredError as error:

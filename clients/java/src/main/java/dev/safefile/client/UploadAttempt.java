@@ -20,7 +20,10 @@ import java.util.Map;
 final class UploadAttempt {
     /** How many chunks may wait for the connection. With the flow-control window of HTTP/2 this bounds the memory. */
     private static final int CHUNKS_IN_FLIGHT_MAX = 4;
-    /** A replica copies the kept bytes before it reads on. A resumed attempt allows for a copy at this rate. */
+    /**
+     * A replica copies the kept bytes before it reads on, and the whole content before it answers. An attempt allows
+     * for copies at this rate.
+     */
     private static final long COPY_BYTES_PER_MS = 1_000;
     /** A replica that ends an attempt sooner may have refused it. */
     private static final Duration WORKED_AFTER = Duration.ofSeconds(5);
@@ -155,14 +158,15 @@ final class UploadAttempt {
     }
 
     private MutationResult answer() {
-        UploadFileResponse answer = call.next(upload.answerMax().plusMillis(copyMs));
+        Duration answerMax = upload.answerMax().plusMillis(copyMs + sentBytes / COPY_BYTES_PER_MS);
+        UploadFileResponse answer = call.next(answerMax);
         if (answer == null) throw failure();
         if (!answer.hasResult()) {
             throw error(Status.Code.INTERNAL, "The server's answer holds no result.", Outcome.UNKNOWN);
         }
         resultSeen = true;
         // Waits for the status, too: to cancel the call instead would reset its stream.
-        call.next(upload.answerMax());
+        call.next(answerMax);
         if (!call.status().isOk()) throw failure();
         if (ended) compare(answer.getResult());
         return answer.getResult();
