@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -55,7 +56,8 @@ func (c *Client) ImportTree(
 		}
 		// A send returns io.EOF itself when the server has answered.
 		if err == nil || err == io.EOF || err == errAnswered {
-			err = sender.idle.during(c.conn.deadline, awaitAnswer)
+			// A replica flushes the whole archive before it answers.
+			err = sender.idle.during(extended(c.conn.deadline, time.Duration(sender.sent)*copyPerByte), awaitAnswer)
 		}
 	}
 	if _, ok := errors.AsType[*sourceError](err); ok {
@@ -77,6 +79,8 @@ type importSender struct {
 	conn   *conn
 	stream grpc.ClientStreamingClient[safefilev1.ImportTreeRequest, safefilev1.ImportTreeResponse]
 	idle   idleTimer
+	// How many bytes of the archive the connection has taken.
+	sent int64
 	// The outcome without an answer. Only the trailer can start the job.
 	unanswered Outcome
 }
@@ -88,7 +92,7 @@ func (s *importSender) sendAll(unanswered context.Context, header *safefilev1.Im
 	}
 	digest, chunks := sha256.New(), &chunkReader{reader: archive, path: header.GetPath()}
 	defer chunks.stop()
-	for offset := int64(0); ; {
+	for {
 		data, last, err := chunks.next(unanswered)
 		if err != nil {
 			return err
@@ -97,14 +101,14 @@ func (s *importSender) sendAll(unanswered context.Context, header *safefilev1.Im
 			continue
 		}
 		digest.Write(data)
-		chunk := &safefilev1.ContentChunk{Data: data, Offset: offset}
+		chunk := &safefilev1.ContentChunk{Data: data, Offset: s.sent}
 		if err := s.send(&request{Part: &safefilev1.ImportTreeRequest_Chunk{Chunk: chunk}}); err != nil {
 			return err
 		}
-		offset += int64(len(data))
+		s.sent += int64(len(data))
 		if last {
 			s.unanswered = Unknown
-			trailer := &safefilev1.ContentTrailer{Sha256: digest.Sum(nil), SizeBytes: offset}
+			trailer := &safefilev1.ContentTrailer{Sha256: digest.Sum(nil), SizeBytes: s.sent}
 			return s.send(&request{Part: &safefilev1.ImportTreeRequest_Trailer{Trailer: trailer}})
 		}
 	}

@@ -84,7 +84,7 @@ func (a *attempt) exchange(ctx context.Context, start int64) (*safefilev1.Mutati
 	}
 	// A replica also copies the whole content before it answers.
 	a.copyMax += time.Duration(a.sent) * copyPerByte
-	err = a.idle.during(a.withCopy(a.answerMax), awaitAnswer)
+	err = a.idle.during(extended(a.answerMax, a.copyMax), awaitAnswer)
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +99,8 @@ func (a *attempt) exchange(ctx context.Context, start int64) (*safefilev1.Mutati
 	return result, a.compare(result)
 }
 
-// withCopy adds copyMax to a limit, unless the sum overflows.
-func (a *attempt) withCopy(limit time.Duration) time.Duration { return max(limit, limit+a.copyMax) }
+// extended adds more to a limit, unless the sum overflows.
+func extended(limit, more time.Duration) time.Duration { return max(limit, limit+more) }
 
 // receiveMeanwhile receives the answer of a stream beside the sending, so that a sender that waits for its source
 // notices a broken stream. The context ends with the answer, and the function waits for it.
@@ -200,7 +200,7 @@ func (a *attempt) writeChunk(chunk *safefilev1.ContentChunk) error {
 
 // write returns when the connection has room for another message, or the server has answered.
 func (a *attempt) write(message proto.Message) error {
-	err := a.idle.during(a.withCopy(a.conn.idle), func() error { return a.stream.SendMsg(message) })
+	err := a.idle.during(extended(a.conn.idle, a.copyMax), func() error { return a.stream.SendMsg(message) })
 	if errors.Is(err, io.EOF) {
 		return errAnswered
 	}

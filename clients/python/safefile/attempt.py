@@ -13,6 +13,10 @@ Q = TypeVar("Q")
 A = TypeVar("A")
 R = TypeVar("R")
 
+# A replica copies the kept bytes before it reads on, and stores the whole content before it answers. An attempt allows
+# for both at this rate.
+COPY_BYTES_PER_SECOND = 1_000_000
+
 
 class Attempt(ABC, Generic[Q, A, R]):
     """One stream of requests `Q`, whose answer `A` gives the result `R`."""
@@ -37,6 +41,10 @@ class Attempt(ABC, Generic[Q, A, R]):
     @abstractmethod
     def result_of(self, response: A) -> R: ...
 
+    @abstractmethod
+    def storing_seconds(self) -> float:
+        """How much longer the answer may take for the bytes that were sent."""
+
     def read_from(self, can_seek: bool) -> int:
         """Returns where to begin reading the source."""
         return 0
@@ -49,10 +57,6 @@ class Attempt(ABC, Generic[Q, A, R]):
 
     def cancelled(self) -> SafefileError:
         return cancelled(self._request_id, self._unanswered)
-
-    def storing_seconds(self) -> float:
-        """How much longer the answer may take for the bytes that were sent."""
-        return 0.0
 
     def expired(self) -> SafefileError:
         message = "The server took too long for the upload."

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 
-from safefile.attempt import Attempt
+from safefile.attempt import COPY_BYTES_PER_SECOND, Attempt
 from safefile.v1.common_pb2 import ContentChunk, ContentTrailer
 from safefile.v1.recovery_service_pb2 import ImportHeader, ImportTreeRequest, ImportTreeResponse
 
@@ -34,3 +34,6 @@ class ImportAttempt(Attempt[ImportTreeRequest, ImportTreeResponse, ImportTreeRes
 
     def result_of(self, response: ImportTreeResponse) -> ImportTreeResponse:
         return response
+
+    def storing_seconds(self) -> float:
+        return self._size_bytes / COPY_BYTES_PER_SECOND

@@ -40,8 +40,8 @@ class CallOptions(TypedDict, total=False):
     volume: str
     """The volume. Default: that of the client."""
     timeout: float | None
-    """How many seconds the call may take, repeats included. For an upload they begin after its last byte, and grow
-    by 1 for each MB."""
+    """How many seconds the call may take, repeats included. For an upload or import they begin after its last byte,
+    and grow by 1 for each MB."""
     cancel: Cancellation | None
     """Ends the call from another thread or task."""
 

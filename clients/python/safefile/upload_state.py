@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 import grpc
 
-from safefile.attempt import Attempt
+from safefile.attempt import COPY_BYTES_PER_SECOND, Attempt
 from safefile.content import OFFSET_MAX, SentContent, crc32c
 from safefile.errors import SafefileError, cancelled, was_never_sent
 from safefile.options import new_id
@@ -22,9 +22,6 @@ from safefile.v1.file_ops_service_pb2 import UploadFileRequest, UploadFileRespon
 _OFFSETS_WITHOUT_PROGRESS_MAX = 3
 # A stream that has taken chunks for so long was working.
 _PROGRESS_SECONDS = 1.0
-# A replica copies the kept bytes before it reads on, and the whole content before it answers. An attempt allows for
-# copies at this rate.
-_COPY_BYTES_PER_SECOND = 1_000_000
 # A replica that ends an attempt sooner may have refused it.
 _WORKED_SECONDS = 5.0
 
@@ -158,11 +155,11 @@ class UploadAttempt(Attempt[UploadFileRequest, UploadFileResponse, MutationResul
         """How long after its beginning the stream last took a chunk."""
         self.sent_bytes = start
         """How far the source was handed to the connection, or was already held by the service."""
-        self.copy_seconds = start / _COPY_BYTES_PER_SECOND if start < OFFSET_MAX else 0.0
+        self.copy_seconds = start / COPY_BYTES_PER_SECOND if start < OFFSET_MAX else 0.0
         """How much longer each wait for the service may take."""
 
     def storing_seconds(self) -> float:
-        return self._read_bytes / _COPY_BYTES_PER_SECOND
+        return self._read_bytes / COPY_BYTES_PER_SECOND
 
     def was_drained(self, failure: SafefileError) -> bool:
         """Whether a replica worked on this until it shut down. Its copy of the kept bytes shows no other progress."""

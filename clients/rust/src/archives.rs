@@ -19,7 +19,7 @@ use crate::options::{CallOptions, ReadOptions};
 use crate::part::parts;
 use crate::retry::cancelled;
 use crate::transport_error::failed;
-use crate::upload::{CHUNK_BYTES, CHUNKS_IN_FLIGHT_MAX, ResetOnDrop};
+use crate::upload::{CHUNK_BYTES, CHUNKS_IN_FLIGHT_MAX, COPY_BYTES_PER_MS, ResetOnDrop};
 use crate::v1::import_tree_request::Part;
 use crate::{Client, Download, Result, Source, trace_context, v1};
 
@@ -87,19 +87,21 @@ impl Import {
             biased;
             answer = &mut answer => answer,
             fed = self.feed(header, archive, sender) => {
-                fed?;
-                timeout(self.answer_max, answer).await.map_err(|_| self.overdue())?
+                // A replica flushes the whole archive before it answers.
+                let flush_max = Duration::from_millis(fed? / COPY_BYTES_PER_MS);
+                timeout(self.answer_max.saturating_add(flush_max), answer).await.map_err(|_| self.overdue())?
             }
         };
         Ok(answer.map_err(|status| failed(status, Some(&self.request_id), self.unanswered))?.into_inner())
     }
 
+    /// Returns how many bytes of the archive were sent.
     async fn feed(
         &mut self,
         header: v1::ImportHeader,
         mut archive: Source,
         requests: Sender<v1::ImportTreeRequest>,
-    ) -> Result<()> {
+    ) -> Result<u64> {
         let mut is_open = self.send(&requests, Part::Header(header)).await?;
         let (mut size_bytes, mut reader) = archive.begin(0).await.map_err(Error::Source)?;
         let mut digest = Sha256::new();
@@ -115,7 +117,7 @@ impl Import {
             size_bytes += data.len() as u64;
             is_open = self.send(&requests, Part::Chunk(v1::ContentChunk { data, offset, crc32c: None })).await?;
         }
-        Ok(())
+        Ok(size_bytes)
     }
 
     /// Waits until the connection has room. False when the stream has ended; its answer says why.

@@ -42,8 +42,8 @@ impl Default for ClientOptions {
 pub struct CallOptions {
     /// The volume. Default: that of the client.
     pub volume: Option<String>,
-    /// How long the call may take, repeats included. For an upload: how long the answer may take after the last byte,
-    /// plus 1 s for each MB.
+    /// How long the call may take, repeats included. For an upload or import: how long the answer may take after the
+    /// last byte, plus 1 s for each MB.
     pub deadline: Option<Duration>,
     /// Ends the call with the code `CANCELLED` and, for a change, its outcome as far as known. Dropping the future ends
     /// the call, too, but returns no outcome.

@@ -33,7 +33,7 @@ const STEADY_AFTER: Duration = Duration::from_secs(10);
 const WORKED_AFTER: Duration = Duration::from_secs(5);
 /// A replica copies the kept bytes before it reads on, and the whole content before it answers. An attempt allows for
 /// copies at this rate.
-const COPY_BYTES_PER_MS: u64 = 1_000;
+pub(crate) const COPY_BYTES_PER_MS: u64 = 1_000;
 /// No content is longer. A first chunk at this offset makes the service say how much it holds.
 pub(crate) const OFFSET_UNKNOWN: u64 = (1 << 53) - 1;
 

@@ -14,8 +14,8 @@ export interface CallOptions {
   /** The volume. Default: the client's own. */
   readonly volume?: string;
   /**
-   * How long the call may take, retries included. For an upload: how long the answer may take after the last byte,
-   * plus 1 s for each MB. Downloads have no deadline, only `idleMs`.
+   * How long the call may take, retries included. For an upload or import: how long the answer may take after the last
+   * byte, plus 1 s for each MB. Downloads have no deadline, only `idleMs`.
    */
   readonly deadlineMs?: number;
   /** Cancels the call. A change that was cancelled may have the outcome UNKNOWN. */

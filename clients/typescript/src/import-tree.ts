@@ -4,6 +4,7 @@ import { status as Code } from "@grpc/grpc-js";
 import type { CallOptions } from "./call-options.js";
 import { type Channel, cancelled, failed, isServiceError } from "./channel.js";
 import { chunksOf, type UploadSource } from "./chunks.js";
+import { copyMsOf } from "./copy-time.js";
 import {
   ImportTreeRequestSchema,
   type ImportTreeResponse,
@@ -31,7 +32,7 @@ export interface ImportSettings {
   readonly chunkBytes: number;
   /** How long the server may go without accepting data. */
   readonly idleMsMax: number;
-  /** How long the answer may take after the last byte. */
+  /** How long the answer may take after the last byte, beside the time to flush the archive. */
   readonly answerMsMax: number;
 }
 
@@ -71,6 +72,7 @@ export async function importTree(
   const idle = new IdleTimer(idleMsMax, cancel);
   let isAnswered = false;
   let hasAsked = false;
+  let sentBytes = 0;
   let wake = (): void => undefined;
   const answered = (): void => {
     isAnswered = true;
@@ -93,10 +95,11 @@ export async function importTree(
       const part = (await unlessAnswered(parts.next()))?.value;
       if (!part) break;
       hasAsked = part.case === "trailer";
+      if (part.case === "chunk") sentBytes += part.value.data?.length ?? 0;
       await idle.during(unlessAnswered(new Promise((resolve) => call.write(part, resolve))));
     }
     call.end();
-    return await idle.during(response, answerMsMax);
+    return await idle.during(response, answerMsMax + copyMsOf(sentBytes));
   } catch (failure) {
     if (failure instanceof SafefileError || !isServiceError(failure)) throw failure;
     const outcome = hasAsked ? "UNKNOWN" : "NOT_COMMITTED";

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type ClientWritableStream, status as Code } from "@grpc/grpc-js";
 import { type Channel, cancelled, failed, isServiceError } from "./channel.js";
+import { copyMsOf } from "./copy-time.js";
 import { crc32c } from "./crc32c.js";
 import { deferred } from "./deferred.js";
 import type { MutationResult } from "./gen/safefile/v1/common_pb.js";
@@ -36,14 +37,6 @@ export interface UploadSettings {
 
 /** How many chunks may wait for the connection. With the flow-control window of HTTP/2 this bounds the memory. */
 const CHUNKS_IN_FLIGHT_MAX = 4;
-
-/**
- * A replica copies the kept bytes before it reads on, and the whole content before it answers. An attempt allows for
- * copies at this rate.
- */
-const COPY_BYTES_PER_MS = 1_000;
-/** Two weeks. Timers overflow at 24 days. */
-const COPY_MS_MAX = 14 * 86_400_000;
 
 /**
  * An offset beyond the end of any file, used as a probe. The service rejects a first chunk at this offset, and its
@@ -89,7 +82,7 @@ export class UploadAttempt {
   readonly #idle: IdleTimer;
   /** A pool of buffers for encoding chunks. Reusing them saves garbage collection. */
   readonly #spare: Buffer[] = [];
-  #copyMs = 0;
+  #keptBytes = 0;
   #inFlight = 0;
   #wake: () => void = () => undefined;
   #answered = false;
@@ -119,14 +112,15 @@ export class UploadAttempt {
   /** Sends the source from `start` on, and returns the answer. Without a source it sends only the end, at `start`. */
   async run(source: Rest | undefined, start: number): Promise<MutationResult> {
     const { signal } = this.options;
-    if (start < BEHIND_ALL) this.#copyMs = Math.min(COPY_MS_MAX, start / COPY_BYTES_PER_MS);
+    // A replica copies the kept bytes before it reads on, and the whole content before it answers.
+    if (start < BEHIND_ALL) this.#keptBytes = start;
     const abort = () => this.#call.cancel();
     signal?.addEventListener("abort", abort, { once: true });
     try {
       if (signal?.aborted) abort();
       await this.#send(source, start);
       this.#call.end();
-      const moreMs = Math.min(COPY_MS_MAX, this.#copyMs + this.sentBytes / COPY_BYTES_PER_MS);
+      const moreMs = copyMsOf(this.#keptBytes + this.sentBytes);
       const { result } = await this.#idle.during(this.#response, this.settings.answerMsMax + moreMs);
       if (result === undefined) throw this.#error(Code.INTERNAL, "The server's answer holds no result.", "UNKNOWN");
       if (this.#ended) this.#compare(result);
@@ -214,7 +208,7 @@ export class UploadAttempt {
     while (this.#inFlight >= CHUNKS_IN_FLIGHT_MAX && !this.#answered) {
       const { promise, resolve } = deferred<void>();
       this.#wake = resolve;
-      await this.#idle.during(promise, this.settings.idleMsMax + this.#copyMs);
+      await this.#idle.during(promise, this.settings.idleMsMax + copyMsOf(this.#keptBytes));
     }
   }
 

@@ -118,6 +118,17 @@
   plants:
     - { on: ExportTree, drop: trailer }
 
+- name: large-import-waits
+  shows: the wait for the answer grows with the archive, which the replica flushes first
+  settings: { deadlineMs: 1 }
+  steps:
+    - { do: upload, with: { path: t/a, content: { fill: { size: 20000000, seed: 4 } }, deadlineMs: 30000 } }
+    - { do: importTree, with: { export: { path: t }, header: { path: copy, stripComponents: 3 } }, as: job }
+    - { do: watchRestore, with: { restoreId: $job.restoreId } }
+    - { do: stat, with: { path: copy/a, deadlineMs: 30000 }, expect: { file: { sizeBytes: 20000000 } } }
+  plants:
+    - { on: ImportTree, refuse: { code: DEADLINE_EXCEEDED } }
+
 - name: import-under-lock
   shows: a job acts under the lock of its caller
   steps:

@@ -23,8 +23,8 @@ public abstract class AbstractCallOptions<O extends AbstractCallOptions<O>> {
     }
 
     /**
-     * How long the call may take, repeats included. For an upload: how long the answer may take after the last byte,
-     * plus 1 s for each MB.
+     * How long the call may take, repeats included. For an upload or import: how long the answer may take after the
+     * last byte, plus 1 s for each MB.
      */
     public O deadline(Duration length) {
         deadline = length;

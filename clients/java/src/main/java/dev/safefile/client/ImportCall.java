@@ -29,7 +29,7 @@ final class ImportCall {
         this.call = connection.messages(RecoveryServiceGrpc.getImportTreeMethod(), CallOptions.DEFAULT, 2);
     }
 
-    ImportTreeResponse run(InputStream archive, Duration answerMax) throws IOException {
+    ImportTreeResponse run(InputStream archive, Duration deadline) throws IOException {
         try {
             send(ImportTreeRequest.newBuilder().setHeader(header));
             MessageDigest digest = Protos.sha256();
@@ -50,6 +50,8 @@ final class ImportCall {
             send(ImportTreeRequest.newBuilder().setTrailer(trailer));
             unanswered = Outcome.UNKNOWN;
             call.end();
+            // A replica flushes the whole archive before it answers.
+            Duration answerMax = deadline.plusMillis(offset / UploadAttempt.COPY_BYTES_PER_MS);
             ImportTreeResponse answer = call.next(answerMax);
             // Waits for the status, too: to cancel the call instead would reset its stream.
             call.next(answerMax);

@@ -24,7 +24,7 @@ final class UploadAttempt {
      * A replica copies the kept bytes before it reads on, and the whole content before it answers. An attempt allows
      * for copies at this rate.
      */
-    private static final long COPY_BYTES_PER_MS = 1_000;
+    static final long COPY_BYTES_PER_MS = 1_000;
     /** A replica that ends an attempt sooner may have refused it. */
     private static final Duration WORKED_AFTER = Duration.ofSeconds(5);
 
