@@ -228,7 +228,7 @@ func (sentHandler) HandleRPC(ctx context.Context, event stats.RPCStats) {
 	switch event := event.(type) {
 	case *stats.OutHeader:
 		if call := openCallOf(ctx); call != nil {
-			call.setPeer(event.RemoteAddr)
+			call.onStream(event.RemoteAddr)
 		}
 	case *stats.OutPayload:
 		if sent, ok := ctx.Value(sentKey{}).(*sentMark); ok {

@@ -32,7 +32,9 @@ func serveMember(t *testing.T, name string, listener net.Listener) *member {
 	m.Server = grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		m.authority.Store(metadata.ValueFromIncomingContext(stream.Context(), ":authority")[0])
 		if m.isSilent.Load() {
+			// An answer at this point would race with the caller's deadline.
 			<-stream.Context().Done()
+			return stream.Context().Err()
 		}
 		if m.refuses.Load() {
 			return failure(codes.Unavailable, "INDEX_UNAVAILABLE", nil)
@@ -46,8 +48,19 @@ func serveMember(t *testing.T, name string, listener net.Listener) *member {
 
 // cluster has members in memory, for tests with a fake clock.
 type cluster struct {
-	listeners sync.Map
-	dials     atomic.Int64
+	listeners   sync.Map
+	dials, open atomic.Int64
+}
+
+// countedConn reports its end.
+type countedConn struct {
+	net.Conn
+	onClose func()
+}
+
+func (c countedConn) Close() error {
+	c.onClose()
+	return c.Conn.Close()
 }
 
 func (c *cluster) start(t *testing.T, address string) *member {
@@ -65,10 +78,16 @@ func (c *cluster) route(address, to string) {
 func (c *cluster) client(t *testing.T, address string, options ...ClientOption) *Client {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		c.dials.Add(1)
-		if listener, ok := c.listeners.Load(address); ok {
-			return listener.(*bufconn.Listener).DialContext(ctx)
+		listener, ok := c.listeners.Load(address)
+		if !ok {
+			return nil, errors.New("connect: no route to host")
 		}
-		return nil, errors.New("connect: no route to host")
+		conn, err := listener.(*bufconn.Listener).DialContext(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c.open.Add(1)
+		return countedConn{conn, sync.OnceFunc(func() { c.open.Add(-1) })}, nil
 	}
 	client := must(New(address, append(options, WithDialOptions(grpc.WithContextDialer(dial)))...))
 	t.Cleanup(func() { client.Close() })
@@ -80,6 +99,13 @@ func expectMember(t *testing.T, client *Client, name string) {
 	if file, err := client.Stat(t.Context(), ""); file.GetPath() != name {
 		t.Errorf("%q answered (%v), not %s", file.GetPath(), err, name)
 	}
+}
+
+func presentOf(client *Client) *subchannel {
+	failover := client.conn.failover
+	failover.mutex.Lock()
+	defer failover.mutex.Unlock()
+	return failover.present
 }
 
 // lookups gives each answer once, and then fails.
@@ -226,11 +252,7 @@ func TestAClientThatWaitsOpensNoConnections(t *testing.T) {
 				if hasLeft {
 					// The old connection now takes no check, as after a GOAWAY.
 					c.start(t, "b:1")
-					failover := client.conn.failover
-					failover.mutex.Lock()
-					present := failover.present
-					failover.mutex.Unlock()
-					failover.leave(present)
+					client.conn.failover.leave(presentOf(client))
 				}
 			})
 			_, err := client.Stat(t.Context(), "")
@@ -239,6 +261,54 @@ func TestAClientThatWaitsOpensNoConnections(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACallThatBeginsDuringAFailoverDoesNotWaitForOtherCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c cluster
+		a := c.start(t, "127.0.0.2:1")
+		c.start(t, "127.0.0.3:1")
+		// gRPC asks for the token after it has chosen the connection, and before it makes the stream.
+		type slowKey struct{}
+		token := func(ctx context.Context) (string, error) {
+			if ctx.Value(slowKey{}) != nil {
+				time.Sleep(time.Second)
+			}
+			return "token", nil
+		}
+		client := c.client(t, "127.0.0.2:1,127.0.0.3:1", WithTokenSource(token))
+		// This call keeps the old connection open, as a watch would.
+		a.isSilent.Store(true)
+		long, endLong := context.WithCancel(t.Context())
+		go client.Stat(long, "")
+		synctest.Wait()
+		a.isSilent.Store(false)
+		old := presentOf(client)
+
+		var calls sync.WaitGroup
+		calls.Go(func() {
+			began := time.Now()
+			_, err := client.Stat(context.WithValue(t.Context(), slowKey{}, true), "")
+			if err != nil || time.Since(began) != time.Second {
+				t.Errorf("the call took %s (%v)", time.Since(began), err)
+			}
+		})
+		synctest.Wait()
+		a.refuses.Store(true)
+		expectMember(t, client, "127.0.0.3:1")
+		a.refuses.Store(false)
+		calls.Wait()
+
+		synctest.Wait()
+		if checkHealth(t.Context(), old.SubConn) == nil {
+			t.Error("the old connection still takes calls")
+		}
+		endLong()
+		synctest.Wait()
+		if open := c.open.Load(); open != 1 {
+			t.Errorf("%d connections are open, not only that to the new replica", open)
+		}
+	})
 }
 
 func TestTheWatchesOfALostReplicaReturnOverASecond(t *testing.T) {

@@ -25,6 +25,8 @@ type openCall struct {
 	cancel   context.CancelCauseFunc
 	// Nil until the picker has chosen a replica.
 	at atomic.Pointer[subchannel]
+	// Tells that subchannel that the call has its stream.
+	started atomic.Pointer[func()]
 }
 
 type openCallKey struct{}
@@ -65,7 +67,11 @@ func (f *failover) interceptStream(
 	return open, nil
 }
 
-func (c *openCall) setPeer(address net.Addr) {
+// onStream is called when gRPC has made the stream of the call, on a connection to that address.
+func (c *openCall) onStream(address net.Addr) {
+	if started := c.started.Load(); started != nil {
+		(*started)()
+	}
 	if peer, ok := address.(*net.TCPAddr); ok && c.at.Load() != nil {
 		c.at.Load().peer.Store(peer)
 	}

@@ -92,11 +92,23 @@ func (p replicaPicker) Pick(info balancer.PickInfo) (balancer.PickResult, error)
 	}
 	picked := result.SubConn.(*subchannel)
 	result.SubConn = picked.SubConn
+	call := openCallOf(info.Ctx)
 	// A Unix socket and the address of a proxy have no generation.
 	generation, isReplica := picked.address.Attributes.Value(generationKey{}).(int)
-	if call := openCallOf(info.Ctx); call != nil && isReplica && !call.failover.assign(call, picked, generation) {
-		// The call waits for the picker that follows the failover.
+	if call == nil || !isReplica {
+		return result, nil
+	}
+	// With this error, the call waits for the picker that follows the failover.
+	started, ok := picked.start()
+	if !ok {
 		return balancer.PickResult{}, balancer.ErrNoSubConnAvailable
 	}
+	if !call.failover.assign(call, picked, generation) {
+		started()
+		return balancer.PickResult{}, balancer.ErrNoSubConnAvailable
+	}
+	call.started.Store(&started)
+	// gRPC calls Done also when it makes no stream. pick_first sets none of its own.
+	result.Done = func(balancer.DoneInfo) { started() }
 	return result, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"regexp"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,10 +33,45 @@ type subchannel struct {
 	peer atomic.Pointer[net.TCPAddr]
 	// The connection of the last health check. After a GOAWAY or a failover, each check needs another than this one.
 	spare atomic.Pointer[balancer.SubConn]
+
+	mutex sync.Mutex
+	// How many calls have picked this subchannel, and have no stream yet.
+	starting int
+	isLeft   bool
 }
 
-// Shutdown does not wait: gRPC tries for 5 s to send GOAWAY to a silent replica, which would delay the failover.
-func (s *subchannel) Shutdown() { go s.SubConn.Shutdown() }
+// Shutdown takes effect once every call that has picked the subchannel has its stream. A call that reaches the
+// connection after its shutdown would wait in grpc-go until all other calls there have ended, and a watch never does.
+func (s *subchannel) Shutdown() {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	s.isLeft = true
+	s.shutDownIfDue()
+}
+
+// start counts a call until it has its stream or has failed, which started reports. That function may be called several
+// times. The result is false after Shutdown.
+func (s *subchannel) start() (started func(), ok bool) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if s.isLeft {
+		return nil, false
+	}
+	s.starting++
+	return sync.OnceFunc(func() {
+		s.mutex.Lock()
+		defer s.mutex.Unlock()
+		s.starting--
+		s.shutDownIfDue()
+	}), true
+}
+
+// shutDownIfDue does not wait: gRPC tries for 5 s to send GOAWAY to a silent replica, which would delay the failover.
+func (s *subchannel) shutDownIfDue() {
+	if s.isLeft && s.starting == 0 {
+		go s.SubConn.Shutdown()
+	}
+}
 
 // answers reports whether a health check gets any answer, even an error or a refused connection, before ctx ends. The
 // check has its own connection, so that it does not queue behind an upload. The caller's interceptors do not see it.
