@@ -3,6 +3,7 @@
  * an epoch, a fencing token that grows with each owner.
  */
 
+import { eachOf } from "../../model/async/each.js";
 import { isRedo, partsOf } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/paths/path.js";
 import { remakeOldBaton } from "../../old-formats/baton-repair.js";
@@ -17,6 +18,11 @@ import type { HistorySurvey } from "./survey.js";
 
 /** The maximum number of paths that one line of the report names. */
 const NAMED_MAX = 5;
+/**
+ * How many batons are raised at once. On CephFS, a baton that another host has used can wait 5 s for the log of the
+ * metadata server, and concurrent calls share that wait.
+ */
+const PARALLEL = 16;
 
 export class BatonRepair {
   /** The paths whose batons cannot be used. */
@@ -78,9 +84,10 @@ export class BatonRepair {
    */
   async raise(epoch: number): Promise<void> {
     const { volume } = this;
-    for (const [hash, { newest }] of this.survey.batons)
+    await eachOf(this.survey.batons, PARALLEL, async ([hash, { newest }]) => {
       if (newest && isFinished(newest) && !this.paths.has(hash))
         await renameOnce(volume, volume.control(batonName(newest)), volume.control(batonName({ ...newest, epoch })));
+    });
   }
 
   private isOutdated(path: FilePath, baton: Baton): boolean {

@@ -3,6 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { IncidentKind } from "@safefile/client";
 import { until } from "../../../services/model/async/waiting.js";
+import { PosixVolume } from "../../../services/volume/posix.js";
+import type { Name } from "../../../services/volume/volume.js";
 import { all } from "../../support/all.js";
 import { stored } from "../verify/store.js";
 import { assertWhole, fill, remove, start } from "./repairs.js";
@@ -28,4 +30,24 @@ test("the incident of the new index after a repair does not blame Redis", async 
   const found = async () => (await all(served.client.incidents())).find(({ kind }) => kind === IncidentKind.INDEX);
   const incident = await until({ msMax: 60_000, pauseMs: 20 }, found);
   assert.match(incident?.message ?? "", /was rebuilt from the volume.*expected after a repair/);
+});
+
+test("a repair raises several batons at once, because each can wait for seconds on CephFS", async (t) => {
+  const { site } = await start(t);
+  await fill(site);
+  {
+    await using served = await site.serve();
+    for (const name of ["b", "c"]) await served.client.write(name, Buffer.from(name));
+  }
+  const { rename } = PosixVolume.prototype;
+  let running = 0;
+  let most = 0;
+  t.mock.method(PosixVolume.prototype, "rename", async function (this: PosixVolume, source: Name, target: Name) {
+    if (!source.at.includes("/batons/")) return rename.call(this, source, target);
+    most = Math.max(most, ++running);
+    await rename.call(this, source, target).finally(() => running--);
+  });
+  await site.repair();
+  assert.ok(most > 1, `at most ${most} renames ran at once`);
+  await assertWhole(site);
 });
