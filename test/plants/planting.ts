@@ -7,7 +7,8 @@ import { Copy } from "./copy.js";
 import { PLANTS } from "./plants.js";
 import { SUITES, type Suite } from "./suites.js";
 
-const SUITE_MS_MAX = 240_000;
+/** Only ends what hangs. Beside other files, the longest suite takes about four minutes. */
+const SUITE_MS_MAX = 600_000;
 const OUTPUT_CHARS_MAX = 4 * 1024 * 1024;
 /**
  * The kernel decides in which order the processes of a suite act. So a bug may, rarely, show in another way first, or

@@ -13,6 +13,8 @@ const SEEDS = Number(process.env.SAFEFILE_TEST_SEEDS ?? 40);
 const ONE = process.env.SAFEFILE_SIM_SEED;
 /** With fewer seeds, some kinds of fault may be missing by chance. */
 const SEEDS_FOR_ALL = 500;
+/** Only ends what hangs. Beside other files, a seed with two disks takes more than a second. */
+const SEED_MS_MAX = 2_500;
 const TWICE = 12;
 const MAIN = path.join(import.meta.dirname, "main.js");
 /** Consequences of faults that must happen, too. */
@@ -48,7 +50,7 @@ test(`a run with the same seed is the same twice, for ${TWICE} seeds`, async () 
 const from = ONE === undefined ? FIRST_SEED : Number(ONE);
 const seeds = ONE === undefined ? SEEDS : 1;
 test(`I1 to I10, I17: ${seeds} simulated runs of several replicas from seed ${from} keep every promise`, {
-  timeout: 120_000 + seeds * 500,
+  timeout: 120_000 + seeds * SEED_MS_MAX,
 }, async (t) => {
   // Runs in another process, because the hooks of the test runner make each await many times slower.
   const env = { ...process.env, SEEDS: String(seeds), FROM: String(from), VIOLATIONS: "1" };
