@@ -311,6 +311,31 @@ func TestACallThatBeginsDuringAFailoverDoesNotWaitForOtherCalls(t *testing.T) {
 	})
 }
 
+func TestACallWithoutAStreamKeepsNoConnectionOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c cluster
+		c.start(t, "127.0.0.2:1").refuses.Store(true)
+		c.start(t, "127.0.0.3:1")
+		var hasToken atomic.Bool
+		token := func(context.Context) (string, error) {
+			if !hasToken.Load() {
+				return "", errors.New("the issuer is away")
+			}
+			return "token", nil
+		}
+		client := c.client(t, "127.0.0.2:1,127.0.0.3:1", WithTokenSource(token))
+		if _, err := client.Stat(t.Context(), ""); statusOf(err).Code != codes.Unauthenticated {
+			t.Errorf("a call without a token ended with %v", err)
+		}
+		hasToken.Store(true)
+		expectMember(t, client, "127.0.0.3:1")
+		synctest.Wait()
+		if open := c.open.Load(); open != 1 {
+			t.Errorf("%d connections are open, not only that to the new replica", open)
+		}
+	})
+}
+
 func TestTheWatchesOfALostReplicaReturnOverASecond(t *testing.T) {
 	for isEndless, wanted := range map[bool]time.Duration{true: 1050 * time.Millisecond, false: 50 * time.Millisecond} {
 		retry := newRetry(RetryPolicy{}.withDefaults())

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
 import { test } from "node:test";
 import { IncidentKind } from "@safefile/client";
 import { until } from "../../../services/model/async/waiting.js";
@@ -32,13 +33,16 @@ test("the incident of the new index after a repair does not blame Redis", async 
   assert.match(incident?.message ?? "", /was rebuilt from the volume.*expected after a repair/);
 });
 
-test("a repair raises several batons at once, because each can wait for seconds on CephFS", async (t) => {
-  const { site } = await start(t);
+test("I21: a repair raises all batons, several at once, since each can wait for seconds on CephFS", async (t) => {
+  const { root, site } = await start(t);
   await fill(site);
   {
     await using served = await site.serve();
     for (const name of ["b", "c"]) await served.client.write(name, Buffer.from(name));
   }
+  // The name of a baton begins with its epoch.
+  const epochs = () => stored(root, "batons/*/*/*").map((file) => Number.parseInt(path.basename(file), 10));
+  const before = epochs();
   const { rename } = PosixVolume.prototype;
   let running = 0;
   let most = 0;
@@ -49,5 +53,9 @@ test("a repair raises several batons at once, because each can wait for seconds 
   });
   await site.repair();
   assert.ok(most > 1, `at most ${most} renames ran at once`);
+  assert.deepEqual(
+    epochs().map((epoch) => epoch > Math.max(...before)),
+    [true, true, true],
+  );
   await assertWhole(site);
 });
