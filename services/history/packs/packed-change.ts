@@ -6,22 +6,23 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import { isDelta, type PackedBody, type PackedChange, type Piece } from "./pack.js";
 
 /**
- * The most pieces that `locations` remembers for one content, since no cache accounts for that memory. The pieces of a
- * larger content are looked up again, which is negligible next to reading its data.
+ * The most pieces that a content remembers, since no cache accounts for that memory. The pieces of a larger content are
+ * looked up again, which is negligible next to reading its data.
  */
 const PIECES_KEPT_MAX = 8;
 
 /**
- * The pieces of the contents that `recordOf` has returned, keyed by their `body.packed` object. They are kept outside
- * `Content`, so that a revision compares equal whichever pack it came from.
+ * The property of `body.packed` in which `recordOf` leaves the pieces. It is not enumerable, so that a revision
+ * compares equal whichever pack it came from. A WeakMap would get an entry for each file of a tree, and V8 stops the
+ * thread while it rehashes or collects such a map.
  */
-const locations = new WeakMap<object, readonly Piece[]>();
+const PIECES = Symbol("pieces");
 
 /**
  * Where the bytes of a content lay when its record was read, if that is known. The pack may have been replaced since.
  */
 export const piecesSeenOf = ({ body }: Content): readonly Piece[] | undefined =>
-  "object" in body && body.packed ? locations.get(body.packed) : undefined;
+  "object" in body && body.packed ? Reflect.get(body.packed, PIECES) : undefined;
 
 /** The only change in a packed record. A pack stores each change of an operation as a separate record. */
 export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
@@ -36,7 +37,8 @@ export function recordOf({ record, body: own, externalBody }: PackedChange): Ope
   const { path, revision, content, external } = change;
   const placed = (of: Content, pieces: PackedBody): Content => {
     const packed = { path, revision };
-    if (pieces !== "lost" && !isDelta(pieces) && pieces.length <= PIECES_KEPT_MAX) locations.set(packed, pieces);
+    if (pieces !== "lost" && !isDelta(pieces) && pieces.length <= PIECES_KEPT_MAX)
+      Object.defineProperty(packed, PIECES, { value: pieces });
     return { ...of, body: { object: `${record.operation}.0`, packed } };
   };
   const found =
