@@ -130,7 +130,8 @@
     - { do: write, client: other, with: { path: t/c, content: { text: newer } } }
     - { do: nextState, with: { path: t, handle: f }, expect: { found: [{ path: t/a }, { content: { text: newer } }] } }
   plants:
-    - { on: ReadFiles, skip: 1, set: { trailer.delta: false } }
+    # While the log of changes lags, a delta has unchanged files, too. So the flag alone would not always lose a file.
+    - { on: ReadFiles, skip: 1, set: { trailer.delta: false, entries: [] } }
 
 - name: follow-tree-pushed
   shows: one call brings all later states
@@ -159,7 +160,7 @@
     - { do: write, with: { path: t/b, content: { text: x } } }
     - { do: nextState, with: { path: t, handle: f }, expect: { found: [{ path: t/a }, { path: t/b }] } }
   plants:
-    - { on: ReadFiles, skip: 4, set: { trailer.delta: false } }
+    - { on: ReadFiles, skip: 4, set: { trailer.delta: false, entries: [] } }
 
 - name: follow-tree-persists
   shows: an outage does not end it
