@@ -99,8 +99,13 @@ class UpdateTest {
             };
             assertEquals(Status.Code.ABORTED, codeOf(() -> p.client.updateText(a, losing, o -> o.attempts(2))));
             assertEquals("one++", p.text("a"));
-            Consumer<UpdateOptions> brief = o -> o.attempts(Integer.MAX_VALUE).deadline(Duration.ofMillis(100));
-            assertEquals(Status.Code.DEADLINE_EXCEEDED, codeOf(() -> p.client.updateText(a, losing, brief)));
+            // A write through the service would wait for the update's turn lock, and fail with LOCK_TIMEOUT.
+            Updater<String, IOException> outside = text -> {
+                p.putOutside("a", text + "+");
+                return "lost";
+            };
+            Consumer<UpdateOptions> brief = o -> o.attempts(Integer.MAX_VALUE).deadline(Duration.ofMillis(500));
+            assertEquals(Status.Code.DEADLINE_EXCEEDED, codeOf(() -> p.client.updateText(a, outside, brief)));
 
             p.put("b", "one");
             assertTrue(p.client
