@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { type TestContext, test } from "node:test";
-import type { FilePath } from "../../../services/model/paths/path.js";
+import { type FilePath, isWithin } from "../../../services/model/paths/path.js";
 import { alarmFixture, DAY_MS } from "../../capture/alarms/fixture.js";
 import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
@@ -37,6 +37,10 @@ async function contentsOf(core: Core, root: string) {
   }
   return contents;
 }
+
+test("I4: damage without evidence spreads to newer files, and two alarms undo it", { skip: whyNoDisk("ext4") }, (t) =>
+  run(t, 13_933_624),
+);
 
 async function run(t: TestContext, seed: number): Promise<void> {
   const { live } = SmallDisk.make(Cleanup.of(t), "ext4", { sizeMiB: 48, mkfs: ["-b", "4096"] });
@@ -76,7 +80,7 @@ async function run(t: TestContext, seed: number): Promise<void> {
   const before = await contentsOf(core, root);
   const restore = restorerOf(core);
   // The newest alarm says when an earlier one is open, whose command then follows.
-  for (const { command } of alarms.toReversed()) {
+  for (const [at, { command, message }] of [...alarms.entries()].reverse()) {
     const [, , tree, , , name] = command.split(" ");
     let done: Awaited<ReturnType<typeof restore>> | undefined;
     for (let freeMib = 0.5 + 4 * random() ** 2; !done?.plan; freeMib += 0.5) {
@@ -89,8 +93,12 @@ async function run(t: TestContext, seed: number): Promise<void> {
     check(failures, "files fail");
     const after = await contentsOf(core, root);
     const inTree = after.filter(({ path, digest }) => path.startsWith(`${tree}/`) && ruined.has(digest));
+    // A good state may hold the deletions of an earlier alarm, and with them the copies that have no evidence.
+    const following = message.includes("run its command after this one") ? alarms.slice(0, at) : [];
+    const isLeftForLater = (path: string, digest: string) =>
+      story.withoutEvidence.has(digest) && following.some(({ restorePath = "share" }) => isWithin(path, restorePath));
     check(
-      inTree.filter(({ revision }) => revision === 0),
+      inTree.filter(({ path, revision, digest }) => revision === 0 && !isLeftForLater(path, digest)),
       "the good state has ruined files",
     );
     const gone = before.filter(({ digest }) => honest.has(digest) && !after.some((each) => each.digest === digest));

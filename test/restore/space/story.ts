@@ -22,6 +22,8 @@ export const filesIn = (top: string): string[] =>
 export class Story {
   readonly honest = new Set<string>();
   readonly ruined = new Set<string>();
+  /** The ruined contents that look like new work: copies under random names. */
+  readonly withoutEvidence = new Set<string>();
   /** The files of the beginning that nobody has moved. */
   readonly settled = new Set<string>();
   readonly told: string[] = [];
@@ -87,6 +89,7 @@ export class Story {
           .fill(0x9c, 0, 1)
           .fill(this.count % 251, 1, 2);
         this.ruined.add(hash("sha256", bytes));
+        if (isCopied && how === "random name") this.withoutEvidence.add(hash("sha256", bytes));
         if (target && !isCopied) fs.renameSync(file, target);
         if (target) fs.writeFileSync(target, bytes);
         if (target !== file) fs.rmSync(file, { force: true });
