@@ -31,7 +31,8 @@ def test_a_block_lends_its_lock_and_is_fenced_by_it(real: Client, replica: Repli
         sent = pickle.dumps(inside)
         changes: list[Callable[[], object]] = [
             lambda: FRAME.to_csv(f"{url}/a", storage_options=options),
-            lambda: FRAME.to_parquet(f"{url}/set", partition_cols=["shop"], storage_options=options),
+            # One partition: after a failure pyarrow drops the files of the others unclosed, which rightly warns.
+            lambda: FRAME.head(1).to_parquet(f"{url}/set", partition_cols=["shop"], storage_options=options),
             lambda: before.pipe(f"{folder}/b", b""),
             lambda: pool.submit(inside.cp, f"{folder}/b", f"{folder}/c").result(),
             lambda: pool.submit(before.open(f"{folder}/d", "wb").close).result(),
