@@ -55,7 +55,8 @@ async function siteOf(t: TestContext) {
       site.release();
       execFileSync("sync", ["-f", volume]);
       const { bavail, bsize } = fs.statfsSync(volume);
-      execFileSync("fallocate", ["-l", `${Math.floor(bavail * bsize - freeMib * MIB)}`, `${volume}/filler`]);
+      const sizeBytes = Math.floor(bavail * bsize - freeMib * MIB);
+      if (sizeBytes > 0) execFileSync("fallocate", ["-l", `${sizeBytes}`, `${volume}/filler`]);
     },
   };
   return site;
