@@ -35,9 +35,10 @@ test("each snapshot reads in bulk as its paths do alone, also after retention ha
   const core = await world.core();
   const acts = fc.sample(fc.tuple(fc.constantFrom(...ACTS), fc.constantFrom(...PATHS)), {
     seed: FIRST_SEED,
-    // The last act is followed by a capture, so that the newest revisions are the files.
-    numRuns: 38,
+    numRuns: 37,
   });
+  // The last act leaves a file. A capture follows it, so that the newest revisions are the files.
+  acts.push(["write", PATHS[0]!]);
   const files: Record<string, string> = {};
   const states = new Map<Snapshot, Record<string, string>>();
   for (const [number, [act, path]] of acts.entries()) {
