@@ -98,19 +98,29 @@ test("whole lines of a running program reach the log, also through a lock and an
   endWithParent(command);
   t.after(() => command.kill("SIGKILL"));
   const closed = once(command, "close");
+  let printed = "";
+  command.stderr.setEncoding("utf8").on("data", (text: string) => {
+    printed += text;
+  });
+  const reaches = async (state: () => boolean) =>
+    assert.ok(await until({ msMax: 60_000, pauseMs: 50 }, state), `${textOf("logs/piped")}\n${printed}`);
   command.stdin.write("one\ntw");
-  assert.ok(await until({ msMax: 60_000, pauseMs: 50 }, () => textOf("logs/piped") === "one\n"));
+  await reaches(() => textOf("logs/piped") === "one\n");
   await world.client.append("logs/piped", "other\n", inPlace);
   command.stdin.write("o\n");
-  assert.ok(await until({ msMax: 60_000, pauseMs: 50 }, () => textOf("logs/piped").endsWith("two\n")));
+  await reaches(() => textOf("logs/piped").endsWith("two\n"));
   const held = await world.client.locks.hold("logs/piped");
   command.stdin.write("locked\n");
-  assert.match(String(await once(command.stderr, "data")), /trying again.*was busy/);
+  await reaches(() => /trying again.*was busy/.test(printed));
   await held.release();
-  assert.ok(await until({ msMax: 60_000, pauseMs: 50 }, () => textOf("logs/piped").endsWith("locked\n")));
+  await reaches(() => textOf("logs/piped").endsWith("locked\n"));
+  // A line is in the file before the command has the answer, and an append warns only once.
+  // So the outage must meet an append that has not warned yet.
+  command.stdin.write("free\n");
+  await reaches(() => textOf("logs/piped").endsWith("free\n"));
   await relay.stop();
   command.stdin.end("end");
-  assert.match(String(await once(command.stderr, "data")), /trying again/);
+  await reaches(() => printed.match(/trying again/g)?.length === 2);
   await relay.start();
-  assert.deepEqual([await closed, textOf("logs/piped")], [[0, null], "one\nother\ntwo\nlocked\nend"]);
+  assert.deepEqual([await closed, textOf("logs/piped")], [[0, null], "one\nother\ntwo\nlocked\nfree\nend"]);
 });
