@@ -106,6 +106,14 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     },
   );
 
+  await step("needs no click to load again what the network has lost", async () => {
+    await page.route("**/DiffRevisions", (route) => route.abort("connectionreset"));
+    await open(GATEWAY, "&from=1&to=2");
+    await tab.sees("The replica did not answer");
+    await page.unroute("**/DiffRevisions");
+    await tab.sees("perSecond: 1000", page.getByRole("deletion"));
+  });
+
   await step("brings a deleted file back with the keyboard alone", async () => {
     const enter = async (role: "link" | "button", name: string) => {
       const control = page.getByRole(role, { name, exact: true, disabled: false });

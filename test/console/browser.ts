@@ -29,6 +29,8 @@ export const HOURS_AHEAD = 12 - new Date().getUTCHours();
 export class Tab {
   /** Errors of scripts, breaches of the content security policy, and requests to other servers. */
   readonly faults: string[] = [];
+  /** The requests that Chromium has given up, with its reason, which a page never learns. */
+  private readonly lost: string[] = [];
 
   private constructor(
     readonly page: Page,
@@ -38,6 +40,10 @@ export class Tab {
     page.on("pageerror", (error) => this.faults.push(String(error.stack)));
     page.on("console", (line) => /Security Policy|Trusted/.test(line.text()) && this.faults.push(line.text()));
     page.on("request", (sent) => sent.url().replace("blob:", "").startsWith(url) || this.faults.push(sent.url()));
+    page.on("requestfailed", (sent) => {
+      const reason = sent.failure()?.errorText;
+      if (reason !== "net::ERR_ABORTED") this.lost.push(`${reason} ${sent.url()}`);
+    });
   }
 
   static async open(cleanup: Cleanup, url: string, executablePath = CHROMIUM): Promise<Tab> {
@@ -55,17 +61,28 @@ export class Tab {
     );
   }
 
-  /** Makes subtests that fail on any of `faults`, and that tell what the page showed when they fail. */
+  /**
+   * Makes subtests that fail on any of `faults`, and that tell what the page showed when they fail. Each step begins
+   * where the last one ended, so the first failure ends the parent test, too.
+   */
   stepsOf(parent: TestContext): (name: string, act: () => Promise<void>) => Promise<void> {
-    return (name, act) =>
-      parent.test(name, async (t) => {
-        await act().catch(async (error: unknown) => {
+    return async (name, act) => {
+      let failure: unknown = "The step did not end in time.";
+      await parent.test(name, async (t) => {
+        try {
+          await act();
+          assert.deepEqual(this.faults.splice(0), []);
+          failure = undefined;
+        } catch (error) {
+          failure = error;
           const shown = await this.page.locator("body").ariaSnapshot();
           t.diagnostic(`${this.faults.join("\n")}\n${shown.slice(0, 4_000)}`);
           throw error;
-        });
-        assert.deepEqual(this.faults.splice(0), []);
+        }
       });
+      const lost = this.lost.splice(0);
+      if (failure !== undefined) assert.fail([`The step "${name}" failed.`, ...lost.slice(-5), failure].join("\n"));
+    };
   }
 
   async signIn(token: string): Promise<void> {

@@ -53,6 +53,10 @@ export const isLasting = (error: unknown): boolean =>
 /** Whether the network or a proxy failed. Every error of a replica has details. */
 export const isUnanswered = (error: unknown): boolean => error instanceof ConnectError && error.details.length === 0;
 
+/** Whether the connection failed, which `fetch` reports as a TypeError. A call that took too long is not meant. */
+export const isDisconnected = (error: unknown): boolean =>
+  error instanceof ConnectError && error.cause instanceof TypeError;
+
 export function unlessNotFound(error: unknown): undefined {
   if (hasCode(error, Code.NotFound)) return undefined;
   throw error;

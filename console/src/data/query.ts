@@ -1,8 +1,10 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { isLasting } from "./api.js";
+import { isDisconnected, isLasting } from "./api.js";
 
 /** The least time between two loads, however often files change. */
 const PAUSE_MS = 400;
+/** The wait after a connection has failed. */
+export const RETRY_MS = 2_000;
 const LOAD_MS_MAX = 120_000;
 
 export interface Query<T> {
@@ -12,7 +14,10 @@ export interface Query<T> {
   reload(): void;
 }
 
-/** Loads when `key` changes, on `reload`, and every `everyMs` while the tab is visible; one load at a time. */
+/**
+ * Loads when `key` changes, on `reload`, and every `everyMs` while the tab is visible; one load at a time. A visible tab
+ * repeats a load whose connection failed: Chromium breaks all of them when an address of its computer changes.
+ */
 export function useQuery<T>(key: string, load: (signal: AbortSignal) => Promise<T>, everyMs?: number): Query<T> {
   const [state, setState] = useState<{ key: string; data?: T; error?: unknown }>({ key });
   const latest = useRef({ load, reload: (): void => undefined }).current;
@@ -38,7 +43,9 @@ export function useQuery<T>(key: string, load: (signal: AbortSignal) => Promise<
         isRefused = isLasting(error);
         if (isRefused) data = undefined;
         if (!ended.signal.aborted) setState({ key, data, error });
-        await pause(PAUSE_MS);
+        const isRepeated = isDisconnected(error) && !document.hidden;
+        isWanted ||= isRepeated;
+        await pause(isRepeated ? RETRY_MS : PAUSE_MS);
       }
       isLoading = false;
     };

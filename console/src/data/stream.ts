@@ -1,9 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Revision } from "#gen/common_pb.js";
 import { files, isLasting } from "./api.js";
-import { pause } from "./query.js";
-
-const RETRY_MS = 2_000;
+import { pause, RETRY_MS } from "./query.js";
 
 export interface Stream {
   readonly state: "connecting" | "live" | "interrupted" | "refused" | "ended";
