@@ -60,7 +60,7 @@ export function noticeOf(
     later &&
       `The good state is ${name} (the snapshot ${later.snapshot} has later work, but also ${later.lost} of these losses).`,
     earlier.length > 0 &&
-      "An earlier alarm is still open: unless its damage was undone or wanted, run its command after this one.",
+      "An earlier alarm is still open. Unless its damage was undone or wanted, run both commands, the newer one first.",
     earlier.filter((each) => each.good.path === path).length >= STAYING.first &&
       `While ${STAYING.first} earlier alarms are open, Safefile closes this one after ${STAYING.last} later ones.`,
     // Keep this wording: released versions of the CLI truncate the message at this sentence.

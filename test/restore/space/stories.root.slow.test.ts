@@ -94,7 +94,7 @@ async function run(t: TestContext, seed: number): Promise<void> {
     const after = await contentsOf(core, root);
     const inTree = after.filter(({ path, digest }) => path.startsWith(`${tree}/`) && ruined.has(digest));
     // A good state may hold the deletions of an earlier alarm, and with them the copies that have no evidence.
-    const following = message.includes("run its command after this one") ? alarms.slice(0, at) : [];
+    const following = message.includes("run both commands, the newer one first") ? alarms.slice(0, at) : [];
     const isLeftForLater = (path: string, digest: string) =>
       story.withoutEvidence.has(digest) && following.some(({ restorePath = "share" }) => isWithin(path, restorePath));
     check(
