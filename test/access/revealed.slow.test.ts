@@ -71,7 +71,7 @@ test("a wait that times out does not name the holder of a hidden path", async ()
 
 test("events that a watch leaves out neither hold back its heartbeats nor show in its tokens", async () => {
   let isWatching = true;
-  const watch = async (caller: Caller, call: Call) => (await caller.raw.send(call, { deadlineMs: 8_000 })).messages;
+  const watch = async (caller: Caller, call: Call) => (await caller.raw.send(call, { deadlineMs: 3_000 })).messages;
   const watching = Promise.all([
     watch(amy, ask(file.watchFiles, { path: "team", recursive: true })),
     watch(amy, ask(locking.watchLocks, { clientLocksOnly: true })),

@@ -96,16 +96,19 @@ export class Watcher {
     } else this.ends.startAt(position);
     yield { kind: "heartbeat", position };
     const begin = position;
-    const { watchHeartbeatMs } = this.limits;
+    // The time of the next heartbeat outlasts a wait that ends before it: Node's timers can fire a millisecond early.
+    let beatMs: number | undefined;
     while (!signal.aborted) {
       if (this.ends.isFull || (this.inbox.isEmpty && this.ends.dueInMs === 0)) yield* this.finishOverdue();
       const item = this.inbox.take();
+      if (item) beatMs = undefined;
       if (!item) {
-        const quietSinceMs = performance.now();
-        await this.inbox.wait(Math.min(watchHeartbeatMs, this.ends.dueInMs), signal);
+        beatMs ??= performance.now() + this.limits.watchHeartbeatMs;
+        await this.inbox.wait(Math.min(Math.max(0, beatMs - performance.now()), this.ends.dueInMs), signal);
         // Send a heartbeat only if the inbox is still empty. Its resume token would point past a change that has just
         // arrived, and a resumed watch would miss that change.
-        if (signal.aborted || !this.inbox.isEmpty || performance.now() - quietSinceMs < watchHeartbeatMs) continue;
+        if (signal.aborted || !this.inbox.isEmpty || performance.now() < beatMs) continue;
+        beatMs = undefined;
         const quiet = this.inbox.position ?? begin;
         // While Redis does not answer, silence does not mean that nothing has changed, so no heartbeat is sent.
         if (this.feed.isCurrent) yield { kind: "heartbeat", position: later(begin, quiet) };

@@ -215,3 +215,17 @@ test("each operation ends once, also if it is filled in, or the log has only a p
   }
   assert.deepEqual(texts, ["q1", "p1.", "p2", "p3", "q2.", "q3.", "q4", "p4."]);
 });
+
+test("a timer that fires early does not cost a heartbeat", async (t) => {
+  // Node counts its timers in whole milliseconds, so they can fire before `performance.now` has reached their time.
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, "now", () => now() / 2);
+  const log = new Log();
+  const feed = new Feed({ followChanges: () => log, missing: new Emitter() }, assert.ifError);
+  const limits = { ...LIMITS, watchHeartbeatMs: 50 };
+  const scope = { path: "", recursive: true } as const;
+  const watcher = new Watcher(feed, log as unknown as ChangesReader, history(0), scope, limits, assert.ifError);
+  const kinds: string[] = [];
+  for await (const { kind } of watcher.run(undefined, AbortSignal.timeout(20_000))) if (kinds.push(kind) === 6) break;
+  assert.deepEqual(kinds, Array(6).fill("heartbeat"));
+});
