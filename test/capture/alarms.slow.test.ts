@@ -99,6 +99,37 @@ test("damage over two captures is one alarm, whose command outlasts captures, a 
   await assert.rejects(client.closeIncident("none"), /names no incident/);
 });
 
+for (const [older, newer] of [
+  [30, 30],
+  [60, 25],
+  [25, 60],
+] as const)
+  test(`damage of ${older} files goes on in ${newer} newer ones, which the alarm counts and keeps`, async () => {
+    const tree = `newer-${older}`;
+    const write = (name: string, count: number) =>
+      shell(tree, `for n in {1..${count}}; do echo "week $n report of the team" > ${name}$n.txt; done`);
+    const ruin = (name: string) => shell(tree, `for each in ${name}*; do printf '\\0\\377%s' $each > $each; done`);
+    const contentsOf = (name: string) => shell(tree, `grep -a "" ${name}*`);
+    const good: string[] = [];
+    for (const [name, count] of Object.entries({ old: older, young: newer })) {
+      write(name, count);
+      await capture(tree);
+      good.push(contentsOf(name));
+      ruin(name);
+      await capture(tree);
+    }
+    const [{ alarm, message, incidentId } = assert.fail(), ...more] = await alarmsOf(tree);
+    assert.deepEqual(more, []);
+    assert.match(message, new RegExp(`also ${older} of these losses.* lacks ${newer} further lost files`));
+    await run(0, "retention", tree, "--keep-last", "1");
+    await run(0, "prune");
+    await run(0, ...alarm!.command.split(" ").slice(1));
+    await run(0, "restore", tree, "--snapshot", alarm!.laterSnapshot, "--overwrite", "never", "--keep-times");
+    assert.deepEqual([contentsOf("old"), contentsOf("young")], good);
+    await run(0, "close-incident", incidentId);
+    assert.deepEqual(await client.snapshots.list(tree), []);
+  });
+
 test("an accident after a calm capture has its own alarm and good state", async () => {
   const capturedMs: number[] = [];
   const good: string[] = [];

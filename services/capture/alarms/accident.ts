@@ -44,9 +44,11 @@ export interface AlarmDetails {
   readonly severeTree?: string | undefined;
   /**
    * Set if `Accident.latest` is not the good state: the name of that snapshot, and how many of the lost files were
-   * already lost when it was taken.
+   * already lost when it was taken. That count leaves out files that the last capture has found damaged again.
    */
   readonly later?: { readonly snapshot: string; readonly lost: number } | undefined;
+  /** The number of lost files that were created after the good state, if there are any. */
+  readonly newer?: number | undefined;
 }
 
 export interface AssessedTree {
@@ -103,18 +105,22 @@ export async function accidentOf(
   const severeTree = mainKindsOf(censuses[at]!.counts).some((kind) => kind !== "edited")
     ? await withGoneParents(dependencies.volume, treeSince(at, SEVERE_KINDS), top)
     : tree;
-  const { files, lost, deleted, evidence } = censuses[at]!;
+  const { files, lost, deleted, evidence, ofRound, newer } = censuses[at]!;
   const since = rounds.slice(at).filter((each, index) => index === 0 || !isReported(each));
   const good = since[0]!.snapshot;
   const last = since.at(-1)!;
   const suffix = since.findLast((each) => each.suffix)?.suffix ?? "";
-  const later = { snapshot: last.snapshot.name, lost: lost - censuses[rounds.indexOf(last)]!.lost };
+  const lostLast = ofRound.get(rounds.indexOf(last)) ?? 0;
+  const later = { snapshot: last.snapshot.name, lost: lost - lostLast };
+  // The later snapshot may be the only one that has the good contents of newer files.
+  const hasNewer = censuses[rounds.indexOf(last)]!.lost > lostLast;
   const details = {
     evidence: evidence.map((each) => (each.kind === "NEW_SUFFIX" ? { ...each, suffix } : each)),
     lostBytes: since.reduce((sum, each) => sum + each.lostBytes, 0),
     tree: isBelow(tree, good.path) ? tree : undefined,
     severeTree: isBelow(severeTree, tree) ? severeTree : undefined,
-    later: later.lost > 0 ? later : undefined,
+    later: later.lost > 0 || hasNewer ? later : undefined,
+    newer: newer || undefined,
   };
   const latest = details.later ? last.snapshot : good;
   return { good, latest, losses: { files, deleted, rewritten: lost - deleted }, details };
@@ -202,9 +208,9 @@ async function censusesOf(archive: Archive, tally: LossTally, limits: AlarmLimit
     const trees = loss && censuses[loss.round]?.trees;
     if (trees) trees[loss.kind] = commonTreeOf(trees[loss.kind] ?? parentOf(head.path), head.path);
     for (const [at, census] of censuses.entries()) {
-      if (loss ? loss.firstRound > at : isCreatedAfter(head, rounds[at]!.snapshot)) continue;
-      if (loss && (loss.round === at || (loss.round > at && !isReported(rounds[loss.round]!))))
-        census.add(head.path, loss, loss.round === at);
+      const isLostSince = loss && (loss.round === at || (loss.round > at && !isReported(rounds[loss.round]!)));
+      if (loss ? loss.firstRound > at : isCreatedAfter(head, rounds[at]!.snapshot)) census.newer += isLostSince ? 1 : 0;
+      else if (isLostSince) census.add(head.path, loss, loss.round === at);
       else if (holdsFile(head) && !(loss?.isPending && isReported(rounds[loss.round]!)))
         census.add(head.path, undefined, false);
     }

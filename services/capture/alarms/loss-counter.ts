@@ -21,6 +21,10 @@ export class LossCounter {
   readonly counts = noCounts();
   /** The losses that the first capture after the snapshot has found. */
   readonly first = noCounts();
+  /** The number of losses in each round, by its index. */
+  readonly ofRound = new Map<number, number>();
+  /** The number of lost files that were created after the snapshot. No other count has them. */
+  newer = 0;
   /**
    * The outermost directories that have lost nearly all their files, those with the most losses first. An edited file
    * does not count as lost for this purpose.
@@ -56,6 +60,7 @@ export class LossCounter {
     this.files += 1;
     if (!loss) return;
     this.counts[loss.kind] += 1;
+    this.ofRound.set(loss.round, (this.ofRound.get(loss.round) ?? 0) + 1);
     if (isFirst) this.first[loss.kind] += 1;
     if (loss.kind !== "edited") this.severe += 1;
     if (loss.kind === "deleted") this.deleted += 1;

@@ -58,7 +58,10 @@ export function noticeOf(
     isFollowUp && "The damage has gone on, so this alarm replaces the one before it.",
     // Name the good state first: a reader in a hurry copies the first snapshot name in the message.
     later &&
-      `The good state is ${name} (the snapshot ${later.snapshot} has later work, but also ${later.lost} of these losses).`,
+      `The good state is ${name} (the snapshot ${later.snapshot} has later work, but also ${later.lost || "some"} of these losses).`,
+    details?.newer &&
+      `The good state lacks ${details.newer} further lost ${details.newer === 1 ? "file that was" : "files that were"} created after it. ` +
+        "The command deletes newer files, so restore those that you need afterwards, from their history.",
     earlier.length > 0 &&
       "An earlier alarm is still open. Unless its damage was undone or wanted, run both commands, the newer one first.",
     earlier.filter((each) => each.good.path === path).length >= STAYING.first &&
