@@ -24,7 +24,7 @@ export const watchSettings = {
     10_000,
     50,
     600_000,
-    "How long a watch stays silent before its caller gets a heartbeat with a newer resume token.",
+    "How long a watch stays silent before its caller gets a heartbeat with the current resume token.",
   ),
   eventWatchesMax: number(
     64,
