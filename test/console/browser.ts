@@ -55,10 +55,11 @@ export class Tab {
     cleanup.defer(() => browser.close());
     // The signs in these names are the other way round.
     const timezoneId = `Etc/GMT${HOURS_AHEAD > 0 ? "-" : "+"}${Math.abs(HOURS_AHEAD)}`;
-    return new Tab(
-      await browser.newPage({ ...LOOKS.light, ignoreHTTPSErrors: true, timezoneId, locale: "en-GB" }),
-      url,
+    const page = await browser.newPage({ ...LOOKS.light, ignoreHTTPSErrors: true, timezoneId, locale: "en-GB" });
+    await page.addInitScript(
+      'window.shownHash = location.hash; addEventListener("hashchange", () => { window.shownHash = location.hash; });',
     );
+    return new Tab(page, url);
   }
 
   /**
@@ -92,10 +93,20 @@ export class Tab {
 
   async visit(route: string): Promise<void> {
     await this.page.goto(`${this.url}#/${route}`);
+    await this.arrives();
   }
 
-  follow(name: string): Promise<void> {
-    return this.page.getByRole("link", { name, exact: true }).click();
+  async follow(name: string): Promise<void> {
+    await this.page.getByRole("link", { name, exact: true }).click();
+    await this.arrives();
+  }
+
+  /** A click ends before `hashchange` fires. Until then the old page is shown, and may have the text that a test awaits. */
+  private async arrives(): Promise<void> {
+    await this.page.evaluate(`new Promise((resolve) => {
+      const look = () => (window.shownHash === location.hash ? resolve() : setTimeout(look, 5));
+      look();
+    })`);
   }
 
   press(name: string): Promise<void> {
