@@ -99,12 +99,13 @@ test("damage over two captures is one alarm, whose command outlasts captures, a 
   await assert.rejects(client.closeIncident("none"), /names no incident/);
 });
 
-for (const [older, newer] of [
-  [30, 30],
-  [60, 25],
-  [25, 60],
+for (const [older, newer, again] of [
+  [30, 30, ""],
+  [60, 25, ""],
+  [25, 60, ""],
+  [40, 30, " and in the older ones"],
 ] as const)
-  test(`damage of ${older} files goes on in ${newer} newer ones, which the alarm counts and keeps`, async () => {
+  test(`damage of ${older} files goes on in ${newer} newer ones${again}, which the alarm counts and keeps`, async () => {
     const tree = `newer-${older}`;
     const write = (name: string, count: number) =>
       shell(tree, `for n in {1..${count}}; do echo "week $n report of the team" > ${name}$n.txt; done`);
@@ -116,11 +117,15 @@ for (const [older, newer] of [
       await capture(tree);
       good.push(contentsOf(name));
       ruin(name);
+      if (again && name === "young") shell(tree, "for each in old*; do head -c 200 /dev/urandom > $each; done");
       await capture(tree);
     }
     const [{ alarm, message, incidentId } = assert.fail(), ...more] = await alarmsOf(tree);
     assert.deepEqual(more, []);
-    assert.match(message, new RegExp(`also ${older} of these losses.* lacks ${newer} further lost files`));
+    assert.match(
+      message,
+      new RegExp(`also ${again ? "some" : older} of these losses.* lacks ${newer} further lost files`),
+    );
     await run(0, "retention", tree, "--keep-last", "1");
     await run(0, "prune");
     await run(0, ...alarm!.command.split(" ").slice(1));
