@@ -12,11 +12,13 @@ export function readableOne(request: object): object {
   throw new ArgumentInvalidError({ field: "request", problem: "is not a well-formed message of this RPC" });
 }
 
-/** Whether this is the header of an upload without an end marker, size or digest. */
+/**
+ * Whether this is the header of an upload without an end marker. A size or digest does not replace the marker: a client
+ * may cancel after its last byte, and a commit that then fails would use up the bytes that were kept for resuming.
+ */
 function isOpenEnded(message: object): boolean {
   if (!isMessage(message, UploadFileRequestSchema) || message.part.case !== "header") return false;
-  const { explicitEnd, sizeBytes, sha256 } = message.part.value;
-  return !explicitEnd && sizeBytes === undefined && sha256.length === 0;
+  return !message.part.value.explicitEnd;
 }
 
 /** The requests of a stream, until the caller ends it. Throws when the call is cancelled or the replica drains. */
