@@ -134,8 +134,12 @@ test("random trees: a job does what its dry run lists and nothing else, and its 
           assert.deepEqual(await readlink(path.join(volume, at), "buffer"), Buffer.from(linkTarget), at);
           continue;
         }
-        const { revision } = await client.readRevision(source, sourceRevision);
-        assert.equal(after.get(relative)?.sha256, Buffer.from(revision.sha256).toString("hex"), at);
+        // A file that another program wrote has no revision, so its copy has the bytes of the live file.
+        const sha256 = sourceRevision
+          ? Buffer.from((await client.readRevision(source, sourceRevision)).revision.sha256).toString("hex")
+          : files.get(source.slice(top.length + 1))?.sha256;
+        assert.ok(sha256, at);
+        assert.equal(after.get(relative)?.sha256, sha256, at);
       }
       const changed = [...files, ...after].filter(
         ([name, { type }]) => type !== "directory" && !isDeepStrictEqual(files.get(name), after.get(name)),
