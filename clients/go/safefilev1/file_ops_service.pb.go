@@ -3864,7 +3864,7 @@ func (*WatchGap) Descriptor() ([]byte, []int) {
 	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{51}
 }
 
-// Sent when there was no change for a while. Its token is newer than that of the last event.
+// Sent when there was no change for a while. It carries the current resume token.
 type WatchHeartbeat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

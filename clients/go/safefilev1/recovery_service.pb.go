@@ -2426,7 +2426,8 @@ type RestoreItem struct {
 	Action RestoreAction `protobuf:"varint,2,opt,name=action,proto3,enum=safefile.v1.RestoreAction" json:"action,omitempty"`
 	// The revision that the restore made. Zero when it made none.
 	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The revision of the original path that was restored. Zero for a delete.
+	// The revision of the original path that was restored. Zero for a delete, and for a source without a revision, such
+	// as a live file that another program wrote.
 	SourceRevision int64 `protobuf:"varint,4,opt,name=source_revision,json=sourceRevision,proto3" json:"source_revision,omitempty"`
 	// The size of the content in bytes. Zero for a delete.
 	SizeBytes int64 `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`

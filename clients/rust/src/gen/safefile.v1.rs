@@ -3413,7 +3413,7 @@ pub struct FileChange {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchGap {
 }
-/// Sent when there was no change for a while. Its token is newer than that of the last event.
+/// Sent when there was no change for a while. It carries the current resume token.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchHeartbeat {
 }
@@ -4979,7 +4979,8 @@ pub struct RestoreItem {
     /// The revision that the restore made. Zero when it made none.
     #[prost(int64, tag="3")]
     pub revision: i64,
-    /// The revision of the original path that was restored. Zero for a delete.
+    /// The revision of the original path that was restored. Zero for a delete, and for a source without a revision, such
+    /// as a live file that another program wrote.
     #[prost(int64, tag="4")]
     pub source_revision: i64,
     /// The size of the content in bytes. Zero for a delete.

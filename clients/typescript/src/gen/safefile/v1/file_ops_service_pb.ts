@@ -2155,7 +2155,7 @@ export const WatchGapSchema: GenMessage<WatchGap> = /*@__PURE__*/
   messageDesc(file_safefile_v1_file_ops_service, 51);
 
 /**
- * Sent when there was no change for a while. Its token is newer than that of the last event.
+ * Sent when there was no change for a while. It carries the current resume token.
  *
  * @generated from message safefile.v1.WatchHeartbeat
  */

@@ -1313,7 +1313,8 @@ export type RestoreItem = Message<"safefile.v1.RestoreItem"> & {
   revision: bigint;
 
   /**
-   * The revision of the original path that was restored. Zero for a delete.
+   * The revision of the original path that was restored. Zero for a delete, and for a source without a revision, such
+   * as a live file that another program wrote.
    *
    * @generated from field: int64 source_revision = 4;
    */
