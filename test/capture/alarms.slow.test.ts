@@ -135,6 +135,32 @@ for (const [older, newer, again] of [
     assert.deepEqual(await client.snapshots.list(tree), []);
   });
 
+test("the manual's steps bring back newer files of several waves, also of one that is too small to be counted", async () => {
+  const tree = "waves";
+  const waves = Object.entries({ first: 30, second: 30, third: 30, small: 6 });
+  const good: string[] = [];
+  const operations: string[] = [];
+  const contentsOf = (name: string) => shell(tree, `grep -a "" ${name}*`);
+  for (const [name, count] of waves) {
+    shell(tree, `for n in {1..${count}}; do echo "week $n report of the team" > ${name}$n.txt; done`);
+    await capture(tree);
+    good.push(contentsOf(name));
+    operations.push((await run(0, "log", tree)).match(/\b[0-9A-Z]{26}\.\d+/)?.[0] ?? assert.fail("no operation"));
+    shell(tree, `for each in ${name}*; do printf '\\0\\377%s' $each > $each; done; mv ${name}1.txt{,.locked}`);
+    await capture(tree);
+  }
+  const [{ alarm, message } = assert.fail(), ...more] = await alarmsOf(tree);
+  assert.deepEqual(more, []);
+  assert.match(message, /restore the tree with --overwrite never and --as-of/);
+  await run(0, ...alarm!.command.split(" ").slice(1));
+  const adding = ["--overwrite", "never", "--exclude", "**/*.locked", "--keep-times"];
+  for (const id of operations.slice(1)) await run(0, "restore", tree, "--as-of-operation", id, ...adding);
+  assert.deepEqual(
+    waves.map(([name]) => contentsOf(name)),
+    good,
+  );
+});
+
 test("an accident after a calm capture has its own alarm and good state", async () => {
   const capturedMs: number[] = [];
   const good: string[] = [];

@@ -61,7 +61,7 @@ export function noticeOf(
       `The good state is ${name} (the snapshot ${later.snapshot} has later work, but also ${later.lost || "some"} of these losses).`,
     details?.newer &&
       `The good state lacks ${details.newer} further lost ${details.newer === 1 ? "file that was" : "files that were"} created after it. ` +
-        "The command deletes newer files, so restore those that you need afterwards, from their history.",
+        "The command deletes newer files. To add them afterwards, restore the tree with --overwrite never and --as-of a time before their damage.",
     earlier.length > 0 &&
       "An earlier alarm is still open. Unless its damage was undone or wanted, run both commands, the newer one first.",
     earlier.filter((each) => each.good.path === path).length >= STAYING.first &&
