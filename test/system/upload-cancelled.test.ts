@@ -3,10 +3,9 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { connect, constants } from "node:http2";
 import { test } from "node:test";
-import { create, toBinary } from "@bufbuild/protobuf";
-import { UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startWorld } from "../support/world.js";
+import { upload } from "./bad-case.js";
 
 /** Time enough for a replica to commit, if it does not wait. */
 const STALL_MS = 2_000;
@@ -20,7 +19,7 @@ const HEADERS = [
   { path: "resumable", sizeBytes: BigInt(data.length), uploadId: "id" },
 ];
 
-test("an upload is not committed when its client stalls between the end and the reset of a cancel", async (t) => {
+test("I6: an upload is not committed when its client stalls between the end and the reset of a cancel", async (t) => {
   const cleanup = Cleanup.of(t);
   const { replica, client } = await startWorld(cleanup);
   for (const { path } of HEADERS) await client.write(path, Buffer.from("before"));
@@ -33,10 +32,7 @@ test("an upload is not committed when its client stalls between the end and the 
       ":path": "/safefile.v1.FileOpsService/UploadFile",
       "content-type": "application/grpc",
     });
-    const parts = [{ case: "header", value: header } as const, { case: "chunk", value: { data } } as const];
-    const frames = parts
-      .map((part) => toBinary(UploadFileRequestSchema, create(UploadFileRequestSchema, { part })))
-      .flatMap((frame) => [Buffer.of(0, 0, 0, 0, frame.length), frame]);
+    const frames = upload(header, data).frames.flatMap((frame) => [Buffer.of(0, 0, 0, 0, frame.length), frame]);
     return new Promise<typeof stream>((resolve) => stream.end(Buffer.concat(frames), () => resolve(stream)));
   });
   const streams = await Promise.all(ended);

@@ -12,7 +12,7 @@ const MIB = 1024 * 1024;
 const BYTES = randomBytes(5 * MIB);
 const HALF = 3 * MIB;
 const NAME = { path: "dir/large.bin", uploadId: "mine" };
-/** Without `sizeBytes`, a cancelled stream looks like a complete one, because the client ends its requests first. */
+/** With a declared size, the server can tell a stream that ends early from a complete one. */
 const SIZE = { sizeBytes: BigInt(BYTES.length) };
 const UNSIZED = { sizeBytes: undefined as never };
 const timeout = 120_000;
