@@ -24,14 +24,27 @@ export class DirectoryNotEmptyError extends ValidationError {
   }
 }
 
-/** Another program has changed a path while a large transaction read it. */
+/** Another program has changed a path after a change had read it. */
 export class ChangedMeanwhileError extends ValidationError {
   constructor(details: { path: string }) {
     super(
       "PRECONDITION_FAILED",
       "ABORTED",
-      `Another program changed ${details.path} while the transaction read it. Nothing was changed; stop that program, or try again.`,
+      `Another program changed ${details.path} while this change was under way. Nothing was changed; stop that program, or try again.`,
       { metadata: details },
+    );
+  }
+}
+
+/** An append or a change of attributes would have to replace a file that a program is writing. */
+export class OpenForWritingError extends ValidationError {
+  /** `reason` continues "it cannot be changed in place, because". */
+  constructor({ path, reason }: { path: string; reason: string }) {
+    super(
+      "PRECONDITION_FAILED",
+      "FAILED_PRECONDITION",
+      `A program has ${path} open for writing, and its later writes would be lost if the file were replaced. The file cannot be changed in place, because ${reason}. Nothing was changed; correct that, or repeat the change when the program has closed the file.`,
+      { metadata: { path } },
     );
   }
 }

@@ -139,7 +139,7 @@ export interface Intent {
   readonly isParent?: boolean;
   /**
    * A hint that the source is a symbolic link. An operation must know that before it begins to stage (see
-   * `stagesLink`). Without the hint, an operation on a single path restarts when it discovers the link.
+   * `needsDirectory`). Without the hint, an operation on a single path restarts when it discovers the link.
    */
   readonly isLink?: boolean;
   /**
@@ -151,12 +151,17 @@ export interface Intent {
   readonly replacesLink?: boolean;
   /** For an append that is the operation's only intent: writes into the live file instead of replacing it. */
   readonly inPlace?: true;
-  /** For an append in place that has to make a new file. Without `mode`, a missing file gets its last rights again. */
-  readonly isLog?: true;
+  /**
+   * For an append in place that has to make a new file: why, in words that follow "because". Without `mode`, a missing
+   * file gets its last rights again.
+   */
+  readonly obstacle?: string | undefined;
   /** For an append that could not be made in place in this inode, or found no file (0). Any other file it tries anew. */
   readonly replacesOnly?: bigint | undefined;
   /** For an append in place: a revision that did not read back. If it is still the head, the live file is stored again. */
   readonly damagedRevision?: number | undefined;
+  /** How many attempts at this change have ended because another program changed one of its files. */
+  readonly disturbances?: number | undefined;
   /** The path must hold nothing, as with `ifRevision` 0. */
   readonly createOnly?: boolean;
   readonly precondition: Precondition;
@@ -255,7 +260,22 @@ const makesLink = ({ source, isLink }: Intent): boolean => isLink === true || so
  * be written into an existing file, so creating it could bring a removed name back. Creating it inside a removed
  * directory fails, as it should.
  */
-export const stagesLink = (intent: Intent): boolean => makesLink(intent) || intent.hardLink?.of !== undefined;
+const stagesLink = (intent: Intent): boolean =>
+  makesLink(intent) || intent.hardLink?.of !== undefined || intent.source?.from === "base";
+
+/** After this many disturbances, a file counts as one that never rests. */
+export const DISTURBANCES_MAX = 2;
+
+/** Whether the change depends on what its path holds. */
+export const hasCondition = (intent: Pick<Intent, "createOnly" | "precondition">): boolean =>
+  intent.createOnly === true || isConditional(intent.precondition);
+
+/** Whether the change commits whatever its path holds by then, and its publication keeps what the history lacks. */
+export const isForced = (intent: Intent): boolean =>
+  (intent.disturbances ?? 0) >= DISTURBANCES_MAX && !hasCondition(intent);
+
+/** Whether the change commits by the rename of a staged directory, even if it is alone. */
+export const needsDirectory = (intent: Intent): boolean => stagesLink(intent) || isForced(intent);
 
 export const isCreateOnly = ({ createOnly, precondition }: Intent): boolean =>
   createOnly === true || precondition.ifRevision === 0;

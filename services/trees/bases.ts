@@ -143,11 +143,12 @@ export class Bases {
    * Determines the base of `path`. `isMissing` says that the parent directory does not exist, which saves the stat.
    * Throws NotPlainError.
    *
+   * A program can keep a file's inode, size and mtime, so those suffice only for a file that `isOnlyRead`.
    * `etag` is the client's precondition. A file that another program has modified gets a special etag
    * (`outsideEtagOf`). If the client has that etag, some replica has already seen a modification, so the file is
    * compared with its head more strictly.
    */
-  async of(path: FilePath, isMissing = false, etag?: string): Promise<TreeBase> {
+  async of(path: FilePath, isMissing = false, etag?: string, isOnlyRead = false): Promise<TreeBase> {
     const { volume, heads, limits } = this.dependencies;
     const ahead = this.ahead.get(path);
     const { entry, head } = ahead ?? (await this.headOf(path));
@@ -168,8 +169,9 @@ export class Bases {
       await using live = found?.live;
       const stat = found?.stat;
       if (stat && head && equalsHead(entry, head, stat)) return { path, entry, head, stat, isHead: true };
+      const needsProof = !isOnlyRead || (stat && etag === outsideEtagOf(stat));
       const isHead = hadContent
-        ? Boolean(live && head && (await heads.isLive(head, live, stat, stat && etag === outsideEtagOf(stat))))
+        ? Boolean(live && head && (await heads.isLive(head, live, stat, needsProof)))
         : isStillEmpty(stat);
       // A network volume's cache may be stale. Unless the file matches the head, refresh the cache and check again.
       const isSure = volume.kind === "local" || (isHead && hadContent);

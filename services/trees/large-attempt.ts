@@ -24,6 +24,7 @@ import type { TreeDependencies } from "./dependencies.js";
 import { Drafts } from "./drafts.js";
 import { Execution, PATHS_PARALLEL } from "./execution.js";
 import type { TreeIntents } from "./intents.js";
+import { checkPlan } from "./last-check.js";
 import { Packing } from "./packing.js";
 import { ContentSources } from "./sources.js";
 import { Staging } from "./staging.js";
@@ -88,8 +89,9 @@ export class LargeAttempt {
 
   /**
    * Stages and packs all changes. Between `claim` and this call, the caller must remove the paths' batons with `cool`.
+   * See `checkPlan` for `isForced`.
    */
-  async execute(intents: TreeIntents): Promise<void> {
+  async execute(intents: TreeIntents, isForced: boolean): Promise<void> {
     const { dependencies, operation, change } = this;
     const { volume, archive, clock } = dependencies;
     const { id, requestId, identity, requestSha256, labels, traceId, signal } = operation;
@@ -136,6 +138,7 @@ export class LargeAttempt {
     // Before the commit, make the staged files and the plan durable, and also the removal of the batons by `cool`.
     await staging.flushes.end();
     await volume.syncAll();
+    await checkPlan(volume, id, pages, intents, isForced);
     // Date the revisions at the commit, not at the start. Otherwise a restore to a time in between would include
     // changes that were not visible yet.
     const timeMs = timeAfter(await clock.nowMs(), [packing.newestMs]);

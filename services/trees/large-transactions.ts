@@ -42,6 +42,7 @@ import { PATHS_PARALLEL } from "./execution.js";
 import { expand } from "./expansion.js";
 import type { TreeIntents } from "./intents.js";
 import { LargeAttempt } from "./large-attempt.js";
+import { DisturbedError } from "./last-check.js";
 import { Loads } from "./loads.js";
 import { ContentSources } from "./sources.js";
 import { Staging } from "./staging.js";
@@ -92,17 +93,22 @@ export class LargeTransactions {
     return async (wanted, onBegin) => {
       const { large, ...rest } = wanted;
       if (!large) return await this.withPublication(await submit(wanted, onBegin));
-      const operation = toOperation({ ...rest, checks: [] }, this.dependencies.incarnation.nextOperation());
-      onBegin?.(operation);
-      const timings: StageTiming[] = [];
-      this.running.add(operation.id);
-      try {
-        const run = () => this.run(operation, large, this.stagesOf(operation, large, timings));
-        const receipt = await this.dependencies.scheduler.run("large transaction", undefined, run);
-        return { receipt, timings } satisfies Finished;
-      } finally {
-        this.running.delete(operation.id);
-      }
+      const attempt = async (isForced: boolean): Promise<Finished> => {
+        const operation = toOperation({ ...rest, checks: [] }, this.dependencies.incarnation.nextOperation());
+        onBegin?.(operation);
+        const timings: StageTiming[] = [];
+        this.running.add(operation.id);
+        try {
+          const run = () => this.run(operation, large, this.stagesOf(operation, large, timings), isForced);
+          return { receipt: await this.dependencies.scheduler.run("large transaction", undefined, run), timings };
+        } finally {
+          this.running.delete(operation.id);
+        }
+      };
+      // An attempt stages the whole tree, so there are only two.
+      return await attempt(false).catch((error: unknown) =>
+        error instanceof DisturbedError ? attempt(true) : Promise.reject(error),
+      );
     };
   }
 
@@ -120,7 +126,7 @@ export class LargeTransactions {
   }
 
   /** Runs one large transaction through all its stages, from validation to publication. */
-  private async run(operation: Operation, change: LargeChange, stage: Stage): Promise<Receipt> {
+  private async run(operation: Operation, change: LargeChange, stage: Stage, isForced: boolean): Promise<Receipt> {
     const { volume } = this.dependencies;
     const replayed = await stage("validate", () => this.validate(operation, change));
     if (replayed) return replayed;
@@ -168,7 +174,7 @@ export class LargeTransactions {
             await attempt.assertHeld();
           }
         });
-        await stage("execute", () => attempt.execute(intents));
+        await stage("execute", () => attempt.execute(intents, isForced));
         return await stage("commit", async () => receiptOf(await attempt.commit()));
       }
     } catch (failure) {

@@ -27,6 +27,7 @@ import { writeChunks } from "../write/pipeline/filling.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
 import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
 import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
+import { stageAttributes } from "./attributes-in-place.js";
 import { type Bases, BUFFERED_BYTES_MAX, type CurrentFile, NO_BODY } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { Flushes, UNFLUSHED_BYTES_MAX } from "./flushes.js";
@@ -142,16 +143,22 @@ export class Staging {
     const entries = new Map<Unit, StagedEntry>();
     const whole = orders.map(({ unit }) => unit).filter((unit) => (sizeOf(unit) ?? 0) <= this.wholeBytesMax);
     const sent = await this.sources.sentFor(whole, held);
-    const finish = async (file: Planned, made?: Made): Promise<void> => {
-      const entry = made ? await this.entryOf(file, made) : await this.byCalls(file, held);
-      entries.set(file.unit, entry);
-      if (this.hasRules(file.unit)) await this.checkRules(file.unit, entry.content, entry.read);
+    const accept = async (unit: Unit, entry: StagedEntry): Promise<void> => {
+      entries.set(unit, entry);
+      if (this.hasRules(unit)) await this.checkRules(unit, entry.content, entry.read);
     };
+    const finish = async (file: Planned, made?: Made): Promise<void> =>
+      await accept(file.unit, made ? await this.entryOf(file, made) : await this.byCalls(file, held));
     const waiting: { file: Planned; step: StageStep }[] = [];
     await eachOf(orders, parallel, async (order, at) => {
       const { unit, holding } = order;
-      const name = await this.targetDirs.nameFor(unit.intent.path, seenOf(unit.base.stat));
       const given = await this.sources.of(unit, holding, sent.get(unit));
+      const { workDir } = this.targetDirs;
+      const keepsBytes = unit.intent.source?.from === "base" && holding && workDir;
+      const inPlace = keepsBytes && (await stageAttributes(this.dependencies.volume, workDir, unit, holding));
+      if (inPlace)
+        return await accept(unit, { ...inPlace, deltaBase: await deltaBaseOf(unit, given), read: given.read });
+      const name = await this.targetDirs.nameFor(unit.intent.path, seenOf(unit.base.stat));
       const target = targetOf(unit, given);
       if (target) return void entries.set(unit, await this.link(unit, name, target, given));
       const file = await this.plan(order, name, given, await deltaBaseOf(unit, given), held);
@@ -353,8 +360,8 @@ export class Staging {
     const read = async function* () {
       yield* chunks();
     };
-    // Do not cache the result by digest for a moved file, because another program can still write to it.
-    const isStable = intent.source?.from !== "path" && !this.operation.validateOnly;
+    // Do not cache the result by digest for a file that keeps its inode, because another program can still write to it.
+    const isStable = intent.source?.from !== "path" && intent.source?.from !== "base" && !this.operation.validateOnly;
     await rules?.check({ sha256, sizeBytes, isStable, read }, this.operation);
   }
 

@@ -69,7 +69,7 @@ export class TreeSurvey {
   ) {}
 
   async check(check: Check): Promise<void> {
-    checkCondition(check, foundOf(await this.bases.of(check.path, false, check.precondition.etag)));
+    checkCondition(check, foundOf(await this.bases.of(check.path, false, check.precondition.etag, true)));
   }
 
   /** Finds out in bulk what `unitOf` will ask about these intents. */
@@ -154,7 +154,7 @@ export class TreeSurvey {
   }
 
   private async held(source: Check): Promise<TreeBase> {
-    const base = await this.bases.of(source.path, false, source.precondition.etag);
+    const base = await this.bases.of(source.path, false, source.precondition.etag, true);
     checkCondition(source, foundFor(base, source));
     if (!base.stat) throw new PathNotFoundError({ path: source.path });
     return base;

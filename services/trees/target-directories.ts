@@ -63,7 +63,7 @@ export class TargetDirectories {
   constructor(
     private readonly volume: Volume,
     private readonly intents: TreeIntents,
-    private readonly workDir: WorkDir | undefined,
+    readonly workDir: WorkDir | undefined,
   ) {
     this.oldNames = new OldNames(volume);
     const rights = async (directory: string) => (await this.of(directory)).rights;

@@ -60,6 +60,8 @@ export interface FileCalls {
   write(fd: number, bytes: Uint8Array, position: number): Promise<number>;
   /** Only the calls of a local volume have this. */
   mappedWrite?(write: MappedWrite): Promise<WriteOutcome | FailedClose>;
+  /** One write, unless `performance.now()` has passed `untilMs`. Only the calls of a network volume have this. */
+  writeBefore?(fd: number, bytes: Uint8Array, untilMs: number): Promise<number | "fenced">;
   /** Writes a file's dirty pages back, and waits for them. */
   writeBack(fd: number): Promise<void>;
   /** Writes the content, starts its write-back, and sets the owner, mode and mtime. Returns the result of `inspect`. */

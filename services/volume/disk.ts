@@ -15,12 +15,20 @@ export interface DiskFile {
 
 export type DiskLive = Name & AsyncDisposable;
 
+export interface DiskHeld extends AsyncDisposable {
+  stat(): Soon<Stat | undefined>;
+}
+
 /**
  * The subset of `Volume` that the fast path for small changes uses. A method may return a value or a promise, so the
  * same code runs in two settings. In production it runs synchronously, as one job on the volume's worker thread. In
  * tests it runs on a simulated volume, where another writer or a power cut may come between any two calls.
  */
-export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = DiskLive> {
+export interface Disk<
+  File extends DiskFile = DiskFile,
+  Live extends DiskLive = DiskLive,
+  Held extends DiskHeld = DiskHeld,
+> {
   readonly kind: VolumeKind;
   control(name: string): Name;
   locate(path: FilePath): Soon<Live>;
@@ -36,6 +44,8 @@ export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = 
    * The implementation on the worker thread omits it.
    */
   openWrite?(name: Name): Promise<Handle>;
+  hold(name: Name): Soon<Held | undefined>;
+  isOpenForWriting(name: Name): Soon<boolean | undefined>;
   rename(source: Name, target: Name): Soon<void>;
   link(source: Name, target: Name): Soon<void>;
   unlink(name: Name): Soon<void>;

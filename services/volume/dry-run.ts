@@ -20,6 +20,7 @@ export interface PlannedRename {
   readonly control: number;
   readonly isGuarded?: boolean | undefined;
   readonly restoredEntry?: RestoredEntry | undefined;
+  readonly keepsEntry?: boolean | undefined;
 }
 
 /**
@@ -42,7 +43,7 @@ export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "
     const mayOverrideMode = codeOf(error) === "EACCES" && !planned.isGuarded && !parent.isFrozen;
     if (!mayOverrideMode || !(await canOverrideMode(directory))) throw error;
   });
-  if (found) assertMovable(found, parent);
+  if (found && !planned.keepsEntry) assertMovable(found, parent);
   if (boundaries === "CephFS quotas" && (await crossesCephQuota(control, directory, path.split("/").length - 1)))
     throw refused("EXDEV", "another quota");
   const live = boundaries === "projects" && projectHolder(planned, found);

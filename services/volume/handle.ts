@@ -93,12 +93,14 @@ export class PosixHandle implements Handle {
     await this.write(Buffer.concat(buffers).subarray(bytesWritten), position + bytesWritten);
   }
 
-  async append(bytes: Uint8Array): Promise<number> {
+  async append(bytes: Uint8Array, untilMs: number): Promise<number | "fenced"> {
+    assert(this.calls.writeBefore, "a local volume appends by a fenced write");
     // A file server learns of O_APPEND only from an open.
     const flags = constants.O_WRONLY | constants.O_APPEND | constants.O_DSYNC;
     const fd = await this.calls.open(`/proc/self/fd/${this.fd}`, flags);
     try {
-      return some(await this.calls.write(fd, bytes, 0));
+      const written = await this.calls.writeBefore(fd, bytes, untilMs);
+      return written === "fenced" ? written : some(written);
     } finally {
       await release(this.calls, fd);
     }
@@ -204,6 +206,10 @@ export class PosixHandle implements Handle {
     } finally {
       await release(this.calls, from);
     }
+  }
+
+  setMode(mode: number): Promise<void> {
+    return this.calls.fchmod(this.fd, mode);
   }
 
   setTime(mtimeNs: bigint): Promise<void> {

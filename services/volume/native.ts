@@ -32,6 +32,7 @@ const faccessat = libc.func("int faccessat(int at, const char *path, int mode, i
 const fsetxattr = libc.func("int fsetxattr(int fd, const char *name, const uint8_t *value, size_t size, int flags)");
 const lsetxattr = libc.func("int lsetxattr(const char *path, const char *name, const uint8_t *value, size_t, int)");
 const fremovexattr = libc.func("int fremovexattr(int fd, const char *name)");
+const lremovexattr = libc.func("int lremovexattr(const char *path, const char *name)");
 const llistxattr = libc.func("int64_t llistxattr(const char *path, _Out_ uint8_t *list, size_t size)");
 const listxattr = libc.func("int64_t listxattr(const char *path, _Out_ uint8_t *list, size_t size)");
 const getxattr = libc.func("int64_t getxattr(const char *path, const char *name, _Out_ uint8_t *value, size_t size)");
@@ -57,6 +58,8 @@ const OPENAT2 = 437;
 export const O_PATH = 0o10000000;
 /** Flags for open(2) with which it neither follows a symlink nor blocks on a FIFO. */
 export const OPEN_PLAIN = constants.O_NOFOLLOW | constants.O_NONBLOCK;
+/** Flags for open(2) that hold any entry of a local volume. They need no permission, and break no kernel lease. */
+export const OPEN_HELD = O_PATH | constants.O_NOFOLLOW;
 /** Flags for open(2) that create a new file, and fail if the name exists. */
 export const CREATE = constants.O_CREAT | constants.O_EXCL | constants.O_RDWR | constants.O_NOFOLLOW;
 const O_CLOEXEC = 0o2000000;
@@ -300,8 +303,9 @@ export function setXattrSync(holder: XattrHolder, name: string, value: Uint8Arra
   if (set(target, name, value, value.length, 0) < 0) throw lastError("setxattr");
 }
 
-export async function removeXattr(fd: number, name: string): Promise<void> {
-  await callInPool(fremovexattr, fd, name);
+export async function removeXattr(holder: XattrHolder, name: string): Promise<void> {
+  if (typeof holder === "number") await callInPool(fremovexattr, holder, name);
+  else await callInPool(lremovexattr, cString(holder), name);
 }
 
 /**

@@ -7,6 +7,8 @@ import type { FileCalls } from "./calls.js";
 import { naming } from "./denied.js";
 import { dryRun, oncePerVerdictKey } from "./dry-run.js";
 import { durabilityFailure, type OnDurabilityError, PosixHandle, release } from "./handle.js";
+import { PosixHeldFile } from "./held-file.js";
+import { setInPlace } from "./in-place-attributes.js";
 import { judge, type VolumeKind } from "./kind.js";
 import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
 import { readEntries } from "./live-entries.js";
@@ -28,13 +30,16 @@ import { CONTROL, openRoot, type Root } from "./root.js";
 import { PosixSpace } from "./space.js";
 import { ownAmong, pastForeign } from "./store/foreign-names.js";
 import { makeSymlink, readLink } from "./symlinks.js";
-import { thread, threadVolumes } from "./thread/thread.js";
+import { isOpenForWriting, thread, threadVolumes, writeBefore } from "./thread/thread.js";
 import { throwWithFile } from "./unreadable.js";
 import {
+  codeOf,
   type Direction,
   type DryRunOptions,
   type Examined,
   type Handle,
+  type HeldFile,
+  type InPlaceAttributes,
   ignoreNotPlain,
   type LiveEntry,
   type LiveName,
@@ -99,7 +104,7 @@ export class PosixVolume implements Volume {
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
     const plain = kind === "local" ? thread : isOnCephFs(root) ? cephCalls : networkFileCalls;
     const caches = kind === "local" ? undefined : new Caches(type, plain === cephCalls);
-    const calls = caches?.pastMissing(plain, control) ?? plain;
+    const calls = caches ? { ...caches.pastMissing(plain, control), writeBefore } : plain;
     const volume = new PosixVolume(calls, root, control, synced, kind, why, bootId, onDurabilityError, caches);
     volume.assignsXattrs = await assignsXattrsIn(control);
     if (calls === thread) threadVolumes.set(volume, { root, control, onDurabilityError });
@@ -186,7 +191,7 @@ export class PosixVolume implements Volume {
     // Missing parents would be made in the nearest directory that exists, so that is the one to check.
     if (!live) return this.dryRun(parentOf(path) as FilePath, direction, how);
     await using held = live;
-    const boundaries = this.calls === cephCalls ? "CephFS quotas" : this.kind === "local" ? "projects" : undefined;
+    const boundaries = this.caches?.isCephFs ? "CephFS quotas" : this.kind === "local" ? "projects" : undefined;
     const planned = { path, direction, ...how, directory: held.directory, control: this.controlDirectory };
     await dryRun(planned, boundaries).catch(naming(path));
   }
@@ -211,10 +216,27 @@ export class PosixVolume implements Volume {
     return new PosixHandle(this.calls, await this.calls.open(name.at, CREATE, mode), this.onDurabilityError, false);
   }
 
-  openWrite(name: Name): Promise<Handle> {
+  async openWrite(name: Name): Promise<Handle> {
     // Several hosts write to a live file in turn. With O_DSYNC a client sends only the given bytes, not the rest of a
     // cached page, and a full server fails the write instead of a later flush.
-    return this.openPlain(name, constants.O_RDWR | (this.caches && isLive(name) ? constants.O_DSYNC : 0));
+    const access = constants.O_RDWR | (this.caches && isLive(name) ? constants.O_DSYNC : 0);
+    return await this.openPlain(name, access).catch(async (error: unknown) => {
+      if (codeOf(error) !== "EPERM" || !isLive(name)) throw error;
+      return Object.assign(await this.openPlain(name, access | constants.O_APPEND), { isAppendOnly: true });
+    });
+  }
+
+  hold(name: Name): Promise<HeldFile | undefined> {
+    return PosixHeldFile.at(this.calls, name, this.onDurabilityError, this.caches);
+  }
+
+  async isOpenForWriting({ at }: Name): Promise<boolean | undefined> {
+    if (!this.caches) return await isOpenForWriting(at);
+    return (this.caches.hasLocalLeases && (await isOpenForWriting(at))) || undefined;
+  }
+
+  setInPlace({ at }: Name, attributes: InPlaceAttributes): Promise<void> {
+    return setInPlace(this.calls, at, attributes);
   }
 
   openRead(name: Name): Promise<Handle> {

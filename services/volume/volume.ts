@@ -5,7 +5,7 @@
 
 import { errnoName, isRefusal } from "../errors/errno.js";
 import type { DirectoryRights } from "../model/attributes/acl.js";
-import type { LiveAttributes, PartialMetadata } from "../model/attributes/file-metadata.js";
+import type { FileMetadata, LiveAttributes, PartialMetadata } from "../model/attributes/file-metadata.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { VolumeKind } from "./kind.js";
 
@@ -48,6 +48,8 @@ export interface DryRunOptions {
   readonly isGuarded?: boolean | undefined;
   readonly verdicts?: DryRunCache | undefined;
   readonly restoredEntry?: RestoredEntry | undefined;
+  /** The entry stays at its path, so it may be append-only, or another user's in a directory with the sticky bit. */
+  readonly keepsEntry?: boolean | undefined;
 }
 
 export type NewLink = Pick<Attributes, "owner" | "mtimeNs" | "systemXattrs">;
@@ -152,13 +154,32 @@ export interface FencedWrite {
  */
 export type WriteOutcome = number | "fenced" | "changed";
 
+/** A live entry that can still be examined and read after another file has taken its name. */
+export interface HeldFile extends AsyncDisposable {
+  /** Its attributes now, past the caches of a network volume. Undefined if the file server has dropped it. */
+  stat(): Promise<Stat | undefined>;
+  /** Opens it for reading. It must be a plain file. */
+  open(): Promise<Handle>;
+}
+
+/** What a change of attributes gives a file in place. `xattrs` are all its `user.` attributes. */
+export interface InPlaceAttributes extends Pick<FileMetadata, "mode" | "xattrs"> {
+  /** Undefined keeps the time. */
+  readonly mtimeNs: bigint | undefined;
+}
+
 export interface Handle extends AsyncDisposable {
+  /** Set for a file with the append-only flag (chattr +a). Each write goes to its end, whatever its position. */
+  readonly isAppendOnly?: boolean;
   /** Writes all of `bytes` at `position`. */
   write(bytes: Uint8Array, position: number): Promise<void>;
   /** Writes all of the buffers, one after the other, from `position` on. */
   writeAll(buffers: Uint8Array[], position: number): Promise<void>;
-  /** Makes one write with O_APPEND and O_DSYNC, and returns the number of bytes written. */
-  append(bytes: Uint8Array): Promise<number>;
+  /**
+   * Makes one write with O_APPEND and O_DSYNC, and returns the number of bytes written. It writes nothing once
+   * `performance.now()` has passed `untilMs`, also if the process is frozen during this call.
+   */
+  append(bytes: Uint8Array, untilMs: number): Promise<number | "fenced">;
   /** Makes one write. */
   writeFrom(write: FencedWrite): Promise<WriteOutcome>;
   /** Waits for the writes to this file that are in progress on this host. */
@@ -167,6 +188,7 @@ export interface Handle extends AsyncDisposable {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Sets permission bits, modification time, owner and extended attributes. */
   setAttributes(attributes: Attributes): Promise<void>;
+  setMode(mode: number): Promise<void>;
   /** Sets only the times. Throws EPERM for another user's file. */
   setTime(mtimeNs: bigint): Promise<void>;
   /** Replaces the content by that of `source`, sharing blocks where the file system can. The mode is 0600 then. */
@@ -289,6 +311,21 @@ export interface Volume {
   openFollowed(name: Name): Promise<Handle>;
   /** As `openRead`, but reads bypass the page cache where the file system allows that. */
   openDirect?(name: Name): Promise<Handle>;
+  /**
+   * Holds the entry at `name` by a descriptor. Undefined if there is none. A network volume can hold only a plain file
+   * that the service may read.
+   */
+  hold(name: Name): Promise<HeldFile | undefined>;
+  /**
+   * Whether a process has the plain file open for writing. Undefined if the kernel does not tell. It tells only the
+   * file's owner and root, and on a network volume it knows at most the processes of this host.
+   */
+  isOpenForWriting(name: Name): Promise<boolean | undefined>;
+  /**
+   * Sets attributes of a plain file through `name`, a hard link below `.safefile/`. Each call goes by that name, so
+   * whoever removes it stops this process from changing the file. Throws ENOENT then.
+   */
+  setInPlace(name: Name, attributes: InPlaceAttributes): Promise<void>;
   /** Creates a small file that must not exist. `sync` makes its content durable; its name needs `syncDirectory`. */
   createWith(name: Name, content: string, sync: boolean): Promise<void>;
   /** As `openFollowed`, then reads up to `sizeBytes` bytes at `position`. */

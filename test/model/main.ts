@@ -1,5 +1,5 @@
 /**
- * `make model`: searches the commit protocol, cold paths and appends in place in every scenario. With a PLANT it shows
+ * `make model`: searches the commit protocol, cold paths, appends in place and other programs in every scenario. With a PLANT it shows
  * what that mistake breaks.
  *
  *   make model SCENARIO="two writers" PLANT="no fence" SECONDS=60
@@ -10,6 +10,9 @@ import { COLD_PLANTS, type ColdPlant } from "./cold/plants.js";
 import { COLD_SCENARIOS } from "./cold/scenarios.js";
 import { ColdSpace } from "./cold/space.js";
 import { CommitSpace } from "./commit-space.js";
+import { RIGHTS_PLANTS, RIGHTS_SCENARIOS, type RightsPlant, RightsSpace } from "./outside/rights-space.js";
+import { OUTSIDE_PLANTS, OUTSIDE_SCENARIOS, type OutsidePlant } from "./outside/scenarios.js";
+import { OutsideSpace } from "./outside/space.js";
 import { PLANTS, type Plant } from "./plants.js";
 import { SCENARIO_NAMES, scenario } from "./scenarios.js";
 import { type Result, search } from "./search.js";
@@ -40,6 +43,10 @@ for (const [name, cold] of Object.entries(COLD_SCENARIOS).filter(([each]) => isW
 }
 for (const [name, appends] of Object.entries(APPEND_SCENARIOS).filter(([each]) => isWanted(each, APPEND_PLANTS)))
   results.push(tell(name, search(new AppendSpace(appends, (PLANT || undefined) as AppendPlant | undefined), limits)));
+for (const [name, outside] of Object.entries(OUTSIDE_SCENARIOS).filter(([each]) => isWanted(each, OUTSIDE_PLANTS)))
+  results.push(tell(name, search(new OutsideSpace(outside, (PLANT || undefined) as OutsidePlant | undefined), limits)));
+for (const [name, rights] of Object.entries(RIGHTS_SCENARIOS).filter(([each]) => isWanted(each, RIGHTS_PLANTS)))
+  results.push(tell(name, search(new RightsSpace(rights, (PLANT || undefined) as RightsPlant | undefined), limits)));
 if (results.length === 0) {
   const listed = (names: readonly string[]): string => names.map((name) => JSON.stringify(name)).join(", ");
   console.error(`The commit protocol. SCENARIO: ${listed(SCENARIO_NAMES)}\nPLANT: ${listed(Object.keys(PLANTS))}\n`);
@@ -48,6 +55,13 @@ if (results.length === 0) {
   );
   console.error(
     `\nAppends. SCENARIO: ${listed(Object.keys(APPEND_SCENARIOS))}\nPLANT: ${listed(Object.keys(APPEND_PLANTS))}`,
+  );
+  const [scenarios, plants] = [
+    { ...OUTSIDE_SCENARIOS, ...RIGHTS_SCENARIOS },
+    { ...OUTSIDE_PLANTS, ...RIGHTS_PLANTS },
+  ];
+  console.error(
+    `\nOther programs and rights. SCENARIO: ${listed(Object.keys(scenarios))}\nPLANT: ${listed(Object.keys(plants))}`,
   );
   process.exit(2);
 }

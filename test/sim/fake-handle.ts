@@ -45,13 +45,15 @@ export class FakeHandle implements Handle {
   }
 
   private writing(change: () => void): Promise<void> {
-    return this.volume.step("write", this.name, () => {
-      if (!this.isWritable) throw failure("EBADF", "write");
-      change();
-      if (this.appends) this.disk.onLiveWritten({ path: this.name, content: this.inode.content.toString() });
-      this.inode.mtimeNs = this.disk.nowNs();
-      this.inode.ctimeNs = this.inode.mtimeNs;
-    });
+    return this.volume.step("write", this.name, () => this.change(change));
+  }
+
+  private change(change: () => void): void {
+    if (!this.isWritable) throw failure("EBADF", "write");
+    change();
+    if (this.appends) this.disk.onLiveWritten({ path: this.name, content: this.inode.content.toString() });
+    this.inode.mtimeNs = this.disk.nowNs();
+    this.inode.ctimeNs = this.inode.mtimeNs;
   }
 
   private put(bytes: Uint8Array, position: number): void {
@@ -75,12 +77,15 @@ export class FakeHandle implements Handle {
     await this.writing(() => this.put(bytes.subarray(half), position + half));
   }
 
-  async append(bytes: Uint8Array): Promise<number> {
-    await this.writing(() => {
-      this.announce(bytes, this.inode.content.length);
-      this.put(bytes, this.inode.content.length);
+  append(bytes: Uint8Array, untilMs: number): Promise<number | "fenced"> {
+    return this.volume.step("write", this.name, () => {
+      if (performance.now() >= untilMs) return "fenced";
+      this.change(() => {
+        this.announce(bytes, this.inode.content.length);
+        this.put(bytes, this.inode.content.length);
+      });
+      return bytes.length;
     });
-    return bytes.length;
   }
 
   /** A fence can come between the pages of one write, too. */
@@ -122,6 +127,13 @@ export class FakeHandle implements Handle {
       const { uid, gid } = owner ?? this.inode.rights;
       this.inode.rights = { mode: mode & 0o777, uid, gid, xattrs: { ...this.inode.rights.xattrs, ...xattrs } };
       this.inode.mtimeNs = (mtimeNs / 1000n) * 1000n;
+      this.inode.ctimeNs = this.disk.nowNs();
+    });
+  }
+
+  setMode(mode: number): Promise<void> {
+    return this.volume.step("chmod", this.name, () => {
+      this.inode.rights = { ...this.inode.rights, mode };
       this.inode.ctimeNs = this.disk.nowNs();
     });
   }

@@ -8,6 +8,8 @@ import {
   type EntryType,
   type Examined,
   type Handle,
+  type HeldFile,
+  type InPlaceAttributes,
   type LiveName,
   type Name,
   NotPlainError,
@@ -211,6 +213,34 @@ export class FakeVolume implements Volume {
 
   openFollowed(name: Name): Promise<Handle> {
     return this.openRead(name);
+  }
+
+  async hold(name: Name): Promise<HeldFile | undefined> {
+    const file = await unless(
+      ["ENOENT"],
+      this.step("open", name.at, () => this.disk.need(this.place(name), "open")),
+    );
+    return (
+      file && {
+        stat: () => this.step("fstat", name.at, () => statOf(this.disk, file)),
+        open: async () => new FakeHandle(this, file as FileInode, false, name.at),
+        [Symbol.asyncDispose]: async () => undefined,
+      }
+    );
+  }
+
+  /** The other programs of a simulation keep no file open. */
+  async isOpenForWriting(): Promise<boolean> {
+    return false;
+  }
+
+  setInPlace(name: Name, { mode, xattrs, mtimeNs }: InPlaceAttributes): Promise<void> {
+    return this.step("chmod", name.at, () => {
+      const inode = this.disk.need(this.place(name), "chmod");
+      inode.rights = { ...inode.rights, mode, xattrs };
+      inode.mtimeNs = mtimeNs ?? inode.mtimeNs;
+      inode.ctimeNs = this.disk.nowNs();
+    });
   }
 
   plainFile(name: Name): Promise<FileInode> {

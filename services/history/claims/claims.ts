@@ -58,6 +58,8 @@ export class Claims implements TreeClaims {
    * stays in the manifest for another replica to report.
    */
   readonly published = new Emitter<[claim: TreeClaim], Promise<void>>();
+  /** Emitted if this replica may have set `mode` after another one had finished the publication. */
+  readonly lateRights = new Emitter<[path: FilePath, mode: number], Promise<void>>();
   private readonly manifests: Manifests;
   private readonly finishing = new Map<OperationId, Promise<void>>();
   /** For each blocked transaction: the error of the last attempt to publish it, and the end of its backoff. */
@@ -130,10 +132,13 @@ export class Claims implements TreeClaims {
     const startMs = performance.now();
     if (met && startMs < met.untilMs) throw met.error;
     const onDoubt = (error: DoubtError): void => this.archive.onDamage(error);
+    const onLate = (path: FilePath, mode: number) => Promise.all(this.lateRights.emit(path, mode));
     const run = () =>
-      new TreePublication(this.volume, operation, pages, onDoubt, onSteps).run().catch(async (error: unknown) => {
-        throw error instanceof ObstacleError ? await this.unpublished(operation, error) : error;
-      });
+      new TreePublication(this.volume, operation, pages, { onDoubt, onLate, onSteps })
+        .run()
+        .catch(async (error: unknown) => {
+          throw error instanceof ObstacleError ? await this.unpublished(operation, error) : error;
+        });
     try {
       await orFromReserve(run);
     } catch (error) {

@@ -7,11 +7,14 @@
 
 import { ulid } from "ulid";
 import { eachOf } from "../../model/async/each.js";
+import { hasContent } from "../../model/link.js";
 import type { OperationId } from "../../model/operation.js";
 import { baseNameOf, type FilePath, pathHash } from "../../model/paths/path.js";
+import { setThrough } from "../../storage/protocol/attribute-change.js";
 import { lastNameOf } from "../../storage/protocol/deleted-files.js";
 import { type DoubtError, keepFound, SetAsideError } from "../../storage/protocol/found.js";
 import { removeTree } from "../../storage/protocol/names.js";
+import { placeNew, replaceHeld } from "../../storage/protocol/replacement.js";
 import { VolumeFiller } from "../../volume/fill/filler.js";
 import {
   codeOf,
@@ -25,6 +28,7 @@ import {
 } from "../../volume/volume.js";
 import type { Pages } from "../manifest/tree-claim.js";
 import {
+  fromPlanned,
   isAsSeen,
   type MoveTarget,
   type ObservedEntry,
@@ -56,6 +60,13 @@ export class ObstacleError extends Error {
   }
 }
 
+export interface PublicationListener {
+  onDoubt(error: DoubtError): void;
+  /** Rights with `mode` were set in place, perhaps after a later change of the path. */
+  onLate(path: FilePath, mode: number): Promise<unknown>;
+  readonly onSteps?: ((count: number) => void) | undefined;
+}
+
 /**
  * Applies a committed large transaction to the live tree, durably. Publication is idempotent: any number of replicas
  * may run it concurrently, crash and restart it. Each step is a rename into or out of a per-phase directory, which is
@@ -69,8 +80,7 @@ export class TreePublication {
     private readonly volume: Volume,
     private readonly operation: OperationId,
     private readonly pages: Pages,
-    private readonly onDoubt: (error: DoubtError) => void,
-    private readonly onSteps: (count: number) => void = () => undefined,
+    private readonly listener: PublicationListener,
   ) {
     this.home = workDirOf(operation);
   }
@@ -89,13 +99,13 @@ export class TreePublication {
       if (pages.clear > 0) await volume.syncDirectory(volume.control(this.home));
     }
     if (await this.has("put")) {
-      await this.eachStep("put", PARALLEL, ([path, name, seen]) =>
-        this.moveIntoTree(`${this.home}/put/${name}`, path, seen),
-      );
+      await this.eachStep("put", PARALLEL, (step) => this.put(step));
       // Deletions come second, so that a moved file is always at one of its paths (I2).
       if (await this.has("gone")) await this.removeAll("gone");
       await this.eachStep("rights", 1, async ([path, mode, rights]) => {
-        if (await this.has("put")) await unless(GONE, volume.giveRights(path, mode, rights)).catch(ignoreNotPlain);
+        if (!(await this.has("put"))) return;
+        await unless(GONE, volume.giveRights(path, mode, rights)).catch(ignoreNotPlain);
+        if (!(await this.has("put"))) await this.listener.onLate(path, mode);
       });
     }
     await this.sync();
@@ -141,7 +151,7 @@ export class TreePublication {
       );
       if (this.failures.size === 0)
         await eachOf(await rest(last), 1, (step) => take(step).catch((error) => this.note(step[0], error)));
-      this.onSteps(steps.length);
+      this.listener.onSteps?.(steps.length);
     }
     const [first, ...others] = this.failures.keys();
     if (first) throw new ObstacleError([first, ...others], this.failures.get(first));
@@ -184,9 +194,7 @@ export class TreePublication {
       const left = new Set(await volume.list(name));
       await this.eachStep(phase, PARALLEL, async (step) => {
         if (!left.has(String(step[1]))) return;
-        await (phase === "put"
-          ? this.moveIntoTree(`${this.home}/put/${step[1]}`, step[0], step[2])
-          : this.dispose(phase, step));
+        await (phase === "put" ? this.put(step) : this.dispose(phase, step));
       });
     }
     throw new Error(`.safefile/${this.home}/${phase} does not become empty`);
@@ -202,6 +210,15 @@ export class TreePublication {
     await found?.live[Symbol.asyncDispose]();
     await this.volume.refresh(path);
     return await unless(["ENOENT"], this.volume.find(path));
+  }
+
+  private async put([path, name, seen, , attributes]: Rename): Promise<void> {
+    const { volume } = this;
+    const staged = `${this.home}/put/${name}`;
+    if (!attributes) return await this.moveIntoTree(staged, path, seen);
+    const link = volume.control(staged);
+    if ((await volume.stat(link)) && !(await setThrough(volume, link, fromPlanned(attributes))))
+      await this.listener.onLate(path, attributes.mode);
   }
 
   /** Moves a staged entry to its live path. A staged directory is moved with everything in it. */
@@ -229,12 +246,15 @@ export class TreePublication {
         if (isOver) return await removeTree(volume, staged);
         continue;
       }
-      if (there && !isMerge && (!isAsSeen(there, seen) || there.type === "directory" || own.type === "directory")) {
+      const areFiles = own.type !== "directory" && there?.type !== "directory";
+      const isInTheWay = there !== undefined && !isMerge && (!areFiles || !isAsSeen(there, seen));
+      if (isInTheWay) {
         // Another publisher may have moved the staged entry into place since the first stat.
         if (!(await this.isStaged(source))) return;
         await this.setAside(live, there, own);
       }
-      if (await succeeded(volume.rename(source, live), [...GONE, ...TAKEN, "EISDIR", "ENOTDIR"])) return;
+      const moving = areFiles ? this.moveFile(source, live, there) : volume.rename(source, live).then(() => true);
+      if (await unless([...GONE, ...TAKEN, "EISDIR", "ENOTDIR"], moving)) return;
       await volume.removeEmpty(located.made);
       // The rename has failed, perhaps because another publisher has done it. Rule that out before merging: a stale NFS
       // cache may still resolve the staged name, to the directory that is now live.
@@ -244,6 +264,14 @@ export class TreePublication {
       if (!(await this.isStaged(source))) return;
     }
     throw Object.assign(new Error("EBUSY: another program changes it again and again"), { code: "EBUSY" });
+  }
+
+  /** Moves a file or link to `live`, where `there` was found. False if another program has taken a free path. */
+  private async moveFile(source: Name, live: LiveName, there: Stat | undefined): Promise<boolean> {
+    const { volume, operation } = this;
+    if (!there) return await placeNew(volume, source, live);
+    await replaceHeld({ volume, operation, path: live.path, report: this.listener.onDoubt }, source, live, there);
+    return true;
   }
 
   /** Moves the entries of a staged directory one by one, because another writer has created the live directory. */
@@ -286,7 +314,7 @@ export class TreePublication {
     if (await succeeded(succeeded(volume.removeDirectory(volume.control(aside)), GONE), TAKEN)) return;
     const kept = await keepFound(volume, aside);
     const message = `Other programs changed files while the transaction ${this.operation} replaced them. What they wrote is no revision, and is kept in .safefile/${kept}.`;
-    if (kept) this.onDoubt(new SetAsideError(message));
+    if (kept) this.listener.onDoubt(new SetAsideError(message));
   }
 
   /** Deletes a live entry. One that has changed since planning stays, as if written after the transaction. */
@@ -342,6 +370,10 @@ export class TreePublication {
       return;
     }
     if (arrival) await this.deliver(volume.control(taken), seen, arrival);
+    // Another program may have written the file just before it was taken (I4).
+    const found = await volume.stat(volume.control(taken));
+    if (found && hasContent(found.type) && !isAsSeen(found, seen))
+      await succeeded(volume.rename(volume.control(taken), this.asideOf(path, found)), GONE);
     const last = await lastNameOf(volume, this.operation, number, taken);
     if (last !== taken) await succeeded(volume.rename(volume.control(taken), volume.control(last)), GONE);
     if (!(await succeeded(succeeded(volume.unlink(volume.control(last)), GONE), ["EISDIR"])))

@@ -10,7 +10,7 @@ import type { FilePath } from "../../model/paths/path.js";
 import { rightsFromText, rightsToText } from "../../storage/journal/record.js";
 import type { Removal } from "../../volume/fill/job.js";
 import { readWhole } from "../../volume/network/stale-names.js";
-import type { Stat, Volume } from "../../volume/volume.js";
+import type { InPlaceAttributes, Stat, Volume } from "../../volume/volume.js";
 import type { Pages } from "../manifest/tree-claim.js";
 
 export const TREES = "trees";
@@ -56,8 +56,36 @@ export function wasOf(seen: ObservedEntry): Removal["was"] {
  */
 export type MoveTarget = readonly [path: FilePath, copy: ObservedEntry];
 
-/** One step: a rename between the live `path` and the entry with the number `name` in the directory of the phase. */
-export type Rename = readonly [path: FilePath, name: number, seen: ObservedEntry, arrival?: MoveTarget];
+/** `InPlaceAttributes` in a plan: the time in decimal digits, and the values of the `user.` attributes in base64. */
+export type PlannedAttributes = {
+  readonly mode: number;
+  readonly mtimeNs?: string;
+  readonly xattrs: [string, string][];
+};
+
+export const toPlanned = ({ mode, mtimeNs, xattrs }: InPlaceAttributes): PlannedAttributes => ({
+  mode,
+  ...(mtimeNs !== undefined && { mtimeNs: String(mtimeNs) }),
+  xattrs: Object.entries(xattrs).map(([name, value]) => [name, Buffer.from(value).toString("base64")]),
+});
+
+export const fromPlanned = ({ mode, mtimeNs, xattrs }: PlannedAttributes): InPlaceAttributes => ({
+  mode,
+  mtimeNs: mtimeNs === undefined ? undefined : BigInt(mtimeNs),
+  xattrs: Object.fromEntries(xattrs.map(([name, value]) => [name, Buffer.from(value, "base64")])),
+});
+
+/**
+ * One step: a rename between the live `path` and the entry with the number `name` in the directory of the phase. With
+ * `attributes`, that entry is a hard link to the live file, through which they are set in place.
+ */
+export type Rename = readonly [
+  path: FilePath,
+  name: number,
+  seen: ObservedEntry,
+  arrival?: MoveTarget | null,
+  attributes?: PlannedAttributes,
+];
 export type RightsStep = readonly [path: FilePath, mode: number, rights: DirectoryRights];
 
 export interface PlanSteps {

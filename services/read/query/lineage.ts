@@ -1,11 +1,13 @@
 import { sameStatFields } from "../../model/attributes/file-metadata.js";
 import { typeOfContent } from "../../model/link.js";
+import type { OperationId } from "../../model/operation.js";
 import { changeOf } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../../storage/protocol/batons.js";
 import { type InPlaceChange, isInPlace } from "../../storage/protocol/extend-file.js";
 import { type Head, type Heads, ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
-import { committedName } from "../../storage/protocol/names.js";
+import { committedName, fencedName } from "../../storage/protocol/names.js";
+import { isStaged } from "../../storage/protocol/staging.js";
 import type { LiveName, Stat, Volume } from "../../volume/volume.js";
 
 /** How many past changes are searched for a file that was replaced while a reader examined it. */
@@ -68,6 +70,12 @@ export class FileLineage {
       const marker = this.volume.control(committedName(pending.record.operation));
       if (await this.volume.isThere(marker)) return await this.during(pending, stats);
     }
+    // A change of attributes in place has the inode of the file before it, so only its staged name shows its state.
+    if (pending?.change.kind === "ATTRIBUTES" && pending.record.operation === baton.owner)
+      if (pending.change.inode === stats.inode) {
+        if (await this.isUncommitted(baton.owner)) newest.pop();
+        else if (await this.isBeingSet(pending, stats)) return { by: "SERVICE", head: pending, isNewest: false };
+      }
     // `newest` has up to two candidates. Try the one with the file's inode first. Both may have written the same bytes,
     // and then a comparison of contents would accept the wrong one.
     for (const head of newest[1]?.change.inode === stats.inode ? newest.toReversed() : newest)
@@ -105,6 +113,19 @@ export class FileLineage {
         : await this.journals.find(baton.owner, path).catch(ignoreDamage);
     const change = record && changeOf(record, path);
     return [...(last ? [last] : []), ...(record && change ? [{ record, change }] : [])];
+  }
+
+  private async isUncommitted(operation: OperationId): Promise<boolean> {
+    const { volume } = this;
+    return (
+      (await isStaged(volume, operation)) || (await volume.stat(volume.control(fencedName(operation)))) !== undefined
+    );
+  }
+
+  /** Whether the file has the bytes of a committed change of attributes, and may have only some of those yet. */
+  private async isBeingSet({ record, change }: Head, stats: Stat): Promise<boolean> {
+    if (stats.sizeBytes !== change.content?.sizeBytes || stats.mtimeNs !== change.mtimeNs) return false;
+    return await this.volume.isThere(this.volume.control(committedName(record.operation)));
   }
 
   /** The origin of a file that the append `head` was being written to: that append if it is whole, or else its base. */

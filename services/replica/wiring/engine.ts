@@ -22,8 +22,8 @@ import {
   DIRECTORY_MODE,
   type Intent,
   isCreateOnly,
+  needsDirectory,
   type Operation,
-  stagesLink,
 } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { tryFeature } from "../../old-formats/features.js";
@@ -410,7 +410,7 @@ const partOf = (intent: Intent): Part => {
   return {
     path,
     makes: isDirectory ? "directory" : source ? "file" : "nothing",
-    isLink: stagesLink(intent),
+    needsDirectory: needsDirectory(intent),
     mode: isDirectory ? (intent.mode ?? DIRECTORY_MODE) : undefined,
     createOnly: isCreateOnly(intent),
     uploadId: source?.from === "upload" ? source.uploadId : undefined,

@@ -82,7 +82,8 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
   const batons = new Batons(volume, cold, config.headsCachedMax, config.batonKeepMs);
   const store = new Store(volume, archive, new RecordedContents(journals));
-  const resolver = new Resolver(volume, journals, new AppendPublisher(volume, journals, store));
+  const resolver = new Resolver(volume, journals, new AppendPublisher(volume, journals, store), batons);
+  cold.claims.lateRights.subscribe((path, mode) => resolver.correctLateRights(path, mode));
   manifests.erased.subscribe(() => {
     for (const each of [journals, store, archive.packs]) each.emptyCaches();
   });

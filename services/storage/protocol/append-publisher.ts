@@ -9,10 +9,11 @@ import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { membersOf } from "../journal/members.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
+import { endTurn, FIRST_TURN, takeTurn } from "./append-turns.js";
 import { type Extension, extendFile, type InPlaceChange, isInPlace } from "./extend-file.js";
 import { ignoreDamage } from "./heads.js";
 import { identityOf } from "./incarnation.js";
-import { committedName } from "./names.js";
+import { committedName, fencedName, removeTree } from "./names.js";
 import { addPayload, fencePayloads, type Payload, stagePayload } from "./payloads.js";
 import { logRemedyOf } from "./remedy.js";
 import { UnpublishedError } from "./unpublished.js";
@@ -125,15 +126,16 @@ export class AppendPublisher {
   ) {
     const { volume } = this;
     const directory = committedName(operation);
-    const isExclusive = await this.canFence();
+    const isExclusive = volume.kind === "network" || (await this.canFence());
     const staged = isOwn ? this.staged.get(operation) : undefined;
     const isFirst = isOwn && this.staged.delete(operation);
     const takesOver = !isFirst && volume.kind === "local";
     const add = () => unless(["ENOENT"], addPayload(volume, directory, bytes));
     await using payload = takesOver ? await orFromReserve(add) : staged;
-    if (takesOver && !payload) return false;
+    const turn = volume.kind === "local" ? undefined : isFirst ? FIRST_TURN : await takeTurn(volume, directory);
+    if (!isFirst && !payload && !turn) return false;
     const extension: Extension = {
-      ...{ change, bytes, directory, payload, isExclusive, isFirst },
+      ...{ change, bytes, directory, payload, turn, isExclusive, isFirst },
       aloneUntilMs: timeMs + OWNER_MS,
       isCompared: this.compared.has(operation),
       report: (error) => this.journals.onDamage(error),
@@ -141,6 +143,9 @@ export class AppendPublisher {
     try {
       if (takesOver) await fencePayloads(volume, directory, payload);
       return await extendFile(volume, extension);
+    } catch (error) {
+      if (turn) await endTurn(volume, directory, turn);
+      throw error;
     } finally {
       if (extension.isCompared) this.compared.set(operation, true);
       else this.compared.delete(operation);
@@ -163,14 +168,19 @@ export class AppendPublisher {
     for (let attempt = 1; ; attempt++) {
       const removing = unless(["ENOENT"], volume.removeDirectory(volume.control(marker)));
       if (await succeeded(removing, attempt < REMOVALS_MAX ? ["ENOTEMPTY", "EEXIST"] : [])) return;
-      await fencePayloads(volume, marker);
+      if (volume.kind === "local") await fencePayloads(volume, marker);
+      else {
+        // Without its turns, the marker would tell a frozen first publisher to go on. So it loses its name first.
+        const ended = `${fencedName(operation)}.turns`;
+        await succeeded(volume.rename(volume.control(marker), volume.control(ended)), ["ENOENT"]);
+        await removeTree(volume, ended);
+      }
     }
   }
 }
 
-/** Whether all publishers share this kernel, and write from payloads. Version 0.6.0 does not. */
+/** Whether all publishers of a local volume write from payloads. Version 0.6.0 does not. */
 export async function canFenceAppends(volume: Volume): Promise<boolean> {
-  if (volume.kind !== "local") return false;
   for (const member of await membersOf(volume)) {
     const identity = await identityOf(volume, member);
     if (identity?.bootId === volume.bootId && !identity.fencesAppends) return false;

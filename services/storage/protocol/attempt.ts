@@ -1,4 +1,4 @@
-import { LockFencedError, OutcomeUnknownError } from "../../errors/index.js";
+import { ChangedMeanwhileError, LockFencedError, OutcomeUnknownError } from "../../errors/index.js";
 import { allOf } from "../../model/async/each.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
@@ -8,6 +8,7 @@ import {
   DurabilityError,
   guarded,
   type Handle,
+  type HeldFile,
   type LiveName,
   type Name,
   type Stat,
@@ -17,16 +18,19 @@ import {
 import type { Journals } from "../journal/journals.js";
 import { type Baton, type Batons, batonName, type Hints } from "./batons.js";
 import { passCommitPoint } from "./commit-point.js";
+import type { Expected } from "./expected.js";
 import { fastPathCounts } from "./fast-path/counts.js";
 import { fastPathOf } from "./fast-path/fast-path.js";
 import { type CommitTarget, FAST_PATH_PATHS_MAX, type Prefill } from "./fast-path/jobs.js";
+import { LastCheck } from "./last-check.js";
 import { followsCopy } from "./moved-files.js";
 import { committedName, fencedName, removeTree, stagedName } from "./names.js";
 import { type Abortable, OwnedBatons, passedBack } from "./owned-batons.js";
 import { leafOf, type Part } from "./part.js";
 import { directoryTarget } from "./publication.js";
+import { keepIfWritten } from "./replacement.js";
 import type { Resolver } from "./resolver.js";
-import { stageParts, unlinkLinks, vacate, writePrefills } from "./staged-parts.js";
+import { stageParts, unlinkLinks, unstageUpload, vacate, writePrefills } from "./staged-parts.js";
 import { notStaged, stagedStateOf } from "./staging.js";
 import type { Takeover } from "./takeover.js";
 
@@ -75,6 +79,7 @@ export class Attempt implements AsyncDisposable {
   private readonly owned: OwnedBatons;
   /** Whether the mode of a read-only parent directory may be overridden to publish a single file. */
   private overridesMode = false;
+  private lastCheck: LastCheck | undefined;
   private log: AsyncDisposable | undefined;
   private pass: Disposable | undefined;
   private readonly volume: Volume;
@@ -92,7 +97,7 @@ export class Attempt implements AsyncDisposable {
     /** Its staged name, below `.safefile/`. */
     readonly stagedAt = stagedName(operation),
   ) {
-    this.asDirectory = parts.length !== 1 || parts.some((part) => part.makes !== "file" || part.isLink);
+    this.asDirectory = parts.length !== 1 || parts.some((part) => part.makes !== "file" || part.needsDirectory);
     this.volume = shared.volume;
     this.owned = new OwnedBatons(shared, operation);
     this.name = this.volume.control(stagedAt);
@@ -204,6 +209,12 @@ export class Attempt implements AsyncDisposable {
     return new LockFencedError({ path: this.path ?? "", operationId: this.operation });
   }
 
+  /** Says what `commit` must find at the live paths. `live` is that of a single file. Call this before `journal`. */
+  expect(expected: readonly Expected[], live: LiveName | undefined): void {
+    this.lastCheck = new LastCheck(this.volume, this.operation, expected);
+    this.lastCheck.begin(this.asDirectory ? undefined : live);
+  }
+
   /** Makes the record durable (I1), after those of the followers in its group commit. */
   async journal(record: OperationRecord, followers: readonly OperationRecord[] = []): ReturnType<Journals["append"]> {
     [this.journaled, this.followers] = [record, followers];
@@ -219,8 +230,8 @@ export class Attempt implements AsyncDisposable {
 
   /**
    * Passes the commit point by one rename or link of the staged name. The record must be durable. Throws
-   * LockFencedError if the operation was fenced, EEXIST if a create found a file, and OutcomeUnknownError if this
-   * incarnation was declared dead. With `isNew`, a single file is published by link, which replaces nothing. With
+   * LockFencedError if the operation was fenced, EEXIST if a create found a file, ChangedMeanwhileError if another path
+   * is not as expected, and OutcomeUnknownError if this incarnation was declared dead. With `isNew`, a single file is published by link, which replaces nothing. With
    * `keepsBaton`, the fast path does not release the baton (see `keepBaton`).
    */
   async commit(
@@ -234,12 +245,33 @@ export class Attempt implements AsyncDisposable {
       await this.commitAt(live, (at) =>
         createOnly ? this.create(at, keepsBaton) : this.publish("rename", at, keepsBaton),
       );
+    const replaced = this.lastCheck?.takeHeld();
+    if (replaced) await this.examineSoon(replaced);
     if (this.reached === "published") return;
     // A create commits by hard link, so other replicas treat a link count of two as proof of the commit. If another
     // program deleted the new file at once, a competitor may have seen a count of one, and fenced this operation.
     const isGone = createOnly && !(await succeeded(this.volume.unlink(this.name), ["ENOENT"]));
     if (isGone && (await this.stagedState()) === "STOPPED") throw this.fencedError();
     this.reached = "committed";
+  }
+
+  /** On a network volume the examination takes a round trip, which the answer need not wait for. */
+  private async examineSoon(replaced: HeldFile): Promise<void> {
+    const examine = () => this.examine(this.path, replaced);
+    const key = pathHash(`${this.path}/${this.operation}` as FilePath);
+    if (this.volume.kind === "local" || !this.shared.batons.kept.late.begin([key], examine)) await examine();
+  }
+
+  private async examine(path: FilePath, replaced: HeldFile): Promise<void> {
+    await using held = replaced;
+    const before = this.lastCheck?.expected.find((each) => each.path === path)?.stat;
+    if (before) await keepIfWritten(this.shared.resolver.outside.replacementOf(this.operation, path), held, before);
+  }
+
+  /** Makes the uploads again that this operation has consumed, so that another one can repeat it. */
+  async unstageUploads(): Promise<void> {
+    for (const [at, { uploadId }] of this.parts.entries())
+      if (uploadId) await unstageUpload(this.volume, uploadId, this.files[at] as Handle);
   }
 
   /** Commits at the live path. If another process has removed the empty parent directory, recreates it and retries. */
@@ -262,16 +294,18 @@ export class Attempt implements AsyncDisposable {
 
   private publish(by: "rename" | "link", live: LiveName, keepsBaton: boolean): Promise<void> {
     // Skip the serial fast path on a network volume: `finish` is faster there, as it makes its calls in parallel.
-    if (this.volume.kind === "network") return this.commitAlone(by, this.overridesMode ? live : guarded(live));
+    if (this.volume.kind === "network") return this.commitAlone(by, this.overridesMode ? live : guarded(live), live);
     const published = this.publishOnFastPath({ by, live }, keepsBaton);
     if (!this.overridesMode) return published;
     return published.catch((error) =>
-      ["EACCES", "EXDEV"].includes(codeOf(error) ?? "") ? this.commitAlone(by, live) : Promise.reject(error),
+      ["EACCES", "EXDEV"].includes(codeOf(error) ?? "") ? this.commitAlone(by, live, live) : Promise.reject(error),
     );
   }
 
-  private commitAlone(by: "rename" | "link", target: Name): Promise<void> {
-    return passCommitPoint(this.volume, this.openFiles, this.name, by, target);
+  private commitAlone(by: "rename" | "link", target: Name, live?: LiveName): Promise<void> {
+    // A link is its own check: it fails if the path has a file.
+    const check = async () => (by === "link" ? undefined : await this.lastCheck?.run(live));
+    return passCommitPoint(this.volume, this.openFiles, this.name, by, target, check);
   }
 
   private get openFiles(): Handle[] {
@@ -281,13 +315,15 @@ export class Attempt implements AsyncDisposable {
   /** Commits and finishes in one job. If the job stops after the commit point, `finish` does the rest. */
   private async publishOnFastPath(target: CommitTarget<LiveName>, keepsBaton: boolean): Promise<void> {
     const moves = keepsBaton ? [] : [...this.owned].map(([path, baton]) => [baton, this.passedOn(path)] as const);
-    const { reached, stats, error } = await fastPathOf(this.volume).publish({
+    const { reached, stats, written, changed, error } = await fastPathOf(this.volume).publish({
       staged: this.stagedAt,
       files: this.openFiles,
       target,
+      expected: this.lastCheck?.expected ?? [],
       batons: moves.map(([taken, finished]) => [batonName(taken), batonName(finished)]),
     });
-    if (reached === "staged") throw error;
+    for (const [path, replaced] of written) await this.examine(path, replaced);
+    if (reached === "staged") throw changed === undefined ? error : new ChangedMeanwhileError({ path: changed });
     if (reached !== "committed") this.reached = "published";
     for (const file of this.files) this.published.push(file && stats.shift());
     if (reached !== "finished") return;
@@ -352,7 +388,7 @@ export class Attempt implements AsyncDisposable {
     const isLeft = this.asDirectory && this.reached !== "published";
     // A moved file will be renamed over its staged copy. Close the copy: NFS cannot replace an open file atomically.
     if (isLeft && this.record?.changes.some(followsCopy)) await this.closeFiles();
-    const left = isLeft ? await resolver.publishAll(this.operation, true) : undefined;
+    const left = isLeft ? await resolver.publishAll(this.operation, this.lastCheck?.expected ?? []) : undefined;
     const paths = this.paths.filter((path) => this.owned.has(path) && !left?.paths.includes(path));
     const release = async (): Promise<void> => {
       // The publisher of an append in place has removed its directory already.
@@ -362,6 +398,8 @@ export class Attempt implements AsyncDisposable {
     };
     const isLate = onReleased && !left && batons.kept.late.begin(paths.map(pathHash), release);
     await Promise.all([this.statAll(), isLate || release()]);
+    // The path's next change would take this replica for a program that has the file open.
+    if (this.volume.kind === "local") await this.closeFiles();
     if (left) throw left;
     return this.published;
   }
@@ -415,6 +453,7 @@ export class Attempt implements AsyncDisposable {
     this.pass?.[Symbol.dispose]();
     this.pass = undefined;
     await this.closeFiles();
+    await this.lastCheck?.[Symbol.asyncDispose]();
     if (this.log) await this.log[Symbol.asyncDispose]();
   }
 

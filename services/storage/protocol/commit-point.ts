@@ -14,6 +14,8 @@ const PARALLEL = 16;
  * The data of `files` is written back first (sync_file_range). ext4 and XFS persist directory operations in order, and
  * flush the disk's cache before each of their journal commits. So after a power cut a published name never leads to a
  * torn or empty file, even before recovery has run (I2).
+ *
+ * `lastCheck` throws if another program has changed a live file. It comes after the wait for the disk.
  */
 export async function passCommitPoint(
   disk: Disk,
@@ -21,7 +23,9 @@ export async function passCommitPoint(
   staged: Name,
   by: "rename" | "link",
   target: Name,
+  lastCheck?: () => Promise<void>,
 ): Promise<void> {
   await eachOf(files, PARALLEL, async (file) => await file.writeBack());
+  await lastCheck?.();
   await disk[by](staged, target);
 }

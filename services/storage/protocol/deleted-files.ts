@@ -18,19 +18,19 @@ export async function lastNameOf(
   index: number,
   taken: string,
 ): Promise<string> {
-  if (volume.kind === "local") return taken;
-  const hides = volume.hasSillyRenames || (await verdictOn(volume, operation));
-  return hides ? deletedName(operation, index) : taken;
+  return (await hidesOpenFiles(volume, operation)) ? deletedName(operation, index) : taken;
 }
 
-function verdictOn(volume: Volume, operation: OperationId): Promise<boolean> {
-  const verdict = verdicts.get(volume) ?? hidesOpenFiles(volume, `${fencedName(operation)}.${ulid()}`);
+/** Whether the file system gives an open file a hidden name when it is removed or replaced. */
+export function hidesOpenFiles(volume: Volume, operation: OperationId): Promise<boolean> | boolean {
+  if (volume.kind === "local" || volume.hasSillyRenames) return volume.kind !== "local";
+  const verdict = verdicts.get(volume) ?? tryHiding(volume, `${fencedName(operation)}.${ulid()}`);
   verdicts.set(volume, verdict);
   return verdict;
 }
 
 /** Tries it in the new directory `trial`. After any failure, such as a full volume, the answer is the safe one. */
-async function hidesOpenFiles(volume: Volume, trial: string): Promise<boolean> {
+async function tryHiding(volume: Volume, trial: string): Promise<boolean> {
   const name = volume.control(`${trial}/${DELETED}`);
   try {
     await volume.makeDirectory(volume.control(trial));

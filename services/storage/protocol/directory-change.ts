@@ -16,10 +16,15 @@ export const locksOwnerOut = ({ directoryBefore, directoryMode }: PathChange): b
  * the change is pending, and is removed afterwards. Returns false if the live directory is gone. The caller can then
  * rename `leaf` into its place, since `leaf` has the new permissions.
  *
- * Known limit: the check that `leaf` exists and the chmod or chown are not atomic. A replica that stalls between them
- * may apply the permissions late, after another replica has finished this change.
+ * The check that `leaf` exists and the chmod are not atomic. So `onLate` is called if another replica has finished the
+ * change in between.
  */
-export async function changeInPlace(volume: Volume, leaf: string, change: PathChange): Promise<boolean> {
+export async function changeInPlace(
+  volume: Volume,
+  leaf: string,
+  change: PathChange,
+  onLate: () => Promise<void>,
+): Promise<boolean> {
   const { path, directoryMode, directoryRights } = change;
   const name = volume.control(leaf);
   if (!(await volume.isThere(name))) return true;
@@ -29,6 +34,6 @@ export async function changeInPlace(volume: Volume, leaf: string, change: PathCh
     if (error instanceof NotPlainError || codeOf(error) === "ENOENT") return false;
     throw error;
   }
-  await succeeded(volume.removeDirectory(name), ["ENOENT"]);
+  if (!(await succeeded(volume.removeDirectory(name), ["ENOENT"]))) await onLate();
   return true;
 }

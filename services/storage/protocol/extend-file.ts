@@ -11,9 +11,10 @@ import {
   unless,
   type Volume,
 } from "../../volume/volume.js";
+import { newestTurn, PERMIT_MS, TAKEOVER_MS } from "./append-turns.js";
 import { OutsideChangeError } from "./found.js";
 import { draftIn, type Payload } from "./payloads.js";
-import { hasBase, type WrittenPart, writtenPartOf } from "./written-part.js";
+import { hasBase, indexIn, type WrittenPart, writtenPartOf } from "./written-part.js";
 
 /** How often another program may take the file away between two calls before the attempt ends. */
 const OPENS_MAX = 16;
@@ -37,7 +38,9 @@ export interface Extension {
   readonly directory: string;
   /** Undefined on a network volume. */
   readonly payload: Payload | undefined;
-  /** Whether all other publishers are fenced while `payload` is whole. */
+  /** Set on a network volume (append-turns.ts). */
+  readonly turn?: number | undefined;
+  /** Whether no other publisher writes while `payload` is whole, or during `turn`. */
   readonly isExclusive: boolean;
   /** Whether this is the first attempt of the append's own replica. */
   readonly isFirst: boolean;
@@ -71,7 +74,8 @@ export async function extendFile(volume: Volume, extension: Extension): Promise<
   }
 }
 
-const isDue = (volume: Volume, { directory }: Extension) => volume.isThere(volume.control(directory));
+const isDue = async (volume: Volume, { directory, turn }: Extension): Promise<boolean> =>
+  turn ? (await newestTurn(volume, directory)) === turn : await volume.isThere(volume.control(directory));
 
 function report({ change: { path, revision }, report }: Extension, result: string): void {
   const event = `Another program changed ${JSON.stringify(path)} before the append of revision ${revision} had ended.`;
@@ -105,17 +109,25 @@ async function extendOnce(volume: Volume, extension: Extension): Promise<Outcome
     extension.isCompared = isSame && isOnBase;
     part = await writtenPartOf(reader, extension, isOnBase);
   }
+  if (part && file.isAppendOnly && !(await holds(file, part, bytes))) part = undefined;
+  const checkedMs = performance.now();
   // The file is opened before this check, because a later revision may get the same inode number.
   if (!(await isDue(volume, extension))) return "fenced";
   // The followers of a group have no inode, and a power cut may leave one as the head.
   const isAsRecorded = isOnBase && part?.position === offset && [stat.inode, 0n].includes(change.inode);
   // Publishers that cannot fence each other all write at the record's offset, where a late write changes nothing (I3).
   // Bytes that seem to be there are written again, because a failed flush may have left them only in a cache.
-  const placedBytes = isAsRecorded && !isExclusive ? bytes.length : (part?.sizeBytes ?? 0);
-  const outcome = await write(file, live, extension, { position: part?.position ?? 0, sizeBytes: placedBytes });
+  const placedBytes = isAsRecorded && !isExclusive && !file.isAppendOnly ? bytes.length : (part?.sizeBytes ?? 0);
+  const placed = { position: part?.position ?? 0, sizeBytes: placedBytes };
+  const outcome = await write(file, live, extension, placed, checkedMs + PERMIT_MS);
   if (outcome !== "done") return outcome;
   const wasAlone = isUnwritten || (isFirst && Date.now() < extension.aloneUntilMs);
   if (!wasAlone && !isAsRecorded) report(extension, MAY_REPEAT);
+  else if (extension.turn && performance.now() > checkedMs + TAKEOVER_MS && !(await isDue(volume, extension))) {
+    // This replica was frozen after its write, or the write itself was late. Only the second repeats the bytes.
+    if (await isRepeated(volume, live, extension)) report(extension, MAY_REPEAT);
+    return "fenced";
+  }
   // With the record's time, every replica knows the revision by a stat.
   if (isAsRecorded && stat.sizeBytes <= change.content.sizeBytes)
     await succeeded(file.setTime(change.mtimeNs), ["EPERM", ...GONE]);
@@ -125,10 +137,32 @@ async function extendOnce(volume: Volume, extension: Extension): Promise<Outcome
 
 const MAY_REPEAT = "The append was interrupted, so the log and its rotated copies may have the added bytes twice.";
 
-/** Writes the part `placed` at its position, and the other bytes at the end of the file. */
-async function write(file: Handle, live: LiveName, extension: Extension, placed: WrittenPart): Promise<Outcome> {
+/** Whether `part` has the first of `bytes`, and no zeros that a power cut has left in their place. */
+async function holds(file: Handle, { position, sizeBytes }: WrittenPart, bytes: Uint8Array): Promise<boolean> {
+  const found = Buffer.alloc(sizeBytes);
+  await file.read(found, position);
+  return found.equals(bytes.subarray(0, sizeBytes));
+}
+
+/** Whether the bytes of the append are in the log again after the end of its revision. */
+async function isRepeated(volume: Volume, live: LiveName, { change, bytes }: Extension): Promise<boolean> {
+  await using file = await volume.openFollowed(live);
+  return (await indexIn(file, bytes, change.content.sizeBytes)) !== undefined;
+}
+
+/**
+ * Writes the part `placed` at its position, and the other bytes at the end of the file. On a network volume no write
+ * begins after `untilMs`.
+ */
+async function write(
+  file: Handle,
+  live: LiveName,
+  extension: Extension,
+  placed: WrittenPart,
+  untilMs: number,
+): Promise<Outcome> {
   const { bytes, payload } = extension;
-  for (let from = 0; from < bytes.length; ) {
+  for (let from = file.isAppendOnly ? placed.sizeBytes : 0; from < bytes.length; ) {
     const position = from < placed.sizeBytes ? placed.position + from : undefined;
     const to = position === undefined ? bytes.length : placed.sizeBytes;
     if (payload) {
@@ -136,8 +170,12 @@ async function write(file: Handle, live: LiveName, extension: Extension, placed:
       // After a part, only a new attempt may go on: it examines the file first.
       if (typeof written !== "number") return from > 0 ? "fenced" : written;
       from += written;
-    } else if (position === undefined) from += await file.append(bytes.subarray(from));
-    else {
+    } else if (position === undefined) {
+      const written = await file.append(bytes.subarray(from), untilMs);
+      // The turn may still be this publisher's. Unless it has written a part, it need only ask again.
+      if (written === "fenced") return from > 0 ? "fenced" : "changed";
+      from += written;
+    } else {
       await file.write(bytes.subarray(from, to), position);
       from = to;
     }
@@ -158,9 +196,7 @@ async function isInRotated(volume: Volume, live: LiveName, extension: Extension)
     await file?.awaitWrites();
     const part = file && (await hasBase(file, extension)) && (await writtenPartOf(file, extension, true));
     if (!file || !part) return false;
-    const found = Buffer.alloc(part.sizeBytes);
-    await file.read(found, part.position);
-    if (!found.equals(extension.bytes)) return false;
+    if (part.sizeBytes < extension.bytes.length || !(await holds(file, part, extension.bytes))) return false;
     // On a network volume the write had O_DSYNC, and a flush would fail if another host has just removed the file.
     if (volume.kind === "local") await file.sync();
     return true;

@@ -212,9 +212,13 @@ export class Heads {
     return this.seen.peek(path)?.matches === false;
   }
 
-  /** Whether the plain file with `stats` is unchanged since this replica found it to be what `head` left. */
-  hasSeen({ record, change: { path, content } }: Head, stats: Stat): boolean {
+  /**
+   * Whether the plain file with `stats` is unchanged since this replica found it to be what `head` left. See `isLive`
+   * for `needsProof`.
+   */
+  hasSeen({ record, change: { path, content } }: Head, stats: Stat, needsProof = false): boolean {
     const seen = this.seen.get(path);
+    if (needsProof && seen?.isPresumed) return false;
     const matches = seen !== undefined && isOf(seen, record.operation, stats) && seen.matches;
     return matches && stats.sizeBytes === content?.sizeBytes && sameStatFields(content, stats);
   }
@@ -238,7 +242,7 @@ export class Heads {
       );
     if (stats?.type !== "file" || stats.sizeBytes !== content.sizeBytes || !sameStatFields(content, stats))
       return false;
-    if (this.hasSeen(head, stats) && !(needsProof && this.seen.get(head.change.path)?.isPresumed)) return true;
+    if (this.hasSeen(head, stats, needsProof)) return true;
     // If the service may not read the file, report a mismatch instead of throwing, so that listings still work. A
     // writer then tries to back the file up as an external change and fails, so the file is not replaced.
     return (await unless(["EACCES"], this.hasContentOf(head, content, live, stats, needsProof))) ?? false;

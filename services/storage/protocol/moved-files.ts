@@ -16,7 +16,7 @@ import { ignoreDamage } from "./heads.js";
  * The error codes of a refused hard link. Linux refuses a link to another user's file that the service may not write,
  * and some file systems have no links.
  */
-const NO_LINK = ["EPERM", "EACCES", "EMLINK", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
+export const NO_LINK = ["EPERM", "EACCES", "EMLINK", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 const PARALLEL = 16;
 /** The tolerance for comparing a copy's mtime with its source's, since setting an mtime loses precision. */
 const TIME_ERROR_NS = 2_000;

@@ -66,6 +66,9 @@ export const checkpointDraftName = (incarnation: IncarnationId, number: number):
 export const writeLeaf = (index: number): string => `w${index}`;
 export const directoryLeaf = (index: number): string => `m${index}`;
 export const deleteLeaf = (index: number): string => `d${index}`;
+/** A hard link to the live file whose attributes are set in place. `datedLeaf` says that its time is set, too. */
+export const attributesLeaf = (index: number): string => `a${index}`;
+export const datedLeaf = (index: number): string => `t${index}`;
 /** The temporary name of a hard link to a live file, before it is renamed to `writeLeaf`. */
 export const linkLeaf = (index: number): string => `h${index}`;
 /** The name of a deleted file or directory inside its `deleteLeaf`, until it is unlinked. */

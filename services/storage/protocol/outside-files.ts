@@ -1,54 +1,64 @@
-import { ulid } from "ulid";
+import { LRUCache } from "lru-cache";
 import { sameBytes } from "../../model/content.js";
 import { hasContent, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { pathHash } from "../../model/paths/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type PathChange } from "../../model/record.js";
 import { ignoreNotPlain, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { digestOf } from "../objects/store.js";
-import { DoubtError, FOUND, keepFound, makeFound } from "./found.js";
+import { type Expected, isAsExpected, isUnwritten } from "./expected.js";
+import { keepFound } from "./found.js";
 import { ignoreDamage } from "./heads.js";
+import { placeNew, type Replacement, replaceHeld, replaceUnknown, reportKept } from "./replacement.js";
+
+/** How often another program may create and remove the file between two calls. */
+const ATTEMPTS_MAX = 16;
+const COMPARED_MAX = 1_000;
 
 /**
- * Protects other programs' data when a committed change is applied to its live path late, for example after a crash.
+ * Protects other programs' data when a change is applied to its live path after its commit point, perhaps long after.
  * Whatever they wrote to the path in between is not in the history. So it is saved in `.safefile/found/`, and an
  * incident is reported (I4).
  */
 export class OutsideFiles {
+  /** Files that had the bytes of their revision. A blocked change is retried often, and must not read them each time. */
+  private readonly compared = new LRUCache<string, true>({ max: COMPARED_MAX });
+
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
   ) {}
 
-  /**
-   * Renames `staged` to `live`. A file that another program wrote there is first hard-linked into `found/`. The file is
-   * not moved there, because this replica could stall before the move, and then remove a newer revision from the path
-   * (I3). If the kernel refuses the link, publication fails until an operator changes the file's owner.
-   */
-  async replace(operation: OperationId, change: PathChange, staged: Name, live: Name): Promise<void> {
+  replacementOf(operation: OperationId, path: FilePath): Replacement {
+    return { volume: this.volume, operation, path, report: (error) => this.journals.onDamage(error) };
+  }
+
+  /** Moves `staged` to `live`. Only the operation's own call has `expected`. Throws as a rename does. */
+  async replace(operation: OperationId, change: PathChange, staged: Name, live: Name, expected?: Expected) {
     const { volume } = this;
-    await volume.refresh(change.path);
-    // If the staged file is gone, another replica has already published it, and the live file need not be saved.
-    if (!(await this.isOutside(change, live)) || !(await volume.isThere(staged)))
-      return await volume.rename(staged, live);
-    await makeFound(volume);
-    // Use a unique name. A failed attempt unlinks its name below, and must not remove the link of a concurrent attempt.
-    const kept = `${FOUND}/${ulid()}.${pathHash(change.path)}`;
-    if (!(await succeeded(volume.link(live, volume.control(kept)), ["ENOENT"])))
-      return await volume.rename(staged, live);
-    const inode = (await volume.stat(volume.control(kept)))?.inode;
-    try {
-      await volume.syncDirectory(volume.control(FOUND));
-      await volume.rename(staged, live);
-    } catch (error) {
-      // The rename may have succeeded despite the error. Drop the saved link only if its file is still at the live
-      // path.
-      if ((await volume.stat(live))?.inode === inode) await volume.unlink(volume.control(kept));
-      else this.report(operation, change, kept);
-      throw error;
+    const replacement = this.replacementOf(operation, change.path);
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      if (!expected || attempt > 0) await volume.refresh(change.path);
+      const before = await volume.stat(live);
+      if (!before) {
+        if (await placeNew(volume, staged, live)) return;
+        continue;
+      }
+      if (!hasContent(before.type)) return await volume.rename(staged, live);
+      if (expected && isAsExpected(expected, before)) return await replaceHeld(replacement, staged, live, before);
+      const own = await volume.stat(staged);
+      // A publisher has stopped between the two calls of `placeNew`.
+      if (own?.inode === before.inode) return void (await succeeded(volume.unlink(staged), ["ENOENT"]));
+      const isOutside = own !== undefined && (await this.isOutside(change, live, before));
+      // Without the staged name, another replica has published the file, and the rename only reports that.
+      if (isOutside && !(await volume.isThere(staged))) return await volume.rename(staged, live);
+      // The comparison may have taken long.
+      const now = isOutside ? undefined : await volume.stat(live);
+      if (now && isUnwritten(before, now)) return await replaceHeld(replacement, staged, live, before);
+      if (isOutside) return await replaceUnknown(replacement, staged, live, before);
     }
-    this.report(operation, change, kept);
+    throw Object.assign(new Error("EBUSY: another program changes it again and again"), { code: "EBUSY" });
   }
 
   /**
@@ -56,23 +66,27 @@ export class OutsideFiles {
    * unlinking it.
    */
   async keepDeleted(operation: OperationId, change: PathChange, gone: string): Promise<void> {
-    if (!(await this.isOutside(change, this.volume.control(gone)))) return;
+    const name = this.volume.control(gone);
+    const stat = await this.volume.stat(name);
+    if (!stat || !hasContent(stat.type) || !(await this.isOutside(change, name, stat))) return;
     const kept = await keepFound(this.volume, gone);
-    if (kept) this.report(operation, change, kept);
+    if (kept) reportKept(this.replacementOf(operation, change.path), kept);
   }
 
-  /** Whether the content at `name` differs from the revision that `change` replaces. True when in doubt. */
-  private async isOutside(change: PathChange, name: Name): Promise<boolean> {
+  /** Whether the file or link at `name` differs from the revision that `change` replaces. True when in doubt. */
+  private async isOutside(change: PathChange, name: Name, stat: Stat): Promise<boolean> {
     const { volume } = this;
-    const stat = await volume.stat(name);
-    if (!stat || !hasContent(stat.type)) return false;
     const { content, mtimeNs } = (await this.replacedBy(change)) ?? {};
     if (!content) return true;
     if (stat.type === "symlink") return !sameTarget(await volume.readLink(name), content.link);
     if (content.link || stat.sizeBytes !== content.sizeBytes) return true;
-    // Treat a file with the expected size and mtime as unchanged, without hashing it. A blocked change is retried
-    // often, and would otherwise read the whole file each time.
-    return stat.mtimeNs !== mtimeNs && !(await this.hasDigest(name, stat, content.sha256));
+    const key = `${change.revision} ${stat.inode} ${stat.mtimeNs} ${stat.ctimeNs} ${change.path}`;
+    if (this.compared.has(key)) return false;
+    await using handle = await unless(["ENOENT", "EACCES"], volume.openFollowed(name)).catch(ignoreNotPlain);
+    if (!handle) return stat.mtimeNs !== mtimeNs;
+    if (!sameBytes(await digestOf(handle, stat.sizeBytes), content.sha256)) return true;
+    this.compared.set(key, true);
+    return false;
   }
 
   private async replacedBy({ path, external, baseOperation, baseRevision }: PathChange) {
@@ -80,15 +94,5 @@ export class OutsideFiles {
     if (baseOperation === NO_OPERATION) return undefined;
     const record = await this.journals.find(baseOperation, path, baseRevision).catch(ignoreDamage);
     return record && changeOf(record, path);
-  }
-
-  private async hasDigest(name: Name, { sizeBytes }: Stat, sha256: Uint8Array): Promise<boolean> {
-    await using handle = await unless(["ENOENT", "EACCES"], this.volume.openRead(name)).catch(ignoreNotPlain);
-    return handle !== undefined && sameBytes(await digestOf(handle, sizeBytes), sha256);
-  }
-
-  private report(operation: OperationId, { path }: PathChange, kept: string): void {
-    const message = `Another program wrote ${JSON.stringify(path)} while the change ${operation} waited to be published there. What it wrote is no revision, and is kept in .safefile/${kept}.`;
-    this.journals.onDamage(new DoubtError(message));
   }
 }

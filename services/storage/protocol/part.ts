@@ -8,11 +8,8 @@ import { deleteLeaf, directoryLeaf, writeLeaf } from "./names.js";
 export interface Part {
   readonly path: FilePath;
   readonly makes: "file" | "directory" | "nothing";
-  /**
-   * The new entry is a symbolic or hard link. A link is always staged inside a temporary directory, even if it is
-   * alone.
-   */
-  readonly isLink?: boolean;
+  /** The entry is staged inside a temporary directory, even if it is alone. */
+  readonly needsDirectory?: boolean;
   /** The permission bits, if the part creates a directory. */
   readonly mode: number | undefined;
   /** The file must not exist yet. It is published by link(2), which fails instead of replacing a file. */

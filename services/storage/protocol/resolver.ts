@@ -1,30 +1,33 @@
 import assert from "node:assert/strict";
 import { eachOf } from "../../model/async/each.js";
-import { type OperationId, partsOf } from "../../model/operation.js";
+import { NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, isBelow } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import { Warnings } from "../../model/warnings.js";
-import {
-  codeOf,
-  ignoreNotPlain,
-  type Name,
-  NotPlainError,
-  type Stat,
-  succeeded,
-  unless,
-  type Volume,
-} from "../../volume/volume.js";
+import { codeOf, type Name, NotPlainError, type Stat, succeeded, type Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import type { AppendPublisher } from "./append-publisher.js";
-import { type Baton, isFinished } from "./batons.js";
-import { lastNameOf } from "./deleted-files.js";
+import { setThrough } from "./attribute-change.js";
+import { type Baton, type Batons, isFinished, isWaiting } from "./batons.js";
 import { changeInPlace, locksOwnerOut } from "./directory-change.js";
+import type { Expected } from "./expected.js";
 import { keepFound } from "./found.js";
-import { ignoreDamage, isDamage, MissingRecordError } from "./heads.js";
-import { deliver, followsCopy, movedFilesIn, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
-import { closedName, committedName, DELETED, deleteLeaf, directoryLeaf, fencedName, writeLeaf } from "./names.js";
+import { type Head, ignoreDamage, isDamage, MissingRecordError } from "./heads.js";
+import { correctLateRights } from "./late-rights.js";
+import { followsCopy, movedFilesIn, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
+import {
+  attributesLeaf,
+  closedName,
+  committedName,
+  datedLeaf,
+  deleteLeaf,
+  directoryLeaf,
+  fencedName,
+  writeLeaf,
+} from "./names.js";
 import { OutsideFiles } from "./outside-files.js";
 import { remedyOf } from "./remedy.js";
+import { Removals, type Step } from "./removals.js";
 import { fenceStaged, isStaged } from "./staging.js";
 import { UnpublishedError } from "./unpublished.js";
 
@@ -54,19 +57,25 @@ export type Resolution = "COMMITTED" | "STOPPED" | "CLOSED";
  * - Idempotent requests. The baton's owner searches all earlier commits for its request id.
  * - Readers see whole files. A live path changes by one rename or link of a file that is verified and on the disk.
  *   Only an append in place writes into a live file (`AppendPublisher`).
+ * - Other programs' writes survive. A live file is compared with its backup right before the commit point, and is held
+ *   while it is replaced or deleted (`Expected`).
  *
  * docs/internals/commit-protocol.md lists the steps.
  */
 export class Resolver {
-  private readonly outside: OutsideFiles;
+  readonly outside: OutsideFiles;
+  private readonly removals: Removals;
 
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
     /** May be left out where no append is made in place. */
     readonly appends?: AppendPublisher,
+    /** May be left out where no rights are set in place. */
+    private readonly batons?: Pick<Batons, "probe">,
   ) {
     this.outside = new OutsideFiles(volume, journals);
+    this.removals = new Removals(volume, journals, this.outside);
   }
 
   /**
@@ -139,10 +148,12 @@ export class Resolver {
   }
 
   /**
-   * As `finish`, but returns the error. `isFresh` says that the operation committed just now: most likely all of its
-   * names are still there, so the existence checks are skipped. The caller then calls `removeCommitted` itself.
+   * As `finish`, but returns the error. The operation's own call passes what it has `expected` at its paths. Most likely
+   * all of its names are still there, so the existence checks are skipped. It then calls `removeCommitted` itself.
    */
-  async publishAll(operation: OperationId, isFresh = false): Promise<UnpublishedError | undefined> {
+  async publishAll(operation: OperationId, expected?: readonly Expected[]): Promise<UnpublishedError | undefined> {
+    const isFresh = expected !== undefined;
+    const expectedAt = new Map(expected?.map((each) => [each.path, each]));
     const failures = new Map<FilePath, unknown>();
     const directory = committedName(operation);
     if (!isFresh && !(await this.volume.stat(this.volume.control(directory)))) return undefined;
@@ -161,22 +172,15 @@ export class Resolver {
     await goThrough(directories.get(false) ?? [], 1, (step) => this.publishDirectory(directory, step, isFresh));
     const files = steps.filter((step) => !makesDirectory(step) && !removesDirectory(step));
     const written = files.filter(({ content }) => content);
-    await goThrough(written, PARALLEL, (step) =>
-      this.publish(directory, writeLeaf(step.index), step.path, isFresh ? "file" : undefined, async (leaf, live) => {
-        await (isFresh ? this.volume.rename(leaf, live) : this.outside.replace(operation, step, leaf, live));
-        // rename(2) does nothing if both names are hard links to one inode. Remove the source name, or a delayed
-        // replica could publish it again over a later change (I3).
-        if (step.kind === "MOVE" || step.content?.hardLink !== undefined)
-          await succeeded(this.volume.unlink(leaf), ["ENOENT"]);
-      }),
-    );
+    await goThrough(written, PARALLEL, (step) => this.publishFile(operation, step, expectedAt.get(step.path)));
     // Deletions come after writes, so that a moved file is always at one of its two paths, also after a power cut (I2).
     // For the same reason, all deletions are postponed if a write has failed. Writes do not wait for each other.
     const [obstacle] = failures.values();
     await goThrough(
       files.filter(({ content }) => !content),
       PARALLEL,
-      (step) => (obstacle ? Promise.reject(obstacle) : this.finishDelete(operation, step, isFresh)),
+      (step) =>
+        obstacle ? Promise.reject(obstacle) : this.removals.removeFile(operation, step, expectedAt.get(step.path)),
     );
     // Some moves publish a copy first, and then rename the source over it. While that rename is pending, the target
     // must stay blocked, or the rename could overwrite a later change (I3).
@@ -185,7 +189,7 @@ export class Resolver {
     // Directories are removed last, the deepest first, when what was in them is gone.
     await goThrough(steps.filter(removesDirectory).reverse(), 1, async ({ index, path }) => {
       for (const [below, failure] of failures) if (isBelow(below, path)) throw failure;
-      await this.finishRemove(operation, index, path);
+      await this.removals.removeDirectory(operation, index, path);
     });
     await goThrough(directories.get(true)?.reverse() ?? [], 1, async (step) => {
       for (const [below, failure] of failures) if (isBelow(below, step.path)) throw failure;
@@ -231,7 +235,7 @@ export class Resolver {
     // change by path: it is the newest change of that path, which is always kept in full.
     const names = new Set(await this.volume.list(this.volume.control(committedName(operation))));
     const left = steps.filter(({ index }) =>
-      [writeLeaf, directoryLeaf, deleteLeaf].some((leaf) => names.has(leaf(index))),
+      [writeLeaf, attributesLeaf, datedLeaf, directoryLeaf, deleteLeaf].some((leaf) => names.has(leaf(index))),
     );
     await eachOf(left, PARALLEL, async (step) => {
       const packed = await this.journals.find(operation, step.path).catch(ignoreDamage);
@@ -252,9 +256,54 @@ export class Resolver {
     return undefined;
   }
 
+  private async publishFile(operation: OperationId, step: Step, expected: Expected | undefined): Promise<void> {
+    const directory = committedName(operation);
+    if (step.kind === "ATTRIBUTES" && (await this.publishAttributes(directory, step))) return;
+    await this.publish(directory, writeLeaf(step.index), step.path, expected && "file", async (leaf, live) => {
+      await this.outside.replace(operation, step, leaf, live, expected);
+      // rename(2) does nothing if both names are hard links to one inode. Remove the source name, or a delayed
+      // replica could publish it again over a later change (I3).
+      if (step.kind === "MOVE" || step.content?.hardLink !== undefined)
+        await succeeded(this.volume.unlink(leaf), ["ENOENT"]);
+    });
+  }
+
+  /** False unless the attributes of `step` were still to be set in place. */
+  private async publishAttributes(directory: string, { index, path, content, mtimeNs }: Step): Promise<boolean> {
+    const { volume } = this;
+    for (const leafOf of [attributesLeaf, datedLeaf]) {
+      const leaf = volume.control(`${directory}/${leafOf(index)}`);
+      if (!content || !(await volume.stat(leaf))) continue;
+      const attributes = { ...content, mtimeNs: leafOf === datedLeaf ? mtimeNs : undefined };
+      if (!(await setThrough(volume, leaf, attributes))) await this.correctLateRights(path, content.mode);
+      return true;
+    }
+    return false;
+  }
+
+  /** Call this after rights with `mode` were set in place, and another replica had finished that step already. */
+  correctLateRights(path: FilePath, mode: number): Promise<void> {
+    return correctLateRights(this.volume, (at) => this.newestOf(at), path, mode);
+  }
+
+  /** The newest committed change of `path`. Its owner is not fenced. */
+  private async newestOf(path: FilePath): Promise<Head | undefined> {
+    const baton = await this.batons?.probe(path);
+    if (!baton) return undefined;
+    const mayBeOwner = !isFinished(baton) && !isWaiting(baton) && (await this.hasCommitted(baton.owner));
+    for (const operation of mayBeOwner ? [baton.owner, baton.last] : [baton.last]) {
+      const record =
+        operation === NO_OPERATION ? undefined : await this.journals.find(operation, path).catch(ignoreDamage);
+      const change = record && changeOf(record, path);
+      if (record && change) return { record, change };
+    }
+    return undefined;
+  }
+
   private async publishDirectory(directory: string, step: Step, isFresh: boolean): Promise<void> {
     const leaf = directoryLeaf(step.index);
-    if (!step.directoryBefore || !(await changeInPlace(this.volume, `${directory}/${leaf}`, step)))
+    const onLate = () => this.correctLateRights(step.path, step.directoryMode);
+    if (!step.directoryBefore || !(await changeInPlace(this.volume, `${directory}/${leaf}`, step, onLate)))
       await this.publish(directory, leaf, step.path, isFresh ? "directory" : undefined);
   }
 
@@ -291,96 +340,7 @@ export class Resolver {
     // operation may have deleted them on purpose.
     await this.volume.removeEmpty(parents);
   }
-
-  /** Removes a directory if it is empty. It stays when another program has put something into it. */
-  private async finishRemove(operation: OperationId, index: number, path: FilePath): Promise<void> {
-    const leaf = `${committedName(operation)}/${deleteLeaf(index)}`;
-    const gone = `${leaf}/${DELETED}`;
-    const live = await unless(["ENOENT"], this.volume.locate(path)).catch(ignoreNotPlain);
-    if (live) {
-      await using held = live;
-      const isDirectory = (await this.volume.stat(held))?.type === "directory";
-      if (isDirectory && (await unless(["ENOTDIR"], this.volume.list(held)))?.length === 0)
-        await this.takeAway(held, this.volume.control(gone));
-    }
-    if (!(await this.removeIfEmpty(gone))) await this.putBack(`${operation}.${index}`, gone, path);
-    await succeeded(this.volume.removeDirectory(this.volume.control(leaf)), ["ENOENT"]);
-  }
-
-  /**
-   * Removes a live directory by renaming it to `gone`, below `committed/`. Unlike rmdir, this rename fails once the
-   * operation is finished, because the parent of `gone` no longer exists. So a delayed replica cannot remove a newer
-   * directory at the same path. Falls back to rmdir if the service may not rename the directory, or if it is in a lower
-   * layer of overlayfs.
-   */
-  private async takeAway(held: Name, gone: Name): Promise<void> {
-    try {
-      await succeeded(this.volume.rename(held, gone), ["ENOENT", "EBUSY", "ENOTEMPTY", "EEXIST", "ENOTDIR"]);
-    } catch (error) {
-      if (!["EACCES", "EPERM", "EXDEV"].includes(codeOf(error) ?? "")) throw error;
-      await succeeded(this.volume.removeDirectory(held), ["ENOENT", "EBUSY", "ENOTEMPTY", "EEXIST", "ENOTDIR"]);
-    }
-  }
-
-  private removeIfEmpty(gone: string): Promise<boolean> {
-    const name = this.volume.control(gone);
-    return succeeded(unless(["ENOENT"], this.volume.removeDirectory(name)), ["ENOTEMPTY", "EEXIST", "ENOTDIR"]);
-  }
-
-  private async finishDelete(operation: OperationId, step: Step, isFresh: boolean): Promise<void> {
-    const { index, path } = step;
-    const leaf = `${committedName(operation)}/${deleteLeaf(index)}`;
-    const gone = `${leaf}/${DELETED}`;
-    const name = this.volume.control(gone);
-    // Without a parent directory, or with a symlink in its place, there is nothing to delete.
-    const live = await unless(["ENOENT"], this.volume.locate(path)).catch(ignoreNotPlain);
-    if (live) {
-      await using held = live;
-      const stats = await this.volume.stat(held);
-      if (stats && stats.type !== "directory") await succeeded(this.volume.rename(held, name), ["ENOENT"]);
-    }
-    // If a directory replaced the file between the stat and the rename, it was moved by mistake. Move it back.
-    if ((await this.volume.stat(name))?.type === "directory") await this.putBack(`${operation}.${index}`, gone, path);
-    const { volume, journals } = this;
-    if ((!isFresh || followsCopy(step)) && !(await deliver({ volume, journals }, operation, step, name)))
-      await this.outside.keepDeleted(operation, step, gone);
-    const last = volume.control(await lastNameOf(volume, operation, index, gone));
-    if (last.at !== name.at) await succeeded(this.volume.rename(name, last), ["ENOENT"]);
-    await succeeded(this.volume.unlink(last), ["ENOENT"]);
-    await succeeded(this.volume.removeDirectory(this.volume.control(leaf)), ["ENOENT"]);
-  }
-
-  /**
-   * Moves a removed directory back because it turned out not to be empty: writers that held it open may have published
-   * into it (I1). If the path has a new directory, the two are merged. Conflicting entries go to `found/`.
-   */
-  private async putBack(keptName: string, gone: string, path: FilePath): Promise<void> {
-    await this.putInto(gone, path).catch(ignoreNotPlain);
-    if (await this.removeIfEmpty(gone)) return;
-    await succeeded(this.volume.makeDirectory(this.volume.control("found")), ["EEXIST"]);
-    await succeeded(this.volume.rename(this.volume.control(gone), this.volume.control(`found/${keptName}`)), [
-      "ENOENT",
-    ]);
-  }
-
-  private async putInto(gone: string, path: FilePath): Promise<void> {
-    const source = this.volume.control(gone);
-    const isDirectory = (await this.volume.stat(source))?.type === "directory";
-    const { live } = await this.volume.locateWithParents(path);
-    await using held = live;
-    if (!isDirectory) {
-      // Use a link, which unlike a rename fails if the path exists. A file at the path is newer, and must stay.
-      if (await succeeded(this.volume.link(source, held), ["ENOENT", "EEXIST"]))
-        await succeeded(this.volume.unlink(source), ["ENOENT"]);
-      return;
-    }
-    if (await succeeded(this.volume.rename(source, held), ["ENOENT", "EEXIST", "ENOTEMPTY", "ENOTDIR"])) return;
-    for (const name of (await this.volume.list(source)) ?? [])
-      await this.putInto(`${gone}/${name}`, `${path}/${name}` as FilePath);
-    await this.removeIfEmpty(gone);
-  }
 }
 
-type Step = PathChange & { readonly index: number };
 const makesDirectory = ({ kind }: PathChange): boolean => kind === "MAKE_DIRECTORY";
 const removesDirectory = ({ kind }: PathChange): boolean => kind === "REMOVE_DIRECTORY";

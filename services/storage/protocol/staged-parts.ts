@@ -4,6 +4,7 @@
  */
 import { allOf, eachOf } from "../../model/async/each.js";
 import { type Handle, type Inspected, type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { copyBytes } from "./copy-bytes.js";
 import { LIKELY_MODE } from "./fast-path/enter.js";
 import type { Prefill } from "./fast-path/jobs.js";
 import { uploadName, writeLeaf } from "./names.js";
@@ -65,8 +66,19 @@ export async function unlinkLinks(
   files: readonly (Handle | undefined)[],
 ): Promise<void> {
   const names = (await volume.list(volume.control(fenced))) ?? [];
-  const links = names.filter((name) => /^h\d+$/.test(name) || (/^w\d+$/.test(name) && !files[Number(name.slice(1))]));
+  const links = names.filter(
+    (name) => /^[hat]\d+$/.test(name) || (/^w\d+$/.test(name) && !files[Number(name.slice(1))]),
+  );
   await eachOf(links, PARALLEL, (name) => succeeded(volume.unlink(volume.control(`${fenced}/${name}`)), ["ENOENT"]));
+}
+
+/**
+ * Makes an upload again from its staged file, for the operation that repeats this one. It is a copy, because the staged
+ * name has to stay as the proof of the abort, and a second link would pass for a commit.
+ */
+export async function unstageUpload(volume: Volume, uploadId: string, staged: Handle): Promise<void> {
+  await using upload = await volume.create(volume.control(uploadName(uploadId)));
+  await copyBytes(staged, (await staged.stat()).sizeBytes, upload);
 }
 
 async function stageUpload(volume: Volume, uploadId: string, leaf: Name): Promise<Handle> {

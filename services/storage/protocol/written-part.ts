@@ -41,14 +41,19 @@ export async function writtenPartOf(file: Handle, append: Append, isOnBase: bool
 }
 
 async function afterNewline(file: Handle, bytes: Uint8Array, from: number): Promise<WrittenPart | undefined> {
-  const wanted = Buffer.concat([Buffer.from("\n"), bytes]);
+  const at = await indexIn(file, Buffer.concat([Buffer.from("\n"), bytes]), from);
+  return at === undefined ? undefined : { position: at + 1, sizeBytes: bytes.length };
+}
+
+/** The first position of `wanted` in the file, from `from` on. */
+export async function indexIn(file: Handle, wanted: Uint8Array, from: number): Promise<number | undefined> {
   let window = Buffer.alloc(0);
   let end = from;
   for await (const chunk of readHandle(file, from, (await file.stat()).sizeBytes)) {
     window = Buffer.concat([window.subarray(-wanted.length), chunk]);
     end += chunk.length;
     const at = window.indexOf(wanted);
-    if (at >= 0) return { position: end - window.length + at + 1, sizeBytes: bytes.length };
+    if (at >= 0) return end - window.length + at;
   }
   return undefined;
 }

@@ -3,6 +3,7 @@ import {
   metadataOf,
   sameDirectoryRights,
   sameMetadata,
+  sameStatFields,
 } from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import { hasContent, sameLinkMetadata, sameTarget } from "../../model/link.js";
@@ -12,7 +13,6 @@ import { type Left, leavesNothing } from "../../model/record.js";
 import {
   codeOf,
   ignoreNotPlain,
-  type LiveName,
   type Name,
   NotPlainError,
   type Stat,
@@ -22,6 +22,7 @@ import {
 } from "../../volume/volume.js";
 import { digestOf } from "../objects/store.js";
 import { type Heads, ignoreDamage } from "../protocol/heads.js";
+import { type Replacement, reportKept } from "../protocol/replacement.js";
 import type { PathHistory } from "./history.js";
 
 /**
@@ -52,7 +53,8 @@ export class Live {
    * Before recovery replaces the live file, hard-links it into `found/` unless it matches a known revision. Another
    * program may have written it.
    */
-  async keepUnknown(path: FilePath, known: PathHistory, live: LiveName, stats: Stat | undefined): Promise<void> {
+  async keepUnknown(replacement: Replacement, known: PathHistory, live: Name, stats: Stat | undefined): Promise<void> {
+    const { path } = replacement;
     if (!stats || !hasContent(stats.type) || stats.sizeBytes === 0) return;
     const link = stats.type === "symlink" ? await this.volume.readLink(live) : undefined;
     const sha256 = link ? undefined : await this.digestAt(live, stats.sizeBytes);
@@ -61,10 +63,8 @@ export class Live {
     const name = `found/${pathHash(path)}.${stats.inode}.${stats.mtimeNs}`;
     const kept = this.volume.control(name);
     // A symlink is recreated, because the kernel refuses a hard link to another user's symlink.
-    await succeeded(link ? this.volume.makeLink(kept, link, stats) : this.volume.link(live, kept), [
-      "EEXIST",
-      "ENOENT",
-    ]);
+    const keeping = link ? this.volume.makeLink(kept, link, stats) : this.volume.link(live, kept);
+    if (await succeeded(keeping, ["EEXIST", "ENOENT"])) reportKept(replacement, name);
   }
 
   /**
@@ -118,15 +118,16 @@ export class Live {
   }
 
   /**
-   * Whether the head is a move or an append, and another program has only appended to the file since, as a daemon does
-   * to its log. Recovery keeps such a file, because rewriting it would drop the appended data.
+   * Whether the head is a move, an append or a change of attributes, and another program has only appended to the file
+   * since, as a daemon does to its log. Recovery keeps such a file, because rewriting it would drop the appended data.
    */
   async hasGrown(path: FilePath, known: PathHistory, { kind, content }: Left): Promise<boolean> {
-    if ((kind !== "MOVE" && kind !== "APPEND") || !content || content.link) return false;
+    if (!["MOVE", "APPEND", "ATTRIBUTES"].includes(kind) || !content || content.link) return false;
     const found = await unless(["ENOENT", "EACCES"], this.volume.find(path)).catch(ignoreNotPlain);
     await using live = found?.live;
     const stat = found?.stat;
     if (!live || stat?.type !== "file" || stat.sizeBytes <= content.sizeBytes) return false;
+    if (kind === "ATTRIBUTES" && !sameStatFields(content, stat)) return false;
     const moved = (await this.heads.headAt(path, known.head).catch(ignoreDamage))?.change;
     if (stat.inode !== moved?.inode || stat.mtimeNs < moved.mtimeNs) return false;
     const start = await this.digestAt(live, content.sizeBytes);
@@ -163,7 +164,7 @@ export class Live {
     return (await this.volume.listLive(path)).length === 0;
   }
 
-  private async digestAt(live: LiveName, sizeBytes: number): Promise<Buffer | undefined> {
+  private async digestAt(live: Name, sizeBytes: number): Promise<Buffer | undefined> {
     const handle = await unless(["ENOENT", "EACCES"], this.volume.openRead(live)).catch(ignoreNotPlain);
     if (!handle) return undefined;
     await using open = handle;

@@ -9,12 +9,13 @@ import { ContentCorruptError, type Store } from "../objects/store.js";
 import { addedBytes, canFenceAppends } from "../protocol/append-publisher.js";
 import type { Claim } from "../protocol/baton-files.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../protocol/batons.js";
-import { passCommitPoint } from "../protocol/commit-point.js";
+import { isUnwritten } from "../protocol/expected.js";
 import { type Extension, extendFile, isInPlace } from "../protocol/extend-file.js";
 import type { Head, Heads } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import { DELETED, directoryLeaf, removeTree, stagedName } from "../protocol/names.js";
 import { addPayload } from "../protocol/payloads.js";
+import { type Replacement, replaceHeld } from "../protocol/replacement.js";
 import { fenceStaged } from "../protocol/staging.js";
 import type { Boots } from "./boots.js";
 import type { PathHistory } from "./history.js";
@@ -188,12 +189,18 @@ export class Redoer {
   private async publish({ path, known }: PathRedo, operation: OperationId): Promise<boolean> {
     const { live, stat } = await this.findWithParents(path);
     await using target = live;
-    await this.live.keepUnknown(path, known, target, stat);
+    const replacement = this.replacementOf(path, known);
+    await this.live.keepUnknown(replacement, known, target, stat);
     // A directory that was removed before the power cut may have come back, empty, in place of the file.
     if (stat?.type === "directory")
       await succeeded(this.volume.removeDirectory(target), ["ENOENT", "ENOTDIR", "ENOTEMPTY", "EEXIST"]);
     const staged = this.volume.control(stagedName(operation));
-    return await succeeded(passCommitPoint(this.volume, [], staged, "rename", target), ["ENOENT"]);
+    const moving = stat ? replaceHeld(replacement, staged, target, stat) : this.volume.rename(staged, target);
+    return await succeeded(moving, ["ENOENT"]);
+  }
+
+  private replacementOf(path: FilePath, { head: operation }: PathHistory): Replacement {
+    return { volume: this.volume, operation, path, report: this.report };
   }
 
   /** Stages a copy of the head's content. Throws ContentCorruptError if that does not match its digest. */
@@ -241,7 +248,7 @@ export class Redoer {
   private async make({ path, known, left }: PathRedo, operation: OperationId): Promise<boolean> {
     const { live, stat } = await this.findWithParents(path);
     await using target = live;
-    await this.live.keepUnknown(path, known, target, stat);
+    await this.live.keepUnknown(this.replacementOf(path, known), known, target, stat);
     const staged = stagedName(operation);
     // An existing directory may have entries, so only its permissions are set.
     if (stat?.type === "directory") {
@@ -264,13 +271,17 @@ export class Redoer {
     const found = await unless(["ENOENT"], this.volume.find(path));
     if (found) {
       await using held = found.live;
-      await this.live.keepUnknown(path, known, held, found.stat);
+      const replacement = this.replacementOf(path, known);
+      await this.live.keepUnknown(replacement, known, held, found.stat);
       const gone = this.volume.control(`${stagedName(operation)}/${DELETED}`);
       if (!(await this.takeAway(held, gone))) return false;
       if (left.kind === "REMOVE_DIRECTORY")
         await succeeded(this.volume.removeDirectory(gone), ["ENOENT", "ENOTEMPTY", "EEXIST", "ENOTDIR"]);
       // Another program has added entries to the directory since the check. A redo must not delete them.
-      if ((await this.volume.stat(gone))?.type === "directory") await this.live.keepFound(operation, gone);
+      const taken = await this.volume.stat(gone);
+      if (taken?.type === "directory") await this.live.keepFound(operation, gone);
+      else if (taken && !(found.stat && isUnwritten(found.stat, taken)))
+        await this.live.keepUnknown(replacement, known, gone, taken);
     }
     await removeTree(this.volume, stagedName(operation));
     return true;

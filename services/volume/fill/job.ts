@@ -110,7 +110,7 @@ export interface Removal {
 
 /**
  * The result of a `Removal`. "gone" means that the entry no longer exists. "taken" means that it was renamed into
- * `.safefile/`, but could not be deleted there.
+ * `.safefile/`, but has changed, or could not be deleted there.
  */
 export type Removed = "gone" | "taken";
 

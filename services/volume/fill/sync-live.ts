@@ -28,6 +28,10 @@ export function statIn(directory: number, name: string): Stat | undefined {
   return statAt(view, 0);
 }
 
+const isAsItWas = (stat: Stat, was: Exclude<Removal["was"], "directory">): boolean =>
+  stat.type !== "directory" &&
+  (stat.inode === was.inode || (stat.sizeBytes === was.sizeBytes && stat.mtimeNs === was.mtimeNs));
+
 /**
  * Access to users' files during one job. The last parent directory stays open. A job's paths are sorted, so each
  * directory is opened and checked about once.
@@ -103,13 +107,14 @@ export class SyncLiveTree implements Disposable {
     const name = baseNameOf(path);
     const stat = statIn(fd, name);
     if (!stat) return "gone";
-    const isAsItWas =
-      was === "directory"
-        ? stat.type === "directory" && this.isEmpty(path)
-        : stat.type !== "directory" &&
-          (stat.inode === was.inode || (stat.sizeBytes === was.sizeBytes && stat.mtimeNs === was.mtimeNs));
-    if (!isAsItWas) return undefined;
+    if (was === "directory" ? stat.type !== "directory" || !this.isEmpty(path) : !isAsItWas(stat, was))
+      return undefined;
     call("renameat", fd, name, this.control, through);
+    // Another program may have written the file since the stat. The caller then keeps it (I4).
+    if (was !== "directory") {
+      const isFound = statxSync(this.control, through, statx) === "found" && isComplete(view, 0);
+      if (!isFound || !isAsItWas(statAt(view, 0), was)) return "taken";
+    }
     return tryCall("unlinkat", this.control, through, was === "directory" ? AT_REMOVEDIR : 0) < 0 ? "taken" : "gone";
   }
 

@@ -31,9 +31,15 @@ export class Caches {
   private readonly followDirectories: boolean;
   /** Whether a freshly opened file may report a stale cached size, as on GlusterFS. */
   readonly holdsSizes: boolean;
+  /** Whether a refused kernel lease shows a writer. NFS and SMB refuse each lease that their server has not granted. */
+  readonly hasLocalLeases: boolean;
 
-  constructor(type: number, isCephFs: boolean) {
+  constructor(
+    type: number,
+    readonly isCephFs: boolean,
+  ) {
     this.holdsSizes = type === FUSE && !isCephFs;
+    this.hasLocalLeases = type === FUSE;
     this.followDirectories = type !== FUSE && type !== CEPH;
   }
 

@@ -114,7 +114,7 @@ export class ReserveCalls {
         const sizeBytes = buffers.reduce((sum, { length }) => sum + length, 0);
         return write(position, sizeBytes, () => handle.writeAll(buffers, position));
       },
-      append: (bytes) => this.withSpace(name, () => handle.append(bytes), undefined, bytes.length),
+      append: (bytes, untilMs) => this.withSpace(name, () => handle.append(bytes, untilMs), undefined, bytes.length),
       writeFrom: (what) => this.withSpace(name, () => handle.writeFrom(what), undefined, what.to - what.from),
       sync: async () => {
         mayMove = false;

@@ -37,7 +37,7 @@ const FILTERED = [
   [`journal/${ID}`, "\\d{8,10}\\.log"],
   [`staging/${ID}(/\\d+)?`, `${ID}\\..+|\\d+|checkpoint\\.\\d+|journal`],
   ["committed|trees|imports", OPERATION],
-  [`committed/${OPERATION}`, `[wmdh]\\d+|c${ID}`],
+  [`committed/${OPERATION}`, `[wmdhat]\\d+|c${ID}`],
   [`committed/${OPERATION}/d\\d+`, "x"],
   [`trees/${OPERATION}/(clear|put|gone)`, "\\d+"],
   ["fenced|uploads", `(${ID}|r-${HASH})\\..+`],

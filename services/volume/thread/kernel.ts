@@ -19,6 +19,7 @@ import { setTimeSync } from "../times.js";
 import type { Direction } from "../volume.js";
 import { tryXattrsOfSync } from "../xattrs.js";
 import { mappedWriteSync } from "./mapped-write.js";
+import { isOpenForWritingSync } from "./open-writers.js";
 import { listSync, surveySync } from "./survey.js";
 import {
   fillSync,
@@ -32,7 +33,7 @@ import {
   withPlainSync,
 } from "./sync-calls.js";
 
-export type CallName = keyof FileCalls;
+export type CallName = keyof FileCalls | "isOpenForWriting";
 
 // Turn off stack traces on this thread. No caller sees them, and capturing one costs several times as much as the
 // failed system call.
@@ -120,6 +121,10 @@ const KERNEL: Implementations = {
   mkdir: (path: string, mode: number) => void fs.mkdirSync(onDisk(path), mode),
   rmdir: (path: string) => fs.rmdirSync(onDisk(path)),
   readdir: spelledNamesSync,
+  // The steps of these two must follow each other at once, so they run on this thread for a network volume, too.
+  isOpenForWriting: isOpenForWritingSync,
+  writeBefore: (fd: number, bytes: Uint8Array, untilNs: bigint) =>
+    process.hrtime.bigint() < untilNs ? fs.writeSync(fd, bytes, 0, bytes.length, 0) : "fenced",
 };
 
 function examine(at: string, sizeBytes: number): ExaminedEntry | undefined {

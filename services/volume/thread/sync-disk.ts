@@ -1,11 +1,12 @@
 import fs from "node:fs";
 import type { DirectoryRights } from "../../model/attributes/acl.js";
 import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
-import type { Disk, DiskAttributes, DiskFile, DiskLive } from "../disk.js";
+import type { Disk, DiskAttributes, DiskFile, DiskHeld, DiskLive } from "../disk.js";
 import { isChangeableSync } from "../dry-run.js";
-import { CREATE, openBeneathSync, writeBackSync } from "../native.js";
+import { CREATE, OPEN_HELD, openBeneathSync, writeBackSync } from "../native.js";
 import { onDisk, spelledNamesSync } from "../on-disk.js";
 import type { Direction, Inspected, Name, Stat } from "../volume.js";
+import { isOpenForWritingSync } from "./open-writers.js";
 import {
   durably,
   fillSync,
@@ -53,6 +54,18 @@ export class SyncLive implements DiskLive {
   }
 }
 
+export class SyncHeld implements DiskHeld {
+  constructor(readonly fd: number) {}
+
+  stat(): Stat {
+    return statOfSync(this.fd);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    releaseSync(this.fd);
+  }
+}
+
 /** The cached parent directory of the most recent path: its descriptor, and the results of checks on it. */
 interface Parent {
   readonly path: string;
@@ -68,7 +81,7 @@ interface Parent {
  * Synchronous access to a local volume, for one job (a batch of work) on the volume's worker thread. The last parent
  * directory stays open. A job's paths are sorted, so each directory is opened and checked about once.
  */
-export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
+export class SyncDisk implements Disk<SyncFile, SyncLive, SyncHeld>, Disposable {
   readonly kind = "local";
   private parent: Parent | undefined;
 
@@ -165,6 +178,14 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
 
   readSmall({ at }: Name): string | undefined {
     return unlessCode(["ENOENT"], () => fs.readFileSync(at, "utf8"));
+  }
+
+  hold({ at }: Name): SyncHeld | undefined {
+    return unlessCode(["ENOENT"], () => new SyncHeld(fs.openSync(onDisk(at), OPEN_HELD)));
+  }
+
+  isOpenForWriting({ at }: Name): boolean | undefined {
+    return isOpenForWritingSync(at);
   }
 
   rename(source: Name, target: Name): void {

@@ -6,11 +6,10 @@ import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import { announceBuild } from "../../model/build.js";
 import type { FileCalls, FileFill } from "../calls.js";
-import type { OnDurabilityError } from "../handle.js";
 import { pool, readInPool } from "../pool.js";
 import { stallDetector } from "../stall-detector.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "../stat.js";
-import type { Inspected, Volume } from "../volume.js";
+import type { DurabilityError, Inspected, Volume } from "../volume.js";
 import type { CallName, KernelResult, SentCall } from "./kernel.js";
 import { Slots } from "./slots.js";
 import { splitNames, unpackSurvey } from "./survey.js";
@@ -48,6 +47,8 @@ const SEVERAL: ReadonlySet<SentCall[0]> = new Set([
   "isChangeable",
   "isBare",
   "mappedWrite",
+  "isOpenForWriting",
+  "writeBefore",
   "loadJobs",
   "job",
 ]);
@@ -161,7 +162,7 @@ class CallThread {
     const [name, ...values] = calls[0] as SentCall;
     const caller = callers[0] as Waiting;
     if (SEVERAL.has(name) || name === "read") return false;
-    (pool[name as CallName] as (...given: unknown[]) => Promise<unknown>)(...values).then(
+    (pool[name as keyof FileCalls] as (...given: unknown[]) => Promise<unknown>)(...values).then(
       caller.resolve,
       caller.reject,
     );
@@ -201,7 +202,7 @@ export const slots = new Slots();
 export interface ThreadVolume {
   readonly root: number;
   readonly control: number;
-  readonly onDurabilityError: OnDurabilityError;
+  readonly onDurabilityError: (error: DurabilityError) => void;
 }
 
 /**
@@ -216,6 +217,15 @@ export const loadJobs = (module: URL): Promise<void> => calls.call("loadJobs", f
 /** Runs a job on the worker. For the size of a batch, the job counts as `paths` calls. */
 export const sendJob = <T>(name: string, { root, control }: ThreadVolume, job: object, paths: number): Promise<T> =>
   calls.weighed(paths, ["job", name, root, control, job]);
+
+export const isOpenForWriting = (path: string): Promise<boolean | undefined> => calls.call("isOpenForWriting", path);
+
+/** Makes one write, unless `performance.now()` has passed `untilMs` right before it. */
+export function writeBefore(fd: number, bytes: Uint8Array, untilMs: number): Promise<number | "fenced"> {
+  // Each thread has its own `performance.now()`, and all share this clock. It is read first, so a freeze adds no time.
+  const untilNs = process.hrtime.bigint() + BigInt(Math.floor((untilMs - performance.now()) * 1e6));
+  return calls.call("writeBefore", fd, new Uint8Array(bytes), untilNs);
+}
 
 const on =
   (name: CallName) =>

@@ -13,7 +13,7 @@ import { eachOf } from "../../model/async/each.js";
 import type { Content } from "../../model/content.js";
 import { hasContent, typeOfContent } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { type Check, type Intent, isCreateOnly, stagesLink } from "../../model/operation-request.js";
+import { type Check, type Intent, isCreateOnly, needsDirectory } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/paths/path.js";
 import {
@@ -40,6 +40,7 @@ import { capture } from "./capture.js";
 import type { GroupFollower } from "./group.js";
 import type { ExternalDelta, ExternalDeltas } from "./in-place/external-deltas.js";
 import { lastRightsOf } from "./in-place/last-rights.js";
+import { checkWriters } from "./in-place/writers.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -91,6 +92,13 @@ const destroys = ({ path, source }: Intent, all: readonly Intent[]): boolean =>
   source
     ? source.from !== "append" && source.from !== "base"
     : !all.some((other) => other.source?.from === "path" && other.source.path === path);
+
+/**
+ * Whether inode, size and mtime are too little evidence that a file is its revision: a program can keep all three. The
+ * change would then destroy that program's write, or record the old bytes. An append in place harms no byte, and must
+ * not read its whole log.
+ */
+const needsProof = ({ inPlace }: Intent): boolean => !inPlace;
 
 type Located = Awaited<ReturnType<Volume["find"]>>;
 
@@ -202,9 +210,9 @@ export class Backup {
 
   /** Checks the condition of a path that is not changed. Its baton is held, so the condition stays true. */
   private async check(check: Check, head: Head | undefined, locked: LockedOperation): Promise<void> {
-    const found = await this.find(check.path, head);
+    const found = await this.find(check.path, head, false);
     await using live = found?.live;
-    const seen = await this.probeUntilStable(live, found?.stat, head, locked);
+    const seen = await this.probeUntilStable(live, found?.stat, head, locked, false);
     checkCondition(check, foundOf({ ...seen, head }));
   }
 
@@ -219,18 +227,19 @@ export class Backup {
     const { path } = intent;
     const probe = prepared.paths[part]?.probe;
     const isOldName = await this.dropsOldName(intent, probe);
-    const proven = probe && !isOldName && prepared.areProbesProven && this.provenBy(probe.stat, head);
+    const proven = probe && !isOldName && prepared.areProbesProven && this.provenBy(probe.stat, head, intent);
     if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked, prepared, stored);
     const found = await this.find(
       path,
       head,
+      needsProof(intent),
       probe?.live && !isOldName ? { live: probe.live, stat: probe.stat } : undefined,
     );
     const live = found?.live;
     const isOnly = locked.plan.operation.intents.length === 1;
     if (live && isOnly && live !== probe?.live) locked.held.use(live);
     try {
-      const seen = await this.probeUntilStable(live, found?.stat, head, locked);
+      const seen = await this.probeUntilStable(live, found?.stat, head, locked, needsProof(intent));
       const base = await this.baseAt(intent, part, live, seen, head, locked, prepared, stored);
       return isOnly ? base : { ...base, live: undefined };
     } finally {
@@ -256,25 +265,32 @@ export class Backup {
    * Decides from the stat alone whether the live file matches the head. Valid only if no competing operation changed
    * the path before the stat (`areProbesProven`). Undefined if a full comparison is needed.
    */
-  private provenBy(found: Stat | undefined, head: Head | undefined): Found | undefined {
+  private provenBy(found: Stat | undefined, head: Head | undefined, intent: Intent): Found | undefined {
     if (!found) return { stat: found, isHead: !head || leavesNothing(head.change) };
-    return head && found.type === "file" && this.heads.hasSeen(head, found) ? { stat: found, isHead: true } : undefined;
+    return head && found.type === "file" && this.heads.hasSeen(head, found, needsProof(intent))
+      ? { stat: found, isHead: true }
+      : undefined;
   }
 
   /**
    * What is at `path`; undefined if its directory is missing. On a network volume, a result that differs from the head
    * may be stale, so the lookup is repeated past the client cache.
    */
-  private async find(path: FilePath, head: Head | undefined, known?: Located): Promise<Located | undefined> {
+  private async find(
+    path: FilePath,
+    head: Head | undefined,
+    isStrict: boolean,
+    known?: Located,
+  ): Promise<Located | undefined> {
     const found = known ?? (await unless(["ENOENT"], this.volume.find(path)));
-    if (this.volume.kind === "local" || (await this.isHead(found?.live, found?.stat, head))) return found;
+    if (this.volume.kind === "local" || (await this.isHead(found?.live, found?.stat, head, isStrict))) return found;
     await found?.live[Symbol.asyncDispose]();
     await this.volume.refresh(path);
     return await unless(["ENOENT"], this.volume.find(path));
   }
 
-  private isHead(live: LiveName | undefined, found: Stat | undefined, head: Head | undefined): Promise<boolean> {
-    if (live) return this.heads.isLive(head, live, found);
+  private isHead(live: LiveName | undefined, found: Stat | undefined, head: Head | undefined, isStrict: boolean) {
+    if (live) return this.heads.isLive(head, live, found, isStrict);
     return Promise.resolve(head === undefined || leavesNothing(head.change));
   }
 
@@ -293,11 +309,13 @@ export class Backup {
     // Check the preconditions before saving an external change, so that a refused request leaves nothing in the store.
     checkPreconditions(intent, foundOf({ ...seen, head }));
     if (seen.stat) checkType(intent, seen.stat);
+    if (intent.source?.from === "append" && !intent.inPlace && seen.stat)
+      await checkWriters(this.volume, locked.plan.operation, intent, { ...seen, head, stat: seen.stat });
     // For a single file, the rename to the live path is the commit, so a refusal is a clean failure. All other
     // operations commit first and change the live paths afterwards, when it is too late to fail. For those, check the
     // permissions now by a dry run.
     const commitsFirst =
-      !intent.source || intent.inPlace || stagesLink(intent) || locked.plan.operation.intents.length > 1;
+      !intent.source || intent.inPlace || needsDirectory(intent) || locked.plan.operation.intents.length > 1;
     if (commitsFirst && !intent.keepsDirectory && !prepared.paths[part]?.probe?.isChangeable)
       await this.volume.dryRun(path, directionOf(intent), dryRunOptionsOf(intent, locked.plan.operation));
     let external: ExternalChange | undefined;
@@ -335,13 +353,14 @@ export class Backup {
     }
     if (!isStored && !delta && content && !(await this.store.holds(content)))
       throw new BackupStorageError({ path }, new Error("the base revision is not in the store"));
-    const isRotated = intent.isLog && intent.mode === undefined && head && !content;
+    const isRotated = intent.obstacle && intent.mode === undefined && head && !content;
     const lastRights = isRotated ? await lastRightsOf(this.heads, head) : undefined;
     locked.assertHeld();
     const { mtimeNs = 0n, ctimeNs = 0n, inode = 0n } = seen.stat ?? {};
     const hasWholeSeconds = ctimeNs % 1_000_000_000n === 0n;
     const hash = delta?.hash;
-    return { intent, live, head, external, content, revision, mtimeNs, inode, hasWholeSeconds, hash, lastRights };
+    const stat = content && seen.stat;
+    return { intent, live, head, external, content, revision, stat, mtimeNs, inode, hasWholeSeconds, hash, lastRights };
   }
 
   private async isStored(
@@ -393,10 +412,11 @@ export class Backup {
     first: Stat | undefined,
     head: Head | undefined,
     locked: LockedOperation,
+    isStrict: boolean,
   ): Promise<Found> {
     const untilMs = performance.now() + (this.volume.kind === "network" ? this.limits.baseSettleMs : 0);
     for (let found = first; ; found = live && (await this.volume.stat(live))) {
-      const isHead = await this.isHead(live, found, head);
+      const isHead = await this.isHead(live, found, head, isStrict);
       if (isHead) return { stat: found, isHead };
       if (!(await locked.attempt.stillStaged())) throw locked.attempt.fencedError();
       if (performance.now() >= untilMs || !head || !(await this.heads.isFromBefore(head, found)))

@@ -4,7 +4,7 @@ import type { Content } from "../../model/content.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { ExternalChange, OperationRecord } from "../../model/record.js";
 import type { Head } from "../../storage/protocol/heads.js";
-import type { LiveName } from "../../volume/volume.js";
+import type { LiveName, Stat } from "../../volume/volume.js";
 
 /**
  * The state of one path just before an operation changes it, read while the operation owns the path. The history's
@@ -27,6 +27,8 @@ export interface PathBase {
    * The revision number of this state. If there is no file, the number of the deletion; 0 for a path without history.
    */
   readonly revision: number;
+  /** The live file or link as it was before it was compared or stored; undefined when there is none. */
+  readonly stat?: Stat | undefined;
   /** Modification time of the live file; 0 when there is none. */
   readonly mtimeNs: bigint;
   /** Its inode; 0 when there is none. */

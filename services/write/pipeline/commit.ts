@@ -1,5 +1,10 @@
 import assert from "node:assert/strict";
-import { AlreadyExistsError, LimitExceededError, PathNotPlainError } from "../../errors/index.js";
+import {
+  AlreadyExistsError,
+  ChangedMeanwhileError,
+  LimitExceededError,
+  PathNotPlainError,
+} from "../../errors/index.js";
 import type { Announcer } from "../../index/feed/announcer.js";
 import { widensMode } from "../../model/attributes/file-metadata.js";
 import { withMoveEnds } from "../../model/move.js";
@@ -13,8 +18,8 @@ import { deniedAt } from "../../volume/denied.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import { codeOf, type Stat } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
+import { beginsAgain, expectedOf, RestlessError } from "./disturbances.js";
 import { recordsOf } from "./group-records.js";
-import { HiddenFileError } from "./hidden-file.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { replacedFile } from "./resolved-source.js";
@@ -34,10 +39,6 @@ export class Commit {
     private readonly heads: Heads,
     private readonly announcer: Announcer,
     private readonly clock: Pick<Clock, "nowMs" | "meet"> = { nowMs: async () => Date.now(), meet: () => undefined },
-    /**
-     * The kind of volume. A network volume's cache may hide an existing file, so a new file is published there by
-     * link(2), which cannot overwrite it.
-     */
     private readonly kind: VolumeKind = "local",
   ) {}
 
@@ -57,6 +58,7 @@ export class Commit {
     // lock. If that lock were broken, the BreakLock call would find the baton held, and report this operation as still
     // in progress.
     const keepsBaton = operation.underLock === undefined && this.keepsBaton(locked, base, record);
+    attempt.expect(expectedOf(base, verified, this.kind === "local"), verified.files[0]?.live);
     this.journaling += 1;
     try {
       announcement.journaled(await attempt.journal(record, followers));
@@ -111,15 +113,19 @@ export class Commit {
   private async commit(locked: LockedOperation, base: Base, verified: Verified, keepsBaton: boolean): Promise<void> {
     const [first] = base.paths as [PathBase, ...PathBase[]];
     const { path } = first.intent;
-    // Another program may create a log at the same moment, as logrotate does.
-    const isNew = (this.kind === "network" || first.intent.replacesOnly === 0n) && !first.content;
+    // Another program may create the file at the same moment, and a network volume's cache may hide one.
+    const isNew = !first.content;
     try {
       const overridesMode = !isGuarded(first.intent, locked.plan.operation);
       await locked.attempt.commit(verified.files[0]?.live, { isNew, keepsBaton, overridesMode });
     } catch (error) {
-      if (codeOf(error) === "EEXIST" && isNew && !isCreateOnly(first.intent))
-        throw new HiddenFileError({ path, operationId: locked.attempt.operation });
-      if (codeOf(error) === "EEXIST") throw new AlreadyExistsError({ path });
+      if (codeOf(error) === "EEXIST" && isCreateOnly(first.intent)) throw new AlreadyExistsError({ path });
+      if (error instanceof ChangedMeanwhileError || (codeOf(error) === "EEXIST" && isNew)) {
+        if (beginsAgain(locked.plan.operation.intents)) await locked.attempt.unstageUploads();
+        const changed = error instanceof ChangedMeanwhileError ? error : new ChangedMeanwhileError({ path });
+        const found = base.paths.find(({ intent }) => intent.path === changed.metadata.path);
+        throw found?.external && found.content?.isUnsteady ? new RestlessError({ path: found.intent.path }) : changed;
+      }
       // A directory has appeared at the path since it was checked, perhaps as the parent of another operation's file.
       if (codeOf(error) === "EISDIR") throw new PathNotPlainError({ path, what: "directory" });
       throw deniedAt(path, error);

@@ -20,9 +20,9 @@ import { readLive, writeChunks } from "./filling.js";
 import { type Group, intentOf } from "./group.js";
 import type { Appending } from "./in-place/appending.js";
 import { OtherWayError } from "./in-place/other-way.js";
+import { KeptInodes } from "./kept-inodes.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
-import { Moving } from "./moving.js";
 import type { Prefilled } from "./prefilled.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
 import { type FillSource, type ResolvedSource, replacedFile, resolveSource } from "./resolved-source.js";
@@ -62,7 +62,7 @@ interface Written {
 export class Execute {
   private readonly rights: FilePermissions;
   private readonly deltaPlanner: DeltaPlanner;
-  private readonly moving: Moving;
+  private readonly keptInodes: KeptInodes;
 
   constructor(
     private readonly volume: Volume,
@@ -77,7 +77,7 @@ export class Execute {
   ) {
     this.rights = new FilePermissions(volume);
     this.deltaPlanner = new DeltaPlanner(store, limits);
-    this.moving = new Moving(volume, store, this.deltaPlanner, limits);
+    this.keptInodes = new KeptInodes(volume, store, this.deltaPlanner, limits);
   }
 
   async run(locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
@@ -95,8 +95,11 @@ export class Execute {
       if (kind === "REMOVE_DIRECTORY") directories[part] = await this.removed(path.intent);
       const own = prepared.paths[part] as PreparedPath;
       const fill = () => this.fill(locked, own, path, paths, part, source as Source, timeMs);
-      const moves = kind === "MOVE" && source?.from === "path";
-      files[part] = source && (await (moves ? this.moving.stage(locked, paths, part, source, fill) : fill()));
+      if (kind === "MOVE" && source?.from === "path")
+        files[part] = await this.keptInodes.stageMove(locked, paths, part, source, fill);
+      else if (source?.from === "base")
+        files[part] = await this.keptInodes.stageAttributes(locked, paths, part, (own.file as Prefilled).handle, fill);
+      else files[part] = source && (await fill());
       locked.assertHeld();
     });
     return { files, directories };

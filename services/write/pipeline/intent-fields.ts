@@ -37,10 +37,11 @@ export const INTENT_FIELDS = {
   isLink: { group: "unset", digest: "derived" },
   hardLink: { group: "unset", digest: "derived" },
   replacesLink: { group: "equal", digest: "derived" },
-  isLog: { group: "equal", digest: "derived" },
+  obstacle: { group: "equal", digest: "derived" },
   inPlace: { group: "equal", digest: "neutral" },
   replacesOnly: { group: "unset", digest: "derived" },
   damagedRevision: { group: "unset", digest: "derived" },
+  disturbances: { group: "unset", digest: "derived" },
   createOnly: { group: "unset", digest: "hashed" },
   precondition: { group: "own", digest: "hashed" },
 } as const satisfies Record<keyof Intent, FieldRules>;

@@ -12,10 +12,10 @@ export interface StagedFile {
    * paths opens the directories when it renames the files into place.
    */
   readonly live: LiveName | undefined;
-  /** The open staged file. Undefined for a symbolic link, and for a move that is staged as a hard link. */
+  /** The open staged file. Undefined for a symbolic link, and for a change that is staged as a hard link. */
   readonly handle: Handle | undefined;
   /**
-   * For a move that is staged as a hard link: the same bytes as `content`, in a form that can be read already.
+   * For a change that is staged as a hard link: the same bytes as `content`, in a form that can be read already.
    * `content` itself may be a delta that is readable only once its record is journaled.
    */
   readonly readable?: Content;
@@ -33,7 +33,7 @@ export interface StagedFile {
   readonly prefixes?: readonly Uint8Array[] | undefined;
   /** Set for an append in place, which stages no file. `inode` is then that of the live file. */
   readonly inPlace?: InPlace;
-  /** With `inPlace`: stats the live file. Undefined after a failure. */
+  /** For a change in place: stats the live file. Undefined after a failure. */
   readonly statLive?: () => Promise<Stat | undefined>;
   /** The file could not be given the intended owner or group. */
   readonly isUnowned: boolean;

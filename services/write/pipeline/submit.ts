@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
-import { IndexUnavailableError } from "../../errors/index.js";
+import { ChangedMeanwhileError, IndexUnavailableError } from "../../errors/index.js";
 import type { LargeChange } from "../../model/large-change.js";
 import type { OperationId } from "../../model/operation.js";
-import type { Check, Intent, Operation } from "../../model/operation-request.js";
+import { type Check, DISTURBANCES_MAX, type Intent, type Operation } from "../../model/operation-request.js";
 import { isRefusedByMove } from "../../redis/moves.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
-import { HiddenFileError } from "./hidden-file.js";
+import { beginsAgain, disturbancesOf, isUpload, RestlessError } from "./disturbances.js";
 import { OtherWayError } from "./in-place/other-way.js";
 import type { Finished, Pipeline } from "./pipeline.js";
 import { notPublished } from "./published.js";
@@ -35,10 +35,7 @@ export interface Submission
 /** Runs a change through the pipeline. `onBegin` receives the operation, with its ids, before anything is changed. */
 export type Submit = (wanted: Submission, onBegin?: (operation: Operation) => void) => Promise<Finished>;
 
-/**
- * The maximum attempts of a change that fails on a stale network cache, or because the index is moving to another Redis
- * server.
- */
+/** The maximum attempts of a change that fails because the index is moving to another Redis server. */
 const ATTEMPTS_MAX = 3;
 
 /**
@@ -47,8 +44,8 @@ const ATTEMPTS_MAX = 3;
  */
 export const submitTo =
   (pipeline: Pipeline, incarnation: Incarnation, resolver: Resolver): Submit =>
-  async (wanted, onBegin) => {
-    for (let attempt = 1, isAlone = false; ; ) {
+  async (first, onBegin) => {
+    for (let wanted = first, attempt = 1, isAlone = false; ; ) {
       const operation = toOperation(wanted, incarnation.nextOperation(), isAlone);
       onBegin?.(operation);
       try {
@@ -63,9 +60,13 @@ export const submitTo =
           isAlone = true;
           continue;
         }
-        // An upload cannot be retried here: the failed operation has consumed its file.
-        const isOver = attempt++ === ATTEMPTS_MAX || wanted.intents.some(({ source }) => source?.from === "upload");
-        if (isOver || !(error instanceof HiddenFileError || hasMetMove(error))) throw error;
+        if (error instanceof ChangedMeanwhileError && beginsAgain(wanted.intents)) {
+          const disturbances = error instanceof RestlessError ? DISTURBANCES_MAX : disturbancesOf(wanted.intents) + 1;
+          wanted = { ...wanted, intents: wanted.intents.map((intent) => ({ ...intent, disturbances })) };
+          continue;
+        }
+        // The failed operation has consumed the file of its upload.
+        if (attempt++ === ATTEMPTS_MAX || wanted.intents.some(isUpload) || !hasMetMove(error)) throw error;
       }
     }
   };

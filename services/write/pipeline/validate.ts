@@ -84,7 +84,7 @@ export function dryRunOptionsOf(intent: Intent, operation: Operation): DryRunOpt
   const isRevision = source?.from === "revision";
   const comesBack = operation.intents.length === 1 && (operation.isRestore || isRevision);
   const restoredEntry = comesBack ? { sizeBytes: isRevision ? source.sizeBytes : 0 } : undefined;
-  return { isGuarded: isGuarded(intent, operation), restoredEntry };
+  return { isGuarded: isGuarded(intent, operation), restoredEntry, keepsEntry: intent.inPlace };
 }
 
 /**

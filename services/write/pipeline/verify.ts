@@ -47,7 +47,7 @@ export class Verify {
   private async check({ handle, content, inspected, readBack }: StagedFile, signal: AbortSignal): Promise<void> {
     if (content.link) return assert(sameTarget(readBack, content.link), "the staged link reads back another target");
     const read = inspected ?? (await cancellable(signal, () => handle?.inspect(content.sizeBytes)));
-    // A move that is staged as a hard link has written no bytes, so there is nothing to verify.
+    // A change that is staged as a hard link has written no bytes, so there is nothing to verify.
     if (!read) return;
     const { stat, sha256 } = read;
     assert.equal(stat.sizeBytes, content.sizeBytes, "the staged file has another size than what was received");

@@ -2,7 +2,7 @@ export interface AppendScenario {
   readonly writers: readonly ("in place" | "replaces" | "rolls back")[];
   /** What another program does to the file, in this order, and each at any moment. */
   readonly program?: readonly ("appends" | "truncates" | "rotates")[];
-  /** Writes cannot be fenced. */
+  /** Writes cannot be fenced, so publishers take turns. */
   readonly isNetwork?: true;
 }
 
@@ -19,6 +19,7 @@ export const APPEND_SCENARIOS = {
   "appends beside a rotation": { writers: TWO, program: ["rotates", "appends"] },
   "three appends on a network volume": { writers: [...TWO, "in place"], isNetwork: true },
   "an append and rollbacks on a network volume": { writers: ROLLBACKS, isNetwork: true },
+  "appends beside a program on a network volume": { writers: TWO, program: ["appends"], isNetwork: true },
   "appends beside a rotation on a network volume": { writers: TWO, program: ["rotates"], isNetwork: true },
 } as const satisfies Record<string, AppendScenario>;
 
@@ -29,10 +30,10 @@ export const APPEND_PLANTS = {
   "no search for the bytes": "two appends in place",
   "no finish before the takeover": "two appends in place",
   "no flush of the live file": "two appends in place",
-  "write at the offset": "appends beside a program that appends",
+  "write at the offset": "appends beside a program on a network volume",
   "no report of a repeat": "appends beside a truncation",
-  "write at the end": "three appends on a network volume",
-  "no look at the marker": "an append and rollbacks on a network volume",
+  "no wait for the permit": "three appends on a network volume",
+  "no look at the turn": "three appends on a network volume",
 } as const satisfies Record<string, keyof typeof APPEND_SCENARIOS>;
 
 export type AppendPlant = keyof typeof APPEND_PLANTS;

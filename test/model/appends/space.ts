@@ -20,9 +20,12 @@ type PublishCall = "payload" | "fence" | "open" | "search" | "ask" | "write" | "
 /** One attempt to publish the append of the writer `of`. */
 interface Publishing {
   readonly of: number;
-  /** The owner's first attempt. Without a fence, that counts only while no other replica may take over. */
+  /** The owner's first attempt. */
   isFirst?: boolean;
+  /** Its payload is whole. On a network volume: its permit to write has not run out. */
   hasPayload?: boolean;
+  /** On a network volume: its turn is the highest. */
+  hasTurn?: boolean;
   open?: number;
   /** How many letters are in the file, and whether the others go to the record's offset instead of the end. */
   done?: number;
@@ -136,8 +139,7 @@ export class AppendSpace implements Space<Node> {
         if (owner?.name === "staged") owner.name = "fenced";
         if (owner?.name !== "committed" || this.plant === "no finish before the takeover") return "take";
         own.publishing = { of: state.baton.owner! };
-        if (this.scenario.isNetwork && owner.publishing) owner.publishing.isFirst = false;
-        return this.scenario.isNetwork ? "open" : "payload";
+        return "payload";
       }
       case "take": {
         const hasMoved = state.baton.epoch !== own.seenEpoch;
@@ -160,7 +162,7 @@ export class AppendSpace implements Space<Node> {
         state.head = own.record!;
         if (state.head.inode >= 0) {
           own.name = "committed";
-          own.publishing = { of: actor, isFirst: true, hasPayload: !this.scenario.isNetwork };
+          own.publishing = { of: actor, isFirst: true, hasPayload: !this.scenario.isNetwork, hasTurn: true };
           return "open";
         }
         own.name = "gone";
@@ -184,17 +186,24 @@ export class AppendSpace implements Space<Node> {
       own.publishing = undefined;
       return attempt.of === actor ? "release" : "take";
     };
+    const again = (): Call => {
+      own.publishing = { of: attempt.of };
+      return "payload";
+    };
     const fenceOthers = (): void => {
-      if (this.plant === "no fence of other payloads") return;
+      if (this.plant === "no fence of other payloads" || this.plant === "no wait for the permit") return;
       for (const { publishing } of state.writers)
         if (publishing !== attempt && publishing?.of === attempt.of) publishing.hasPayload &&= false;
     };
     switch (own.next as PublishCall) {
       case "payload":
-        attempt.hasPayload = true;
+        for (const { publishing } of isNetwork ? state.writers : [])
+          if (publishing?.of === attempt.of) publishing.hasTurn = publishing === attempt;
+        attempt.hasPayload = !isNetwork;
         return owner.name === "committed" ? "fence" : end();
+      // On a network volume this is the wait after which the permits of earlier turns have run out.
       case "fence":
-        fenceOthers();
+        if (!isNetwork || attempt.hasTurn) fenceOthers();
         return "open";
       case "open":
         attempt.open = state.live;
@@ -203,13 +212,12 @@ export class AppendSpace implements Space<Node> {
         this.search(state, attempt);
         return "ask";
       case "ask":
-        if (owner.name !== "committed" && this.plant !== "no look at the marker") return end();
+        if (owner.name !== "committed") return end();
+        if (isNetwork && !attempt.hasTurn && this.plant !== "no look at the turn") return again();
+        attempt.hasPayload ||= isNetwork === true;
         return attempt.done === 2 ? "sync" : "write";
       case "write": {
-        if (!isNetwork && !attempt.hasPayload) {
-          own.publishing = { of: attempt.of };
-          return "payload";
-        }
+        if (!attempt.hasPayload) return again();
         const done = attempt.done!;
         // A file server appends what one request holds.
         const letters = lineOf(attempt.of).slice(done, isNetwork && !attempt.isAtOffset ? 2 : done + 1);
@@ -223,7 +231,7 @@ export class AppendSpace implements Space<Node> {
         if (this.plant !== "no flush of the live file") file.flushed = file.text;
         return "unmark";
       case "unmark":
-        fenceOthers();
+        if (!isNetwork) fenceOthers();
         owner.name = "gone";
         return end();
     }
@@ -231,16 +239,15 @@ export class AppendSpace implements Space<Node> {
 
   /** Finds out what earlier attempts have written, and where the rest goes. */
   private search(state: State, attempt: Publishing): void {
-    const { plant, scenario } = this;
+    const { plant } = this;
     const owner = state.writers[attempt.of]!;
     const { inode, base, text } = owner.record!;
     const line = lineOf(attempt.of);
     const found = state.files[attempt.open!]!.text;
     const isRecorded = attempt.open === inode && found.startsWith(base) && text.startsWith(found);
-    attempt.isAtOffset =
-      isRecorded && (scenario.isNetwork ? plant !== "write at the end" : plant === "write at the offset");
+    attempt.isAtOffset = isRecorded && plant === "write at the offset";
     attempt.done = 0;
-    if ((attempt.isFirst && !scenario.isNetwork) || plant === "no search for the bytes") return;
+    if (attempt.isFirst || plant === "no search for the bytes") return;
     if (attempt.open !== inode && state.rotated === inode && state.files[inode]!.text.includes(line))
       [attempt.open, attempt.done] = [inode, 2];
     else if (found.startsWith(base) ? found.includes(line) : found === line) attempt.done = 2;

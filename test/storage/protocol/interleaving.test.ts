@@ -5,13 +5,14 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { test } from "node:test";
 import { ulid } from "ulid";
-import { LockFencedError, OutcomeUnknownError } from "../../../services/errors/index.js";
+import { ChangedMeanwhileError, LockFencedError, OutcomeUnknownError } from "../../../services/errors/index.js";
 import { type IncarnationId, NO_OPERATION, type OperationId, operationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../../services/model/record.js";
 import type { Journals } from "../../../services/storage/journal/journals.js";
 import { Attempt } from "../../../services/storage/protocol/attempt.js";
 import { Batons } from "../../../services/storage/protocol/batons.js";
+import type { Expected } from "../../../services/storage/protocol/expected.js";
 import { fastPathCounts } from "../../../services/storage/protocol/fast-path/counts.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { stagingOf } from "../../../services/storage/protocol/names.js";
@@ -162,8 +163,11 @@ async function write(
       labels: {},
       traceId: "",
     };
-    await attempt.journal(record);
     await using live = await volume.locate(target);
+    const expected: Expected[] = [];
+    for (const each of targets) expected.push({ path: each, stat: await volume.peek(each) });
+    attempt.expect(expected, live);
+    await attempt.journal(record);
     await attempt.commit(live);
     shared.told.set(operation, "COMMITTED");
     await attempt.finish();
@@ -171,6 +175,8 @@ async function write(
     const expected =
       error instanceof Refused ||
       error instanceof LockFencedError ||
+      // No other program runs, so only a rival that has fenced this operation can have changed a file.
+      (error instanceof ChangedMeanwhileError && !(await attempt.stillStaged())) ||
       error instanceof OutcomeUnknownError ||
       codeOf(error) === "EEXIST";
     if (!expected) throw error;

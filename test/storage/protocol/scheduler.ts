@@ -48,7 +48,9 @@ export class Scheduler {
         return async (...call: unknown[]) => {
           if (key !== Symbol.asyncDispose) await this.turn(actor);
           const result: unknown = await Reflect.apply(value, object, call);
-          return ["create", "openRead", "openFollowed", "openWrite"].includes(String(key)) ? wrap(result) : result;
+          return ["create", "hold", "openRead", "openFollowed", "openWrite"].includes(String(key))
+            ? wrap(result)
+            : result;
         };
       },
     });

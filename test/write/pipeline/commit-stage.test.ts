@@ -80,7 +80,7 @@ function start(path: PathBase, ...looked: [Looked?, NewDirectory?]) {
     },
   });
   const lease = {
-    plan: { operation: {} },
+    plan: { operation: { intents: [path.intent] } },
     announcement: undefined as LockedOperation["announcement"],
     assertHeld: () => step("held"),
     committed: () => step("committed"),
@@ -252,7 +252,7 @@ test("a record that is too large is refused as a limit of the request", async ()
 });
 
 for (const [code, reason, metadata] of [
-  ["EEXIST", "ALREADY_EXISTS", { path: "f" }],
+  ["EEXIST", "PRECONDITION_FAILED", { path: "f" }],
   ["EISDIR", "PATH_INVALID", { path: "f", what: "directory" }],
 ] as const) {
   test(`a path in the way at the commit point is refused: ${code}`, async () => {

@@ -11,9 +11,10 @@ import type { OperationId } from "../../../model/operation.js";
 import type { FilePath } from "../../../model/paths/path.js";
 import type { DiskAttributes } from "../../../volume/disk.js";
 import { SLOT_BYTES } from "../../../volume/thread/slots.js";
-import type { Handle, Inspected, LiveName, Stat } from "../../../volume/volume.js";
+import type { Handle, HeldFile, Inspected, LiveName, Stat } from "../../../volume/volume.js";
 import type { Baton, BatonLocation } from "../baton.js";
 import type { ColdGuess } from "../cold-paths.js";
+import type { Expected } from "../expected.js";
 
 /**
  * The most paths per operation, and the most bytes per content, that the fast path accepts. A job runs on the volume's
@@ -102,14 +103,15 @@ export type CommitTarget<Live> =
     };
 
 /** All that an operation does to the volume once its record is durable. */
-export interface PublishJob<File = Handle, Live = LiveName> {
+export interface PublishJob<File = Handle, Live = LiveName, Found = Stat> {
   readonly staged: string;
   readonly files: readonly File[];
   readonly target: CommitTarget<Live>;
+  readonly expected: readonly Expected<Found>[];
   readonly batons: readonly (readonly [taken: string, finished: string])[];
 }
 
-export interface Published {
+export interface Published<Held = HeldFile> {
   /**
    * How far the job got. "published": every live path is changed, and the temporary names are removed. "finished": the
    * batons are released, too.
@@ -117,6 +119,10 @@ export interface Published {
   reached: "staged" | "committed" | "published" | "finished";
   /** The stats of the job's `files` right after publication. The list is shorter if the job stopped early. */
   readonly stats: Stat[];
+  /** The replaced files that another program may have written at the last moment. The caller disposes of them. */
+  readonly written: (readonly [path: FilePath, held: Held])[];
+  /** The path that has failed the last check, so that the operation has not committed. */
+  changed?: FilePath | undefined;
   /** What ended the publication before it was finished. */
   error?: unknown;
 }

@@ -1,6 +1,6 @@
 /** The part of the fast path that runs on the volume's I/O thread. `thread-fast-path.ts` sends it the jobs. */
 import { workerData } from "node:worker_threads";
-import { packInspected, packStat } from "../../../volume/stat.js";
+import { type PackedStat, packInspected, packStat, unpackStat } from "../../../volume/stat.js";
 import { releaseSync } from "../../../volume/thread/sync-calls.js";
 import { SyncDisk, SyncFile, SyncLive } from "../../../volume/thread/sync-disk.js";
 import { DurabilityError } from "../../../volume/volume.js";
@@ -45,12 +45,13 @@ export const JOBS = {
     ];
   },
 
-  async publish(root: number, control: number, sent: PublishJob<number, SentLive>): Promise<SentPublished> {
+  async publish(root: number, control: number, sent: PublishJob<number, SentLive, PackedStat>): Promise<SentPublished> {
     const files = sent.files.map((fd) => new SyncFile(fd));
     const target =
       sent.target.by === "directory" ? sent.target : { by: sent.target.by, live: new SyncLive(...sent.target.live) };
     using disk = new SyncDisk(root, control);
-    let { reached, stats, error } = await publish(disk, { ...sent, files, target });
+    const expected = sent.expected.map((each) => ({ ...each, stat: each.stat && unpackStat(each.stat) }));
+    let { reached, stats, written, changed, error } = await publish(disk, { ...sent, files, target, expected });
     if (reached === "finished") {
       if (target.by !== "directory") releaseSync(target.live.directory);
       for (const file of files)
@@ -60,6 +61,6 @@ export const JOBS = {
           error = failure;
         }
     }
-    return [reached, stats.map(packStat), sentError(error)];
+    return [reached, stats.map(packStat), written.map(([path, { fd }]) => [path, fd]), changed, sentError(error)];
   },
 };

@@ -1,52 +1,114 @@
-import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
+import { asHint } from "../../../model/async/hint.js";
+import type { FilePath } from "../../../model/paths/path.js";
+import type { Disk, DiskFile, DiskHeld, DiskLive } from "../../../volume/disk.js";
 import { type Name, NotPlainError } from "../../../volume/volume.js";
 import { passCommitPoint } from "../commit-point.js";
+import { type Expected, isAsExpected, isTakenAsExpected, isUnwritten, mayCommit } from "../expected.js";
 import type { CommitTarget, Published, PublishJob } from "./jobs.js";
+
+/** Ends the job. `Attempt` and `Resolver` know what to do about a file that another program has changed. */
+const CHANGED = new Error("another program has changed the file");
 
 /**
  * Commits a journaled operation, changes its live (user-visible) paths, and releases its batons (per-path ownership
  * records). Stops at the first call that fails. The volume is then in the same state as after a crash at that step, so
  * any replica can complete the operation.
  */
-export async function publish(disk: Disk, publication: PublishJob<DiskFile, DiskLive>): Promise<Published> {
-  const { files, target, batons } = publication;
-  const staged = disk.control(publication.staged);
-  const published: Published = { reached: "staged", stats: [] };
+export async function publish<Held extends DiskHeld>(
+  disk: Disk<DiskFile, DiskLive, Held>,
+  job: PublishJob<DiskFile, DiskLive>,
+): Promise<Published<Held>> {
+  const { files, target, batons, expected } = job;
+  const staged = disk.control(job.staged);
+  const published: Published<Held> = { reached: "staged", stats: [], written: [] };
+  /** The file that the next rename replaces. */
+  let held: Held | undefined;
+  const check = async (each: Expected): Promise<void> => {
+    await using located = target.by === "directory" ? await locateIfThere(disk, each.path) : undefined;
+    const live = target.by === "directory" ? located : target.live;
+    if (target.by === "rename") held = await disk.hold(target.live);
+    const now = target.by === "rename" ? await held?.stat() : live && (await disk.stat(live));
+    if (live ? await mayCommit(disk, each, live, now) : !each.stat) return;
+    published.changed = each.path;
+    throw CHANGED;
+  };
   try {
     const name = target.by === "directory" ? disk.control(target.committed) : target.live;
-    await passCommitPoint(disk, files, staged, target.by === "link" ? "link" : "rename", name);
+    await passCommitPoint(disk, files, staged, target.by === "link" ? "link" : "rename", name, async () => {
+      // A link is its own check: it fails if the path has a file.
+      for (const each of target.by === "link" ? [] : expected) if (!each.isForced) await check(each);
+    });
     published.reached = "committed";
+    const replaced = held;
+    held = undefined;
+    if (replaced) await examine(expected[0] as Expected, replaced, published);
     if (target.by === "link") await disk.unlink(staged);
-    if (target.by === "directory") await empty(disk, target);
+    if (target.by === "directory") await empty(disk, target, expected, published);
     published.reached = "published";
     for (const file of files) published.stats.push(await file.stat());
     for (const [taken, finished] of batons) await disk.rename(disk.control(taken), disk.control(finished));
     published.reached = "finished";
   } catch (error) {
     published.error = error;
+    await held?.[Symbol.asyncDispose]();
   }
   return published;
+}
+
+/**
+ * Undefined if the directory cannot be opened. For a new file, the publication then makes it. For any other, the change
+ * begins again, and learns why.
+ */
+const locateIfThere = (disk: Disk, path: FilePath): Promise<DiskLive | undefined> =>
+  asHint(Promise.resolve().then(() => disk.locate(path)));
+
+/** Lets go of a replaced file, unless it may have been written since the last check. */
+async function examine<Held extends DiskHeld>({ path, stat }: Expected, held: Held, { written }: Published<Held>) {
+  written.push([path, held]);
+  const now = await held.stat();
+  if (stat && now && !isUnwritten(stat, now)) return;
+  written.pop();
+  await held[Symbol.asyncDispose]();
 }
 
 /**
  * Moves the entries of the committed directory to their live paths, like `Resolver.publishAll` without error handling.
  * Deletions come last, so that a moved file always exists at one of its paths.
  */
-async function empty(
-  disk: Disk,
+async function empty<Held extends DiskHeld>(
+  disk: Disk<DiskFile, DiskLive, Held>,
   { committed, writes, deletes }: CommitTarget<DiskLive> & { by: "directory" },
+  all: readonly Expected[],
+  published: Published<Held>,
 ): Promise<void> {
   const inside = (name: string): Name => disk.control(`${committed}/${name}`);
+  const expectedAt = (path: FilePath): Expected => all.find((each) => each.path === path) ?? { path, stat: undefined };
   for (const [leaf, path] of writes) {
     await using live = await disk.locate(path);
-    await disk.rename(inside(leaf), live);
+    const expected = expectedAt(path);
+    const held = expected.stat && (await disk.hold(live));
+    if (!held) {
+      await disk.link(inside(leaf), live);
+      await disk.unlink(inside(leaf));
+      continue;
+    }
+    try {
+      if (!isAsExpected(expected, await held.stat())) throw CHANGED;
+      await disk.rename(inside(leaf), live);
+    } catch (error) {
+      await held[Symbol.asyncDispose]();
+      throw error;
+    }
+    await examine(expected, held, published);
   }
   for (const [leaf, gone, path] of deletes) {
     const found = await disk.find(path);
     await using live = found.live;
     if (found.stat?.type === "directory") throw new NotPlainError(path, "directory");
+    if (!isAsExpected(expectedAt(path), found.stat)) throw CHANGED;
     await disk.rename(live, inside(gone));
-    // If a directory has replaced the file since the stat, this unlink fails. `Resolver` then moves the directory back.
+    const taken = await disk.stat(inside(gone));
+    if (taken && !isTakenAsExpected(expectedAt(path), taken)) throw CHANGED;
     await disk.unlink(inside(gone));
     await disk.removeDirectory(inside(leaf));
   }

@@ -1,7 +1,8 @@
 import { baseNameOf, type FilePath } from "../../../model/paths/path.js";
 import { durabilityFailure, PosixHandle } from "../../../volume/handle.js";
+import { PosixHeldFile } from "../../../volume/held-file.js";
 import { HeldName } from "../../../volume/network/held-name.js";
-import { unpackInspected, unpackStat } from "../../../volume/stat.js";
+import { type PackedStat, packStat, unpackInspected, unpackStat } from "../../../volume/stat.js";
 import { loadJobs, sendJob, slots, type ThreadVolume, thread } from "../../../volume/thread/thread.js";
 import type { BatonLocation } from "../baton.js";
 import { fastPathCounts } from "./counts.js";
@@ -60,27 +61,32 @@ export class ThreadFastPath implements FastPath {
   }
 
   async publish(publication: PublishJob): Promise<Published> {
-    const { staged, files, target, batons } = publication as PublishJob<PosixHandle, HeldName>;
-    const sent: PublishJob<number, SentLive> = {
+    const { staged, files, target, expected, batons } = publication as PublishJob<PosixHandle, HeldName>;
+    const sent: PublishJob<number, SentLive, PackedStat> = {
       staged,
       files: files.map(({ fd }) => fd),
       target:
         target.by === "directory"
           ? target
           : { by: target.by, live: [target.live.directory, baseNameOf(target.live.path)] },
+      expected: expected.map((each) => ({ ...each, stat: each.stat && packStat(each.stat) })),
       batons,
     };
-    const [reached, stats, error] = await sendJob<SentPublished>(
+    const [reached, packed, held, changed, error] = await sendJob<SentPublished>(
       "publish",
       this.volume,
       sent,
       Math.max(1, files.length),
     );
-    if (reached !== "finished") return { reached, stats: stats.map(unpackStat), error: error && this.errorOf(error) };
+    const stats = packed.map(unpackStat);
+    const written = held.map(
+      ([path, fd]) => [path, new PosixHeldFile(thread, fd, this.volume.onDurabilityError)] as const,
+    );
+    if (reached !== "finished") return { reached, stats, written, changed, error: error && this.errorOf(error) };
     fastPathCounts.onThread += 1;
     if (target.by !== "directory") target.live.closed();
     for (const file of files) file.closed(error && systemError(error));
-    return { reached, stats: stats.map(unpackStat) };
+    return { reached, stats, written };
   }
 
   private errorOf(error: SentError): Error {

@@ -1,5 +1,6 @@
 /** Jobs and results as they are sent between threads. They are tuples, because property names are slow to clone. */
 import type { OperationId } from "../../../model/operation.js";
+import type { FilePath } from "../../../model/paths/path.js";
 import type { PackedInspected, PackedStat } from "../../../volume/stat.js";
 import type { Published } from "./jobs.js";
 
@@ -34,5 +35,7 @@ export type SentEntered = readonly [
 export type SentPublished = readonly [
   reached: Published["reached"],
   stats: readonly PackedStat[],
+  written: readonly (readonly [path: FilePath, held: number])[],
+  changed: FilePath | undefined,
   error: SentError | undefined,
 ];

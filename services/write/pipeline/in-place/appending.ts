@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { LimitExceededError, VolumeFullError } from "../../../errors/index.js";
-import { isPrivilege } from "../../../model/attributes/xattrs.js";
 import type { Content } from "../../../model/content.js";
 import { baseRange, DELTA_CONTENT_BYTES_MIN, type RevisionId } from "../../../model/delta.js";
 import type { Store } from "../../../storage/objects/store.js";
@@ -12,6 +11,7 @@ import { idOf } from "../delta-planner.js";
 import { intentOf, payloadOf } from "../group.js";
 import type { LockedOperation } from "../locked-operation.js";
 import type { StagedFile } from "../staged.js";
+import { HAS_HARD_LINK, HAS_PRIVILEGES, hasPrivileges } from "./attributes.js";
 import type { LogDigests } from "./log-digests.js";
 import { OtherWayError, RULE_READS } from "./other-way.js";
 
@@ -80,15 +80,13 @@ export class Appending {
   /** What other programs have written since the base was read is no obstacle: the publisher only adds to it. */
   private async obstacleOf(live: LiveName, before: Content): Promise<string | undefined> {
     const { volume } = this;
-    // The kernel drops these privileges at a write.
-    if (before.specialBits || Object.keys(before.systemXattrs ?? {}).some(isPrivilege))
-      return "it has a special mode bit or a capability";
+    if (hasPrivileges(before)) return HAS_PRIVILEGES;
     try {
       await using file = await unless(["EACCES", "EPERM", "ETXTBSY"], volume.openWrite(live));
       if (!file) return "the service may not write to it";
       let stat = await file.stat();
       if (stat.links > 1) stat = (await volume.statOpen?.(live, file)) ?? stat;
-      return stat.links > 1 ? "it has a second hard link" : undefined;
+      return stat.links > 1 ? HAS_HARD_LINK : undefined;
     } catch (error) {
       throw error instanceof NotPlainError || codeOf(error) === "ENOENT" ? new OtherWayError() : error;
     }

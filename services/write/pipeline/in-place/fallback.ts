@@ -9,6 +9,7 @@ import type { Contents } from "../contents.js";
 import type { Finished } from "../pipeline.js";
 import type { Submit } from "../submit.js";
 import { type Obstacle, OtherWayError, RULE_READS } from "./other-way.js";
+import { isLoneAppend } from "./writers.js";
 
 /** An append that has met an obstacle in this many files replaces whichever file is there. */
 const OBSTACLES_MAX = 3;
@@ -24,7 +25,10 @@ interface Feature {
   enable(): Promise<boolean>;
 }
 
-/** Wraps `submit`, so that an append replaces its file where in place is not safe, and its receipt says why. */
+/**
+ * Wraps `submit`, so that an append in place replaces its file where in place is not safe, and its receipt says why. A
+ * plain append goes in place where a replacement is not safe (writers.ts), or is forbidden by the append-only flag.
+ */
 export function withFallback(submit: Submit, feature: Feature, contents: Contents | undefined): Submit {
   const enabling = new SingleFlight<boolean>();
   let refusedMs = Number.NEGATIVE_INFINITY;
@@ -41,7 +45,7 @@ export function withFallback(submit: Submit, feature: Feature, contents: Content
 
   const append: Submit = async (wanted, onBegin) => {
     const asked = wanted.intents[0] as Intent;
-    const { inPlace: _, ...plain } = { ...asked, isLog: true as const };
+    const { inPlace: _, ...plain } = asked;
     let obstacle = await obstacleOf(asked).catch((error: unknown) => Promise.reject(toClientError(error)));
     const pausesMs = [...ROTATION_PAUSES_MS];
     let damagedRevision: number | undefined;
@@ -49,7 +53,11 @@ export function withFallback(submit: Submit, feature: Feature, contents: Content
       try {
         // One replacement ends most obstacles. So of many appends that have met the same one, only the first replaces.
         const intent = obstacle
-          ? { ...plain, replacesOnly: obstacles < OBSTACLES_MAX ? obstacle.inode : undefined }
+          ? {
+              ...plain,
+              obstacle: obstacle.reason,
+              replacesOnly: obstacles < OBSTACLES_MAX ? obstacle.inode : undefined,
+            }
           : { ...asked, damagedRevision };
         return explained(await submit({ ...wanted, intents: [intent] }, onBegin), obstacle);
       } catch (error) {
@@ -63,14 +71,27 @@ export function withFallback(submit: Submit, feature: Feature, contents: Content
       }
     throw new VolumeUnavailableError(undefined, `Other writers keep removing and creating ${asked.path}.`);
   };
-  return (wanted, onBegin) => (wanted.intents[0]?.inPlace && !wanted.validateOnly ? append : submit)(wanted, onBegin);
+  const plainAppend: Submit = async (wanted, onBegin) => {
+    try {
+      const finished = await submit(wanted, onBegin);
+      // The first call of a repeated request may have gone in place.
+      return finished.receipt.record?.changes[0]?.inPlace ? explained(finished, undefined) : finished;
+    } catch (error) {
+      if (!(error instanceof OtherWayError || isRefusedBy(["EPERM"], error))) throw error;
+      return await append({ ...wanted, intents: [{ ...(wanted.intents[0] as Intent), inPlace: true }] }, onBegin);
+    }
+  };
+  return (wanted, onBegin) => {
+    if (wanted.validateOnly || !isLoneAppend(wanted)) return submit(wanted, onBegin);
+    return (wanted.intents[0]?.inPlace ? append : plainAppend)(wanted, onBegin);
+  };
 }
 
 /** The file may vanish while it is backed up, and logrotate makes a new log private before it sets its rights. */
-const mayHaveMetRotation = (error: unknown): boolean =>
-  error instanceof SafeOperationError &&
-  error.outcome === "NOT_COMMITTED" &&
-  ["ENOENT", "ESTALE", "EACCES"].includes(codeOf(error.cause) ?? "");
+const mayHaveMetRotation = (error: unknown): boolean => isRefusedBy(["ENOENT", "ESTALE", "EACCES"], error);
+
+const isRefusedBy = (codes: readonly string[], error: unknown): boolean =>
+  error instanceof SafeOperationError && error.outcome === "NOT_COMMITTED" && codes.includes(codeOf(error.cause) ?? "");
 
 function explained({ receipt, timings }: Finished, obstacle: Obstacle | undefined): Finished {
   const change = receipt.record?.changes[0];

@@ -1,21 +1,24 @@
 import assert from "node:assert/strict";
+import { asHint } from "../../model/async/hint.js";
 import type { Content } from "../../model/content.js";
 import type { Source } from "../../model/operation-request.js";
 import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
 import { type Identified, linkMoved } from "../../storage/protocol/moved-files.js";
-import { linkLeaf } from "../../storage/protocol/names.js";
-import { codeOf, type Volume } from "../../volume/volume.js";
+import { attributesLeaf, datedLeaf, linkLeaf, writeLeaf } from "../../storage/protocol/names.js";
+import { codeOf, type Handle, type Volume } from "../../volume/volume.js";
 import { type BackupLimits, inlineBytesOf } from "./backup.js";
 import type { PathBase } from "./base.js";
 import { type DeltaPlanner, replacedBy } from "./delta-planner.js";
+import { needsTrial, obstacleOf, REFUSES_LINK, tryOut, withAttributes } from "./in-place/attributes.js";
+import { assertClosed } from "./in-place/writers.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { StagedFile } from "./staged.js";
 
 /**
- * Prepares the target of a move under a temporary (staged) name. It uses a hard link to the source where possible, so
- * that the file keeps its inode (storage/protocol/moved-files.ts).
+ * Stages the changes that need no new file: a move (storage/protocol/moved-files.ts), and a change of attributes
+ * (storage/protocol/attribute-change.ts). Where possible they stage a hard link, so that the file keeps its inode.
  */
-export class Moving {
+export class KeptInodes {
   constructor(
     private readonly volume: Volume,
     private readonly store: Store,
@@ -27,7 +30,7 @@ export class Moving {
    * Stages the move's target, which is `bases[part]`. `copy` is the fallback: it writes the source's content into the
    * staged file, and stores a full copy in the history.
    */
-  async stage(
+  async stageMove(
     locked: LockedOperation,
     bases: readonly PathBase[],
     part: number,
@@ -51,8 +54,41 @@ export class Moving {
     return { ...file, content: { ...content, body: made.body }, handle, inspected, copyInode };
   }
 
-  /** Replaces a part's staged file with a hard link to `file`. False if the kernel refuses the link. */
-  private async link({ attempt }: LockedOperation, part: number, file: Identified): Promise<boolean> {
+  /** As `stageMove`, for a change of attributes. `trial` is its empty staged file. */
+  async stageAttributes(
+    locked: LockedOperation,
+    bases: readonly PathBase[],
+    part: number,
+    trial: Handle,
+    copy: () => Promise<StagedFile>,
+  ): Promise<StagedFile> {
+    const { volume } = this;
+    const base = bases[part] as PathBase;
+    const { intent, content: before, stat, live, inode } = base;
+    const { path, source, mtimeNs: asked } = intent;
+    assert(before && stat && source, "a change of attributes has no file");
+    const obstacle = await obstacleOf(volume, path, stat, before);
+    if (obstacle) return await assertClosed(volume, path, obstacle).then(copy);
+    const wanted = withAttributes(before, intent);
+    const body = await this.bodyOf(locked, source, base, bases, before);
+    const copied = body ? undefined : await copy();
+    const isDated = typeof asked === "bigint";
+    const tried = copied ? copied.mtimeNs : needsTrial(intent) && (await tryOut(trial, wanted, isDated ? asked : 0n));
+    const leaf = (isDated ? datedLeaf : attributesLeaf)(part);
+    if (!(await this.link(locked, part, { path, inode }, leaf))) {
+      await assertClosed(volume, path, REFUSES_LINK);
+      return copied ?? (await copy());
+    }
+    const content = { ...wanted, body: body ?? (copied as StagedFile).content.body };
+    const mtimeNs = isDated ? (tried as bigint) : base.mtimeNs;
+    // After a new time, the stat does not show whether another program has written the file meanwhile.
+    const statLive = async () => (live && !isDated ? await asHint(volume.stat(live)) : undefined);
+    const file = { base, live: undefined, handle: undefined, inspected: undefined, isUnowned: false };
+    return { ...file, content, readable: copied ? content : before, inode, mtimeNs, ...(live && { statLive }) };
+  }
+
+  /** Replaces a part's staged file with a hard link to `file`, named `leaf`. False if the kernel refuses the link. */
+  private async link({ attempt }: LockedOperation, part: number, file: Identified, leaf = writeLeaf(part)) {
     const { volume } = this;
     const trial = volume.control(`${attempt.stagedAt}/${linkLeaf(part)}`);
     // The link also fails once another replica has taken the staged directory away. That is no outside change.
@@ -60,8 +96,8 @@ export class Moving {
       throw (await attempt.stillStaged()) ? error : attempt.fencedError();
     });
     if (!isLinked) return false;
-    const name = await attempt.vacate(part);
-    assert(name, "a move has no staged directory");
+    assert(await attempt.vacate(part), "a hard link has no staged directory");
+    const name = volume.control(`${attempt.stagedAt}/${leaf}`);
     await volume.rename(trial, name).catch(async (error: unknown) => {
       // A retransmitted rename on a network volume reports ENOENT although it has succeeded.
       if (codeOf(error) !== "ENOENT" || !(await volume.isThere(name))) throw error;
@@ -73,7 +109,7 @@ export class Moving {
   }
 
   /**
-   * Tries to represent the moved content within the journal record: as inline bytes, or as a delta against the source's
+   * Tries to represent the unchanged content within the journal record: as inline bytes, or as a delta against the source's
    * revision. Undefined if the history needs a full copy instead.
    */
   private async bodyOf(

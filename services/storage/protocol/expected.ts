@@ -1,0 +1,42 @@
+import { sameStatFields } from "../../model/attributes/file-metadata.js";
+import type { FilePath } from "../../model/paths/path.js";
+import type { Disk } from "../../volume/disk.js";
+import type { Name, Stat } from "../../volume/volume.js";
+
+/**
+ * What a change has found at a path, and has in the history. Batons keep out only other changes of the service, so the
+ * live file is compared with this again right before the commit point, and when it is replaced or deleted (I4).
+ */
+export interface Expected<Found = Stat> {
+  readonly path: FilePath;
+  /** Undefined if the path had no file or link. */
+  readonly stat: Found | undefined;
+  /** The file stays, at this path or another one. Other programs may go on writing to it. */
+  readonly keepsInode?: boolean;
+  /** The change is an append or a change of attributes, which must not replace a file that is open for writing. */
+  readonly mustBeClosed?: boolean;
+  /** The change commits whatever the path holds by then. Its publication keeps a content that the history lacks. */
+  readonly isForced?: boolean;
+}
+
+/** Whether the file has the same bytes. It ignores the ctime, which a rename or a lost name changes, too. */
+export const isUnwritten = (before: Stat, now: Stat): boolean =>
+  now.inode === before.inode && now.sizeBytes === before.sizeBytes && now.mtimeNs === before.mtimeNs;
+
+/** Whether the live entry with the stat `now` is as expected. A new directory is left to the rename, which fails. */
+export function isAsExpected({ stat, keepsInode }: Expected, now: Stat | undefined): boolean {
+  if (!stat) return now === undefined || now.type === "directory";
+  if (now?.inode !== stat.inode || !sameStatFields(stat, now)) return false;
+  // Only the ctime shows a write that has put the old mtime back. But the change's own hard links alter it, too.
+  return keepsInode || (isUnwritten(stat, now) && (now.ctimeNs === stat.ctimeNs || now.links > 1));
+}
+
+/** Whether the entry that a deletion has renamed away may be unlinked. */
+export const isTakenAsExpected = ({ stat, keepsInode }: Expected, taken: Stat): boolean =>
+  stat !== undefined && (keepsInode ? taken.inode === stat.inode : isUnwritten(stat, taken));
+
+/** The last check before the commit point. `now` is the stat of `live`. */
+export async function mayCommit(disk: Disk, expected: Expected, live: Name, now: Stat | undefined): Promise<boolean> {
+  if (!isAsExpected(expected, now)) return false;
+  return !(expected.mustBeClosed && now && (await disk.isOpenForWriting(live)));
+}

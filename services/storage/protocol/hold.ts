@@ -1,0 +1,27 @@
+import { ulid } from "ulid";
+import { asHint } from "../../model/async/hint.js";
+import type { OperationId } from "../../model/operation.js";
+import { type HeldFile, type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
+import { hidesOpenFiles } from "./deleted-files.js";
+import { NO_LINK } from "./moved-files.js";
+import { fencedName } from "./names.js";
+
+/**
+ * Holds the file at `live`, so that a write by another program can still be found and kept after a rename has replaced
+ * it. Undefined if there is none, or if the kernel refuses.
+ *
+ * NFS replaces a file that is open on its mount by two renames (I2), so there the file gets a second name instead.
+ */
+export async function hold(volume: Volume, live: Name, operation: OperationId): Promise<HeldFile | undefined> {
+  if (!(await hidesOpenFiles(volume, operation))) return await volume.hold(live);
+  const name = volume.control(`${fencedName(operation)}.${ulid()}`);
+  // EEXIST means that a network file system retransmitted a call that had already succeeded.
+  const linking = unless(["EEXIST"], volume.link(live, name));
+  if (!(await succeeded(linking, [...NO_LINK, "ENOENT", "EXDEV", "ENOSPC", "EDQUOT"]))) return undefined;
+  return {
+    stat: () => volume.stat(name),
+    open: () => volume.openFollowed(name),
+    // The name is removed when the operation's incarnation is closed, at the latest.
+    [Symbol.asyncDispose]: () => asHint(volume.unlink(name)),
+  };
+}

@@ -1,0 +1,128 @@
+/**
+ * Gives a committed file its live name without destroying what another program has written there. It is too late to
+ * make a revision of that, so it is kept in `found/`, and an incident names it (I4).
+ */
+import { ulid } from "ulid";
+import type { OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
+import { linkOnce } from "../../volume/network/repeats.js";
+import { codeOf, type HeldFile, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
+import { copyBytes } from "./copy-bytes.js";
+import { isUnwritten } from "./expected.js";
+import { type DoubtError, FOUND, makeFound, SetAsideError } from "./found.js";
+import { hold } from "./hold.js";
+import { NO_LINK } from "./moved-files.js";
+
+/** The replacement or deletion of one live file. */
+export interface Replacement {
+  readonly volume: Volume;
+  readonly operation: OperationId;
+  readonly path: FilePath;
+  report(error: DoubtError): void;
+}
+
+/** A unique name: a failed attempt removes its own, and must not remove that of a concurrent one. */
+const keptName = (path: FilePath): string => `${FOUND}/${ulid()}.${pathHash(path)}`;
+
+export function reportKept({ operation, path, report }: Replacement, kept: string): void {
+  const event = `Another program wrote ${JSON.stringify(path)} before the change ${operation} was published there.`;
+  report(new SetAsideError(`${event} What it wrote is no revision, and is kept in .safefile/${kept}.`));
+}
+
+/**
+ * Moves `staged` to `live`, where nothing was found. False if something is there by now. Unlike a rename, a link
+ * replaces nothing. Throws ENOENT as a rename does.
+ */
+export async function placeNew(volume: Volume, staged: Name, live: Name): Promise<boolean> {
+  try {
+    await volume.link(staged, live);
+  } catch (error) {
+    if (codeOf(error) === "EEXIST") return false;
+    if (!NO_LINK.includes(codeOf(error) ?? "")) throw error;
+    await volume.rename(staged, live);
+    return true;
+  }
+  await succeeded(volume.unlink(staged), ["ENOENT"]);
+  return true;
+}
+
+/** Renames `staged` over the file with the stat `before`, and keeps that file if it has been written since. */
+export async function replaceHeld(replacement: Replacement, staged: Name, live: Name, before: Stat): Promise<void> {
+  const { volume, operation } = replacement;
+  await using held = await hold(volume, live, operation);
+  try {
+    await volume.rename(staged, live);
+  } catch (error) {
+    // The rename may have succeeded despite the error. After ENOENT it may be another publisher's, who checks.
+    if (held && codeOf(error) !== "ENOENT" && (await volume.stat(live))?.inode !== before.inode)
+      await keepIfWritten(replacement, held, before);
+    throw error;
+  }
+  if (held) await keepIfWritten(replacement, held, before);
+}
+
+/**
+ * As `replaceHeld`, for a file whose content the history lacks. The file is not moved to `found/`, because this replica
+ * could stall before that move, and then take a newer revision from the path (I3).
+ */
+export async function replaceUnknown(replacement: Replacement, staged: Name, live: Name, before: Stat): Promise<void> {
+  const { volume, path } = replacement;
+  await makeFound(volume);
+  const kept = keptName(path);
+  const name = volume.control(kept);
+  // The kernel refuses a link to another user's file that the service may not write.
+  const isLinked = await succeeded(linkOnce(volume, live, name), NO_LINK);
+  if (!isLinked) await copyLive(volume, live, before, name);
+  try {
+    await volume.syncDirectory(volume.control(FOUND));
+    // A link has the later writes, too.
+    const linked = isLinked ? await volume.stat(name) : undefined;
+    if (linked && linked.inode === (await volume.stat(live))?.inode) await volume.rename(staged, live);
+    else await replaceHeld(replacement, staged, live, before);
+  } catch (error) {
+    // The rename may have succeeded despite the error. The copy goes only if its file is still at the path.
+    const inode = isLinked ? (await volume.stat(name))?.inode : before.inode;
+    if ((await volume.stat(live))?.inode === inode) await volume.unlink(name);
+    else reportKept(replacement, kept);
+    throw error;
+  }
+  reportKept(replacement, kept);
+}
+
+async function copyLive(volume: Volume, live: Name, before: Stat, name: Name): Promise<void> {
+  const target = before.type === "symlink" ? await volume.readLink(live) : undefined;
+  if (target) return void (await volume.makeLink(name, target, before));
+  await using source = await volume.openFollowed(live);
+  try {
+    await using copy = await volume.create(name);
+    await copyBytes(source, before.sizeBytes, copy);
+  } catch (error) {
+    await volume.unlink(name).catch(() => undefined);
+    throw error;
+  }
+}
+
+/**
+ * Copies a replaced file to `found/` if it differs from `before`. It never throws: the change has committed, and the
+ * file has no name by which to try again.
+ */
+export async function keepIfWritten(replacement: Replacement, held: HeldFile, before: Stat): Promise<void> {
+  const { volume, operation, path, report } = replacement;
+  let isWritten = false;
+  try {
+    const now = await unless(["ENOENT", "ESTALE"], held.stat());
+    isWritten = now?.type === "file" && !isUnwritten(before, now);
+    if (!now || !isWritten) return;
+    await makeFound(volume);
+    const kept = keptName(path);
+    await using source = await held.open();
+    await using copy = await volume.create(volume.control(kept));
+    await copyBytes(source, now.sizeBytes, copy);
+    await volume.syncDirectory(volume.control(FOUND));
+    reportKept(replacement, kept);
+  } catch (cause) {
+    const event = `Another program ${isWritten ? "wrote" : "may have written"} ${JSON.stringify(path)} just as the change ${operation} replaced it.`;
+    const result = `The volume failed (${codeOf(cause) ?? "no error code"}), so that write is not kept. Have the program write it again.`;
+    report(new SetAsideError(`${event} ${result}`, { cause }));
+  }
+}

@@ -1,0 +1,43 @@
+/**
+ * A change that finds one of its files changed at its last check is aborted, and begins again as a new operation. That
+ * one checks the preconditions anew, and stores the other program's content as a revision. After `DISTURBANCES_MAX`
+ * such attempts, a change without a condition is forced (`isForced`).
+ */
+import { ChangedMeanwhileError } from "../../errors/index.js";
+import { DISTURBANCES_MAX, hasCondition, type Intent, isForced } from "../../model/operation-request.js";
+import type { Expected } from "../../storage/protocol/expected.js";
+import type { Base } from "./base.js";
+import type { Staged } from "./staged.js";
+
+/** The file has changed during each read of its backup, so that a further backup would be outdated as well. */
+export class RestlessError extends ChangedMeanwhileError {}
+
+export const isUpload = ({ source }: Intent): boolean => source?.from === "upload";
+
+export const disturbancesOf = (intents: readonly Intent[]): number => intents[0]?.disturbances ?? 0;
+
+/** An upload has to be copied for the next attempt, which is not worthwhile if its condition will fail. */
+export const beginsAgain = (intents: readonly Intent[]): boolean =>
+  disturbancesOf(intents) < DISTURBANCES_MAX && !intents.some((intent) => isUpload(intent) && hasCondition(intent));
+
+/** What the commit must find at the paths whose files the operation replaces, deletes or creates. */
+export function expectedOf({ paths }: Base, { files }: Staged, isLocal: boolean): Expected[] {
+  const movedInodes = new Map<string, bigint>();
+  for (const file of files)
+    if (file?.base.intent.source?.from === "path") movedInodes.set(file.base.intent.source.path, file.inode);
+  return paths.flatMap(({ intent, stat }, part): Expected | [] => {
+    const { path, kind, inPlace } = intent;
+    if (inPlace || kind.endsWith("_DIRECTORY")) return [];
+    const staysInPlace = stat !== undefined && files[part]?.inode === stat.inode && kind === "ATTRIBUTES";
+    // A new time would hide a write that has kept the size.
+    const keepsInode = staysInPlace ? intent.mtimeNs === "keep" : stat && movedInodes.get(path) === stat.inode;
+    const mustBeClosed = isLocal && !staysInPlace && (kind === "APPEND" || kind === "ATTRIBUTES");
+    return {
+      path,
+      stat,
+      ...(keepsInode && { keepsInode }),
+      ...(mustBeClosed && { mustBeClosed }),
+      ...(isForced(intent) && { isForced: true }),
+    };
+  });
+}

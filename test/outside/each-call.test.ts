@@ -1,0 +1,8 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { runAtEachCall } from "./each-call.js";
+
+for (const name of ["a write", "a deletion", "a transaction"])
+  test(`I4: ${name} keeps what another program writes before any of its calls`, async (t) => {
+    assert.deepEqual(Object.keys(await runAtEachCall(t, "local", name)).sort(), ["history", "incident", "live"]);
+  });
