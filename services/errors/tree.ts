@@ -43,7 +43,7 @@ export class OpenForWritingError extends ValidationError {
     super(
       "PRECONDITION_FAILED",
       "FAILED_PRECONDITION",
-      `A program has ${path} open for writing, and its later writes would be lost if the file were replaced. The file cannot be changed in place, because ${reason}. Nothing was changed; correct that, or repeat the change when the program has closed the file.`,
+      `A program has ${path} open for writing, or has just appended to it. Its later writes would be lost if the file were replaced. The file cannot be changed in place, because ${reason}. Nothing was changed; correct that, or repeat the change when the program has ended.`,
       { metadata: { path } },
     );
   }

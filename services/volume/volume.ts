@@ -158,8 +158,8 @@ export type WriteOutcome = number | "fenced" | "changed";
 export interface HeldFile extends AsyncDisposable {
   /** Its attributes now, past the caches of a network volume. Undefined if the file server has dropped it. */
   stat(): Promise<Stat | undefined>;
-  /** Opens it for reading. It must be a plain file. */
-  open(): Promise<Handle>;
+  /** As `Handle.read`. It must be a plain file. */
+  read(into: Uint8Array, position: number): Promise<number>;
 }
 
 /** What a change of attributes gives a file in place. `xattrs` are all its `user.` attributes. */

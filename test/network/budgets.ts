@@ -29,11 +29,11 @@ interface Budget {
 const RESTED = ["rested", "rested-a", "rested-b"];
 const BUDGETS: Record<string, Budget> = {
   "a rested file": {
-    most: { changes: 11, chain: 6, across: 1, reads: 9, redis: 6, redisChain: 1 },
+    most: { changes: 11, chain: 6, across: 1, reads: 10, redis: 6, redisChain: 1 },
     change: (core, at) => core.write(at("rested"), "second"),
   },
   "a busy file": {
-    most: { changes: 6, chain: 4, across: 1, reads: 0, redis: 6, redisChain: 1 },
+    most: { changes: 6, chain: 4, across: 1, reads: 1, redis: 6, redisChain: 1 },
     change: (core, at) => core.write(at("rested"), "third"),
   },
   "a new file": {
@@ -41,16 +41,16 @@ const BUDGETS: Record<string, Budget> = {
     change: (core, at) => core.write(at("new"), "first"),
   },
   "a transaction of two rested files": {
-    most: { changes: 24, chain: 7, across: 3, reads: 14, redis: 8, redisChain: 1 },
+    most: { changes: 24, chain: 7, across: 3, reads: 18, redis: 8, redisChain: 1 },
     change: (core, at) => core.changeAll([toWrite(at("rested-a"), "a"), toWrite(at("rested-b"), "b")]),
   },
   "a move": {
-    most: { changes: 22, chain: 14, across: 3, reads: 4, redis: 8, redisChain: 1 },
+    most: { changes: 22, chain: 14, across: 3, reads: 5, redis: 8, redisChain: 1 },
     deletes: true,
     change: (core, at) => core.changeAll(moveOf(at("new"), at("moved"), UNCONDITIONAL)),
   },
   "a delete": {
-    most: { changes: 10, chain: 8, across: 2, reads: 0, redis: 6, redisChain: 1 },
+    most: { changes: 10, chain: 8, across: 2, reads: 1, redis: 6, redisChain: 1 },
     deletes: true,
     change: (core, at) => core.changeAll([toRemove(at("moved"))]),
   },

@@ -10,7 +10,17 @@ import type { Core, Tamper } from "../support/core.js";
 
 const CHANGES = ["create", "createWith", "link", "rename", "unlink", "makeDirectory", "removeDirectory"] as const;
 /** The reads that no client answers from its cache. */
-const READS = ["list", "isThere", "listLive", "refresh", "openRead", "openFollowed", "readPiece", "readSmall"] as const;
+const READS = [
+  "list",
+  "isThere",
+  "listLive",
+  "refresh",
+  "hold",
+  "openRead",
+  "openFollowed",
+  "readPiece",
+  "readSmall",
+] as const;
 const OTHERS = [
   "stat",
   "find",

@@ -96,9 +96,8 @@ test("I4: the volume's thread hands over a replaced file that was written after 
   const job = { staged, files: [], batons: [], expected: [{ path: PATH, stat, keepsInode: true }] };
   const { written } = await fastPathOf(volume).publish({ ...job, target: { by: "rename", live } });
   await using held = written[0]?.[1];
-  await using file = await held?.open();
   const bytes = Buffer.alloc(20);
-  assert.equal(bytes.toString("utf8", 0, await file?.read(bytes, 0)), "old theirs");
+  assert.equal(bytes.toString("utf8", 0, await held?.read(bytes, 0)), "old theirs");
 });
 
 /** Changes a path as a replica does after the lease of another one has run out. */

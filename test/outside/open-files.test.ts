@@ -88,6 +88,18 @@ test("I4: a plain append goes in place beside a writer, and replaces the file ot
   assert.equal(text(), "old\none\ntheirs\ntwo\nthree\nfour\nfive\nlater\n");
 });
 
+test("I4: where the kernel does not tell of writers, a file that has just grown is not replaced", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ config: { volumeKind: "network" } });
+  await core.write(LOG, "old\n");
+  fs.appendFileSync(`${world.root}/${LOG}`, "theirs\n");
+  const inTransaction = () => core.changeAll([toAppend("new\n"), toWrite("other", "new")]);
+  await assert.rejects(inTransaction(), /has just appended to it/);
+  fs.utimesSync(`${world.root}/${LOG}`, 1_000, 1_000);
+  await inTransaction();
+  assert.equal(fs.readFileSync(`${world.root}/${LOG}`, "utf8"), "old\ntheirs\nnew\n");
+});
+
 test("I6: an append to an open file is refused where it cannot go in place", async (t) => {
   const { core, file, open, ways, text } = await start(t);
   open();

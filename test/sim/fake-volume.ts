@@ -223,7 +223,7 @@ export class FakeVolume implements Volume {
     return (
       file && {
         stat: () => this.step("fstat", name.at, () => statOf(this.disk, file)),
-        open: async () => new FakeHandle(this, file as FileInode, false, name.at),
+        read: (into, position) => new FakeHandle(this, file as FileInode, false, name.at).read(into, position),
         [Symbol.asyncDispose]: async () => undefined,
       }
     );

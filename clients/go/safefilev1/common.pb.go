@@ -1315,8 +1315,8 @@ type MutationResult struct {
 	// How many existing files a write has given a mode with more rights to read or write for the group or for others.
 	// Zero in the same cases, and for a caller that may not read the files.
 	ModesWidened int64 `protobuf:"varint,71,opt,name=modes_widened,json=modesWidened,proto3" json:"modes_widened,omitempty"`
-	// True when an AppendFile with `in_place` has kept the file's inode, or has created the file. If it has replaced the
-	// file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
+	// True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
+	// the file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
 	InPlace       bool `protobuf:"varint,72,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -76,7 +76,8 @@ type FileOpsServiceClient interface {
 	// server cannot otherwise tell a cancelled stream from one that has ended.
 	UploadFile(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadFileRequest, UploadFileResponse], error)
 	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-	// file is written again, unless the request sets `in_place`.
+	// file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
+	// when a program has the file open for writing and the append cannot be made in place.
 	AppendFile(ctx context.Context, in *AppendFileRequest, opts ...grpc.CallOption) (*AppendFileResponse, error)
 	// Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
 	PatchFile(ctx context.Context, in *PatchFileRequest, opts ...grpc.CallOption) (*PatchFileResponse, error)
@@ -102,7 +103,9 @@ type FileOpsServiceClient interface {
 	// Gives a plain name to an entry whose name needs a spelling (see FileInfo), or whose path is too long.
 	// Content and attributes stay. ALREADY_EXISTS when something has the new name.
 	AdoptFile(ctx context.Context, in *AdoptFileRequest, opts ...grpc.CallOption) (*AdoptFileResponse, error)
-	// Changes the mode, modification time or extended attributes of a file, as one revision.
+	// Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
+	// unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
+	// replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
 	SetAttributes(ctx context.Context, in *SetAttributesRequest, opts ...grpc.CallOption) (*SetAttributesResponse, error)
 	// Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash.
 	ExecuteTransaction(ctx context.Context, in *ExecuteTransactionRequest, opts ...grpc.CallOption) (*ExecuteTransactionResponse, error)
@@ -367,7 +370,8 @@ type FileOpsServiceServer interface {
 	// server cannot otherwise tell a cancelled stream from one that has ended.
 	UploadFile(grpc.ClientStreamingServer[UploadFileRequest, UploadFileResponse]) error
 	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-	// file is written again, unless the request sets `in_place`.
+	// file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
+	// when a program has the file open for writing and the append cannot be made in place.
 	AppendFile(context.Context, *AppendFileRequest) (*AppendFileResponse, error)
 	// Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
 	PatchFile(context.Context, *PatchFileRequest) (*PatchFileResponse, error)
@@ -393,7 +397,9 @@ type FileOpsServiceServer interface {
 	// Gives a plain name to an entry whose name needs a spelling (see FileInfo), or whose path is too long.
 	// Content and attributes stay. ALREADY_EXISTS when something has the new name.
 	AdoptFile(context.Context, *AdoptFileRequest) (*AdoptFileResponse, error)
-	// Changes the mode, modification time or extended attributes of a file, as one revision.
+	// Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
+	// unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
+	// replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
 	SetAttributes(context.Context, *SetAttributesRequest) (*SetAttributesResponse, error)
 	// Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash.
 	ExecuteTransaction(context.Context, *ExecuteTransactionRequest) (*ExecuteTransactionResponse, error)

@@ -20,7 +20,10 @@ export async function hold(volume: Volume, live: Name, operation: OperationId): 
   if (!(await succeeded(linking, [...NO_LINK, "ENOENT", "EXDEV", "ENOSPC", "EDQUOT"]))) return undefined;
   return {
     stat: () => volume.stat(name),
-    open: () => volume.openFollowed(name),
+    async read(into, position) {
+      await using file = await volume.openFollowed(name);
+      return await file.read(into, position);
+    },
     // The name is removed when the operation's incarnation is closed, at the latest.
     [Symbol.asyncDispose]: () => asHint(volume.unlink(name)),
   };

@@ -46,9 +46,11 @@ export class OutsideFiles {
         continue;
       }
       if (!hasContent(before.type)) return await volume.rename(staged, live);
-      if (expected && isAsExpected(expected, before)) return await replaceHeld(replacement, staged, live, before);
+      if (expected && isAsExpected(expected, before) && before.inode !== change.inode)
+        return await replaceHeld(replacement, staged, live, before);
       const own = await volume.stat(staged);
-      // A publisher has stopped between the two calls of `placeNew`.
+      // Both names are hard links to one file, as after a publisher has stopped within `placeNew`. rename(2) would do
+      // nothing, and a delayed replica could publish the staged name again over a later change (I3).
       if (own?.inode === before.inode) return void (await succeeded(volume.unlink(staged), ["ENOENT"]));
       const isOutside = own !== undefined && (await this.isOutside(change, live, before));
       // Without the staged name, another replica has published the file, and the rename only reports that.

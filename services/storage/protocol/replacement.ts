@@ -115,9 +115,8 @@ export async function keepIfWritten(replacement: Replacement, held: HeldFile, be
     if (!now || !isWritten) return;
     await makeFound(volume);
     const kept = keptName(path);
-    await using source = await held.open();
     await using copy = await volume.create(volume.control(kept));
-    await copyBytes(source, now.sizeBytes, copy);
+    await copyBytes(held, now.sizeBytes, copy);
     await volume.syncDirectory(volume.control(FOUND));
     reportKept(replacement, kept);
   } catch (cause) {

@@ -259,13 +259,9 @@ export class Resolver {
   private async publishFile(operation: OperationId, step: Step, expected: Expected | undefined): Promise<void> {
     const directory = committedName(operation);
     if (step.kind === "ATTRIBUTES" && (await this.publishAttributes(directory, step))) return;
-    await this.publish(directory, writeLeaf(step.index), step.path, expected && "file", async (leaf, live) => {
-      await this.outside.replace(operation, step, leaf, live, expected);
-      // rename(2) does nothing if both names are hard links to one inode. Remove the source name, or a delayed
-      // replica could publish it again over a later change (I3).
-      if (step.kind === "MOVE" || step.content?.hardLink !== undefined)
-        await succeeded(this.volume.unlink(leaf), ["ENOENT"]);
-    });
+    await this.publish(directory, writeLeaf(step.index), step.path, expected && "file", (leaf, live) =>
+      this.outside.replace(operation, step, leaf, live, expected),
+    );
   }
 
   /** False unless the attributes of `step` were still to be set in place. */

@@ -68,7 +68,7 @@ export class KeptInodes {
     const { path, source, mtimeNs: asked } = intent;
     assert(before && stat && source, "a change of attributes has no file");
     const obstacle = await obstacleOf(volume, path, stat, before);
-    if (obstacle) return await assertClosed(volume, path, obstacle).then(copy);
+    if (obstacle) return await assertClosed(volume, path, base, obstacle).then(copy);
     const wanted = withAttributes(before, intent);
     const body = await this.bodyOf(locked, source, base, bases, before);
     const copied = body ? undefined : await copy();
@@ -76,7 +76,7 @@ export class KeptInodes {
     const tried = copied ? copied.mtimeNs : needsTrial(intent) && (await tryOut(trial, wanted, isDated ? asked : 0n));
     const leaf = (isDated ? datedLeaf : attributesLeaf)(part);
     if (!(await this.link(locked, part, { path, inode }, leaf))) {
-      await assertClosed(volume, path, REFUSES_LINK);
+      await assertClosed(volume, path, base, REFUSES_LINK);
       return copied ?? (await copy());
     }
     const content = { ...wanted, body: body ?? (copied as StagedFile).content.body };

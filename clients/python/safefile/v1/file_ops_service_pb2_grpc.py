@@ -202,7 +202,8 @@ class FileOpsServiceServicer:
 
     def AppendFile(self, request, context):
         """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-        file is written again, unless the request sets `in_place`.
+        file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
+        when a program has the file open for writing and the append cannot be made in place.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -268,7 +269,9 @@ class FileOpsServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SetAttributes(self, request, context):
-        """Changes the mode, modification time or extended attributes of a file, as one revision.
+        """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
+        unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
+        replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -68,7 +68,8 @@ class FileOpsServiceStub:
     """
     AppendFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]
     """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-    file is written again, unless the request sets `in_place`.
+    file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
+    when a program has the file open for writing and the append cannot be made in place.
     """
     PatchFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.PatchFileRequest, _file_ops_service_pb2.PatchFileResponse]
     """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file."""
@@ -99,7 +100,10 @@ class FileOpsServiceStub:
     Content and attributes stay. ALREADY_EXISTS when something has the new name.
     """
     SetAttributes: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.SetAttributesRequest, _file_ops_service_pb2.SetAttributesResponse]
-    """Changes the mode, modification time or extended attributes of a file, as one revision."""
+    """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
+    unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
+    replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
+    """
     ExecuteTransaction: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.ExecuteTransactionRequest, _file_ops_service_pb2.ExecuteTransactionResponse]
     """Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash."""
     WatchFiles: _grpc.UnaryStreamMultiCallable[_file_ops_service_pb2.WatchFilesRequest, _file_ops_service_pb2.WatchFilesResponse]
@@ -147,7 +151,8 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     """
     AppendFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]  # type: ignore[assignment]
     """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-    file is written again, unless the request sets `in_place`.
+    file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
+    when a program has the file open for writing and the append cannot be made in place.
     """
     PatchFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.PatchFileRequest, _file_ops_service_pb2.PatchFileResponse]  # type: ignore[assignment]
     """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file."""
@@ -178,7 +183,10 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     Content and attributes stay. ALREADY_EXISTS when something has the new name.
     """
     SetAttributes: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.SetAttributesRequest, _file_ops_service_pb2.SetAttributesResponse]  # type: ignore[assignment]
-    """Changes the mode, modification time or extended attributes of a file, as one revision."""
+    """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
+    unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
+    replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
+    """
     ExecuteTransaction: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.ExecuteTransactionRequest, _file_ops_service_pb2.ExecuteTransactionResponse]  # type: ignore[assignment]
     """Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash."""
     WatchFiles: _aio.UnaryStreamMultiCallable[_file_ops_service_pb2.WatchFilesRequest, _file_ops_service_pb2.WatchFilesResponse]  # type: ignore[assignment]
@@ -271,7 +279,8 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_file_ops_service_pb2.AppendFileResponse, _abc.Awaitable[_file_ops_service_pb2.AppendFileResponse]]:
         """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-        file is written again, unless the request sets `in_place`.
+        file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
+        when a program has the file open for writing and the append cannot be made in place.
         """
 
     @_abc_1.abstractmethod
@@ -350,7 +359,10 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _file_ops_service_pb2.SetAttributesRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_file_ops_service_pb2.SetAttributesResponse, _abc.Awaitable[_file_ops_service_pb2.SetAttributesResponse]]:
-        """Changes the mode, modification time or extended attributes of a file, as one revision."""
+        """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
+        unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
+        replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
+        """
 
     @_abc_1.abstractmethod
     def ExecuteTransaction(

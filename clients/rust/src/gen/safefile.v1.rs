@@ -284,8 +284,8 @@ pub struct MutationResult {
     /// Zero in the same cases, and for a caller that may not read the files.
     #[prost(int64, tag="71")]
     pub modes_widened: i64,
-    /// True when an AppendFile with `in_place` has kept the file's inode, or has created the file. If it has replaced the
-    /// file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
+    /// True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
+    /// the file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
     #[prost(bool, tag="72")]
     pub in_place: bool,
 }
@@ -868,6 +868,7 @@ pub enum ErrorReason {
     ArgumentInvalid = 6,
     /// The file does not match the etag or if_revision of the request, because it was changed meanwhile. ABORTED with
     /// PreconditionFailure; the metadata has the present revision and etag. Read the file again, then decide again.
+    /// FAILED_PRECONDITION for an append or a change of attributes that would replace a file that is open for writing.
     PreconditionFailed = 7,
     /// Something is at a path that must be free (if_revision 0, a move or copy without overwrite, an undelete).
     /// ALREADY_EXISTS with ResourceInfo. Choose another name, or allow the call to replace the file.

@@ -13,6 +13,9 @@ import { OtherWayError } from "./other-way.js";
 /** A writer counts only if it is still there after these pauses. `>>` and other replicas close the file at once. */
 const BRIEFLY = { attemptsMax: 5, pauseMs: (attempt: number) => 3 ** attempt };
 
+/** Where the kernel does not tell, a file counts as open for this long after another program has appended to it. */
+const GROWING_MS = 60_000;
+
 /** As `Volume.isOpenForWriting`, but a program that closes the file within a moment does not count. */
 async function staysOpen(volume: Volume, live: Name): Promise<boolean | undefined> {
   let isOpen: boolean | undefined;
@@ -23,10 +26,23 @@ async function staysOpen(volume: Volume, live: Name): Promise<boolean | undefine
   return isOpen;
 }
 
+/** A live file, and the newest revision of its path. */
+interface Found {
+  readonly head: Head | undefined;
+  readonly stat?: Stat | undefined;
+}
+
+/** Whether another program has appended to the file since its last revision. */
+function hasGrown({ head, stat }: Found): boolean {
+  const { inode, content } = head?.change ?? {};
+  return stat !== undefined && content !== undefined && stat.inode === inode && stat.sizeBytes > content.sizeBytes;
+}
+
 /** Throws if a program has the file open for writing. `reason` says why the change cannot be made in place. */
-export async function assertClosed(volume: Volume, path: FilePath, reason: string): Promise<void> {
+export async function assertClosed(volume: Volume, path: FilePath, found: Found, reason: string): Promise<void> {
   await using live = await unless(["ENOENT"], volume.locate(path));
-  if (live && (await staysOpen(volume, live))) throw new OpenForWritingError({ path, reason });
+  const isGrowing = hasGrown(found) && Number((found.stat?.mtimeNs ?? 0n) / 1_000_000n) > Date.now() - GROWING_MS;
+  if (live && ((await staysOpen(volume, live)) ?? isGrowing)) throw new OpenForWritingError({ path, reason });
 }
 
 /** Whether an append may be made in place. */
@@ -54,10 +70,13 @@ export async function checkWriters(
   // On a local volume the last check asks anyway, without a round trip of its own.
   if (isOwn && volume.kind === "local" && !intent.disturbances) return;
   if (intent.obstacle || !isLoneAppend(operation))
-    return await assertClosed(volume, intent.path, intent.obstacle ?? "the append is part of a transaction");
-  const before = head?.change;
-  if (!isHead && before?.content && before.inode === stat.inode && stat.sizeBytes > before.content.sizeBytes)
-    throw new OtherWayError();
+    return await assertClosed(
+      volume,
+      intent.path,
+      { head, stat },
+      intent.obstacle ?? "the append is part of a transaction",
+    );
+  if (hasGrown({ head, stat })) throw new OtherWayError();
   await using live = await volume.locate(intent.path);
   const isOpen = await (isOwn ? staysOpen(volume, live) : volume.isOpenForWriting(live));
   // If the kernel does not tell, the program that has made or grown the file may still have it open.

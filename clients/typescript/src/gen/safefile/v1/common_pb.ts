@@ -656,8 +656,8 @@ export type MutationResult = Message<"safefile.v1.MutationResult"> & {
   modesWidened: bigint;
 
   /**
-   * True when an AppendFile with `in_place` has kept the file's inode, or has created the file. If it has replaced the
-   * file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
+   * True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
+   * the file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
    *
    * @generated from field: bool in_place = 72;
    */

@@ -2392,7 +2392,8 @@ export const FileOpsService: GenService<{
   },
   /**
    * Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-   * file is written again, unless the request sets `in_place`.
+   * file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
+   * when a program has the file open for writing and the append cannot be made in place.
    *
    * @generated from rpc safefile.v1.FileOpsService.AppendFile
    */
@@ -2482,7 +2483,9 @@ export const FileOpsService: GenService<{
     output: typeof AdoptFileResponseSchema;
   },
   /**
-   * Changes the mode, modification time or extended attributes of a file, as one revision.
+   * Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
+   * unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
+   * replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
    *
    * @generated from rpc safefile.v1.FileOpsService.SetAttributes
    */
