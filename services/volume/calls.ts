@@ -116,6 +116,7 @@ export interface FileCalls {
   /** Sets the access time and the modification time, both in seconds since the Unix epoch. */
   utimes(path: string, accessed: number, modified: number): Promise<void>;
   rename(source: string, target: string): Promise<void>;
+  renameNew(source: string, target: string): Promise<void>;
   link(source: string, target: string): Promise<void>;
   unlink(path: string): Promise<void>;
   mkdir(path: string, mode: number): Promise<void>;

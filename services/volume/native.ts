@@ -25,6 +25,7 @@ koffi.struct("open_how", { flags: "uint64_t", mode: "uint64_t", resolve: "uint64
 const syscall = libc.func("long syscall(long number, int at, const char *path, const open_how *how, size_t size)");
 const syncFileRange = libc.func("int sync_file_range(int fd, int64_t offset, int64_t length, unsigned int flags)");
 
+const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
 const syncfs = libc.func("int syncfs(int fd)");
 const statx = libc.func("int statx(int at, const char *path, int flags, unsigned int mask, _Out_ uint8_t *found)");
 const dup3 = libc.func("int dup3(int source, int target, int flags)");
@@ -157,6 +158,19 @@ export const callInPool = (call: typeof syscall, ...values: unknown[]): Promise<
   inPool(call, values, (result) => (result < 0 ? Promise.reject(lastError(call.info.name)) : result));
 
 const AT_FDCWD = -100;
+const RENAME_NOREPLACE = 1;
+
+/** A rename that throws EEXIST instead of replacing its target. */
+export async function renameNew(source: string, target: string): Promise<void> {
+  await callInPool(renameat2, AT_FDCWD, cString(source), AT_FDCWD, cString(target), RENAME_NOREPLACE);
+}
+
+/** As `renameNew`, on this thread. */
+export function renameNewSync(source: string, target: string): void {
+  if (renameat2(AT_FDCWD, cString(source), AT_FDCWD, cString(target), RENAME_NOREPLACE) < 0)
+    throw lastError("renameat2");
+}
+
 /** Makes faccessat use the effective ids and capabilities. A service that is not root may have capabilities. */
 const AT_EACCESS = 0x200;
 const FACCESSAT2 = 439;

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import type { FileCalls, FileFill } from "./calls.js";
 import { throwIfCancelled } from "./cancellation.js";
 import { dataIn } from "./holes.js";
-import { beginWriteBack, OPEN_PLAIN, openBeneath, writeBack } from "./native.js";
+import { beginWriteBack, OPEN_PLAIN, openBeneath, renameNew, writeBack } from "./native.js";
 import { atPath, atPaths, onDisk, spelledNames } from "./on-disk.js";
 import { stallDetector, tracked } from "./stall-detector.js";
 import { toStat } from "./stat.js";
@@ -85,6 +85,7 @@ export const pool: FileCalls = {
   futimens: setTime,
   utimes: tracked(atPath(promisify(fs.utimes))),
   rename: tracked(atPaths(promisify(fs.rename))),
+  renameNew,
   link: tracked(atPaths(promisify(fs.link))),
   unlink: tracked(atPath(promisify(fs.unlink))),
   mkdir: tracked(async (path, mode) => void (await makeDirectory(onDisk(path), mode))),

@@ -304,7 +304,8 @@ export class PosixVolume implements Volume {
   }
 
   rename(source: Name, target: Name): Promise<void> {
-    return this.directories.enter(() => this.calls.rename(source.at, target.at), source, target, true);
+    const call = target.isVacant ? "renameNew" : "rename";
+    return this.directories.enter(() => this.calls[call](source.at, target.at), source, target, true);
   }
 
   link(source: Name, target: Name): Promise<void> {

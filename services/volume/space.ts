@@ -2,21 +2,18 @@
 import { randomBytes } from "node:crypto";
 import { constants } from "node:fs";
 import { lstat, open } from "node:fs/promises";
-import { callInPool, libc } from "./native.js";
+import { callInPool, libc, renameNew } from "./native.js";
 import { statfs } from "./pool.js";
 import { stallDetector } from "./stall-detector.js";
 import { volumeUser } from "./user.js";
 import { type Capacity, type Name, type Space, unless } from "./volume.js";
 
 const fallocate = libc.func("int fallocate(int fd, int mode, int64_t offset, int64_t length)");
-const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
 const quotactl = libc.func("long syscall(long number, int fd, uint32_t command, uint32_t id, _Out_ uint8_t *found)");
 
 /** The magic number of btrfs in statfs(2). */
 const BTRFS = 0x9123683e;
 const FALLOC_FL_KEEP_SIZE = 1;
-const AT_FDCWD = -100;
-const RENAME_NOREPLACE = 1;
 const QUOTACTL_FD = 443;
 /** Q_GETQUOTA for a user. Add 1 for a group. */
 const GET_QUOTA = 0x80000700;
@@ -88,6 +85,6 @@ export class PosixSpace implements Space {
   }
 
   async renameNew(source: Name, target: Name): Promise<void> {
-    await callInPool(renameat2, AT_FDCWD, source.at, AT_FDCWD, target.at, RENAME_NOREPLACE);
+    await renameNew(source.at, target.at);
   }
 }

@@ -14,6 +14,8 @@ export interface Name {
   readonly at: string;
   /** Set for a control name: its path below `.safefile/`. Listings then omit other programs' files (store-names.ts). */
   readonly controlPath?: string;
+  /** See `vacant`. */
+  readonly isVacant?: true;
 }
 
 /** A live name whose parent directory is held open, so that no other program can put a symlink in the way (I12). */
@@ -28,6 +30,13 @@ export interface LiveName extends Name, AsyncDisposable {
  * returns a copy of `live` for which the change fails instead. The option `isGuarded` below does the same.
  */
 export const guarded = (live: LiveName): Name & Pick<LiveName, "path"> => ({ ...live });
+
+/**
+ * `name` as the target of a rename that replaces nothing (RENAME_NOREPLACE). That rename throws EEXIST, or one of
+ * `NO_VACANT_RENAME` if the file system lacks the flag. No network file system can be relied on to have it.
+ */
+export const vacant = <Of extends Name>(name: Of): Of => Object.create(name, { isVacant: { value: true } });
+export const NO_VACANT_RENAME = ["EINVAL", "ENOSYS"];
 
 /**
  * Which way a change renames a file: from `.safefile` to its live path, or from there into `.safefile` to delete it.

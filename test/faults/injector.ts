@@ -93,12 +93,16 @@ if (reachesAll) {
     Object.assign(fs.promises, { [name]: wrapped });
   }
   syncBuiltinESMExports();
-  interceptNativeCalls((name, file) => decide(name, [file])?.before());
   if (isMainThread)
     await interceptRedisCommands((command) =>
       shared.decide((fault) => (interfere(fault, REDIS, root + command, []).isDue ? fault : undefined)),
     );
 }
+
+interceptNativeCalls((name, file) => {
+  const around = reachesAll || name === "rename" ? decide(name, [file]) : undefined;
+  return around && { before: around.before, ...(name === "rename" && { after: () => around.after({ value: 0 }) }) };
+});
 
 function answerOf(call: () => unknown): Answer {
   try {

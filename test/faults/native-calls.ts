@@ -4,11 +4,17 @@ import { constants } from "node:os";
 type Native = ((...values: unknown[]) => unknown) & { async(...values: unknown[]): void; info: { name: string } };
 interface Koffi {
   load(name: string): { func(declaration: string): Native };
-  errno(value: number): void;
+  errno(value?: number): number;
 }
 
-/** Is asked before each call, with the descriptor or path that the call is about. It throws the call's error. */
-type Before = (name: string, file: number | string) => void;
+/** What to do before and after one call. Either may throw the call's error. */
+interface Around {
+  before(): void;
+  after?(): void;
+}
+
+/** Is asked before each call, with the descriptor or path that the call is about. */
+type Decide = (name: string, file: number | string) => Around | undefined;
 
 /** The calls that go through syscall(2), by their numbers on x86-64 and arm64. */
 const NUMBERED: Readonly<Record<number, string>> = {
@@ -22,7 +28,7 @@ const NUMBERED: Readonly<Record<number, string>> = {
 const IN_MEMORY = ["malloc_trim", "mallopt", "dup3"];
 
 /** Waits until this thread loads koffi, because a thread that is terminated during that load aborts the process. */
-export function interceptNativeCalls(before: Before): void {
+export function interceptNativeCalls(decide: Decide): void {
   const { dlopen } = process;
   process.dlopen = (...given) => {
     dlopen(...given);
@@ -31,35 +37,48 @@ export function interceptNativeCalls(before: Before): void {
     const { load } = koffi;
     koffi.load = (name) => {
       const library = load(name);
-      return { func: (declaration) => intercepted(koffi, library.func(declaration), before) };
+      return { func: (declaration) => intercepted(koffi, library.func(declaration), decide) };
     };
   };
 }
 
-function intercepted(koffi: Koffi, real: Native, before: Before): Native {
+function intercepted(koffi: Koffi, real: Native, decide: Decide): Native {
   const { info } = real;
   if (IN_MEMORY.includes(info.name)) return real;
-  const errnoFor = (values: readonly unknown[]): number | undefined => {
+  const aroundOf = (values: readonly unknown[]): Around | undefined => {
+    // The injector knows a rename by its target, as it does that of node:fs.
+    if (info.name === "renameat2") return decide("rename", String(values[3]));
     const name = info.name === "syscall" ? (NUMBERED[Number(values[0])] ?? info.name) : info.name;
+    return decide(name, fileOf(name, ["syscall", "symlinkat"].includes(info.name) ? values.slice(1) : values));
+  };
+  const errnoOf = (step: () => void): number | undefined => {
     try {
-      return void before(name, fileOf(name, ["syscall", "symlinkat"].includes(info.name) ? values.slice(1) : values));
+      return void step();
     } catch (error) {
-      return constants.errno[(error as { code: keyof typeof constants.errno }).code];
+      const { code } = error as { code: keyof typeof constants.errno };
+      // Node shows an errno that it has no name for as "Unknown system error -N".
+      return constants.errno[code] ?? Number(/\d+$/.exec(code)?.[0] ?? constants.errno.EIO);
     }
   };
   const failed = (errno: number): number => {
     koffi.errno(errno);
     return -1;
   };
+  const ended = (around: Around | undefined, result: unknown): unknown => {
+    const errno = around?.after && Number(result) >= 0 ? errnoOf(around.after) : undefined;
+    return errno ? failed(errno) : result;
+  };
   const now = (...values: unknown[]): unknown => {
-    const errno = errnoFor(values);
-    return errno ? failed(errno) : real(...values);
+    const around = aroundOf(values);
+    const errno = around && errnoOf(around.before);
+    return errno ? failed(errno) : ended(around, real(...values));
   };
   const inPool = (...values: unknown[]): void => {
-    const errno = errnoFor(values);
-    const done = values.at(-1) as (error: null, result: number) => void;
+    const around = aroundOf(values);
+    const errno = around && errnoOf(around.before);
+    const done = values.pop() as (error: unknown, result: unknown) => void;
     if (errno) setImmediate(() => done(null, failed(errno)));
-    else real.async(...values);
+    else real.async(...values, (error: unknown, result: unknown) => done(error, ended(around, result)));
   };
   return Object.assign(now, { async: inPool, info });
 }

@@ -50,7 +50,7 @@ const BUDGETS: Record<string, Budget> = {
     change: (core, at) => core.changeAll(moveOf(at("new"), at("moved"), UNCONDITIONAL)),
   },
   "a delete": {
-    most: { changes: 10, chain: 8, across: 2, reads: 1, redis: 6, redisChain: 1 },
+    most: { changes: 10, chain: 8, across: 2, reads: 2, redis: 6, redisChain: 1 },
     deletes: true,
     change: (core, at) => core.changeAll([toRemove(at("moved"))]),
   },

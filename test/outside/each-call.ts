@@ -11,8 +11,8 @@ import type { FilePath } from "../../services/model/paths/path.js";
 import { etagOf } from "../../services/storage/protocol/heads.js";
 import { uploadName } from "../../services/storage/protocol/names.js";
 import { ANYTHING } from "../../services/trees/expansion.js";
-import type { Volume } from "../../services/volume/volume.js";
-import { type Core, type Tamper, toLink, toRemove, toWrite, World } from "../support/core.js";
+import type { Name, Volume } from "../../services/volume/volume.js";
+import { type Core, ioError, type Tamper, toLink, toRemove, toWrite, World } from "../support/core.js";
 import { submit, writing } from "../trees/scenario.js";
 import { toAppend } from "../write/pipeline/queued.js";
 import { PROGRAMS, revisionsOf, textsAt, toChmod, watchKept } from "./programs.js";
@@ -90,8 +90,11 @@ export const CHANGES: Readonly<Record<string, (run: Run) => Promise<unknown>>> =
   "a deletion in a large transaction": (run) => whole(run, { action: "delete", ...run }),
 };
 
-/** "hidden" is a network volume that gives an open file a hidden name when it is replaced, as NFS does. */
-export type Kind = "local" | "network" | "hidden";
+/**
+ * "hidden" is a network volume that gives an open file a hidden name when it is replaced, as NFS does. "plain" is a local
+ * one without RENAME_NOREPLACE.
+ */
+export type Kind = "local" | "network" | "hidden" | "plain";
 
 /** Returns how often the program's write was found in each place. */
 export async function runAtEachCall(t: TestContext, kind: Kind, name: string): Promise<Record<string, number>> {
@@ -101,9 +104,13 @@ export async function runAtEachCall(t: TestContext, kind: Kind, name: string): P
   for (const call of CALLS)
     Reflect.set(tamper, call, (real: Volume, ...values: unknown[]) => {
       before?.(call, values);
+      if (kind === "plain" && (values[1] as Name | undefined)?.isVacant) return Promise.reject(ioError("EINVAL"));
       return Reflect.apply(Reflect.get(real, call), real, values);
     });
-  const core = await world.core({ tamper, config: { volumeKind: kind === "local" ? "local" : "network" } });
+  const core = await world.core({
+    tamper,
+    config: { volumeKind: kind === "local" || kind === "plain" ? "local" : "network" },
+  });
   if (kind === "hidden") Object.assign(core.volume, { hasSillyRenames: true });
   const keptSince = watchKept(t, world.root, core);
   const isLarge = name.includes("large");

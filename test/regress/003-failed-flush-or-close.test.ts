@@ -25,14 +25,13 @@ test("I5: a change whose file fails to close after the commit point is reported 
   t.after(failNoMore);
   const core = await world.core();
   const live = path.join(world.root, "a");
-  await core.write("a", "before");
   const fault = failNext("close", new RegExp(`^${live}$`));
   const { record } = await core.write("a", "committed");
   // The answer does not wait for the close.
   for (const untilMs = performance.now() + 20_000; core.left.length === 0 && performance.now() < untilMs; )
     await sleep(5);
   assert.equal(fault.left, 0, "nothing failed, so nothing was tested");
-  assert.equal(record?.changes[0]?.revision, 2);
+  assert.equal(record?.changes[0]?.revision, 1);
   assert.equal(await readFile(live, "utf8"), "committed");
   assert(core.left[0] instanceof DurabilityError, "the replica goes on after a failed close");
 });

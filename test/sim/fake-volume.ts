@@ -277,7 +277,12 @@ export class FakeVolume implements Volume {
   }
 
   rename(source: Name, target: Name): Promise<void> {
-    return this.naming("rename", target, () => this.disk.rename(this.place(source), this.place(target)));
+    return this.naming("rename", target, () => {
+      const [from, to] = [this.place(source), this.place(target)];
+      if (target.isVacant && this.disk.find(from) && this.disk.find(to))
+        throw failure("EEXIST", `rename to ${target.at}`);
+      this.disk.rename(from, to);
+    });
   }
 
   link(source: Name, target: Name): Promise<void> {

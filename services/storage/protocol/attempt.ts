@@ -11,13 +11,14 @@ import {
   type HeldFile,
   type LiveName,
   type Name,
+  NO_VACANT_RENAME,
   type Stat,
   succeeded,
   type Volume,
 } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { type Baton, type Batons, batonName, type Hints } from "./batons.js";
-import { passCommitPoint } from "./commit-point.js";
+import { type CommitCall, passCommitPoint } from "./commit-point.js";
 import type { Expected } from "./expected.js";
 import { fastPathCounts } from "./fast-path/counts.js";
 import { fastPathOf } from "./fast-path/fast-path.js";
@@ -231,7 +232,7 @@ export class Attempt implements AsyncDisposable {
   /**
    * Passes the commit point by one rename or link of the staged name. The record must be durable. Throws
    * LockFencedError if the operation was fenced, EEXIST if a create found a file, ChangedMeanwhileError if another path
-   * is not as expected, and OutcomeUnknownError if this incarnation was declared dead. With `isNew`, a single file is published by link, which replaces nothing. With
+   * is not as expected, and OutcomeUnknownError if this incarnation was declared dead. With `isNew`, a single file replaces nothing. With
    * `keepsBaton`, the fast path does not release the baton (see `keepBaton`).
    */
   async commit(
@@ -239,12 +240,13 @@ export class Attempt implements AsyncDisposable {
     { isNew = false, keepsBaton = false, overridesMode = false } = {},
   ): Promise<void> {
     this.overridesMode = overridesMode;
-    const createOnly = !this.asDirectory && (isNew || this.parts[0]?.createOnly);
-    if (this.asDirectory || !live) await this.commitBy(() => this.commitDirectory());
-    else
-      await this.commitAt(live, (at) =>
-        createOnly ? this.create(at, keepsBaton) : this.publish("rename", at, keepsBaton),
-      );
+    let createOnly = !this.asDirectory && (this.parts[0]?.createOnly || (isNew && this.volume.kind === "network"));
+    const publish = async (at: LiveName): Promise<void> => {
+      if (!createOnly && !isNew) return await this.publish("rename", at, keepsBaton);
+      createOnly ||= !(await succeeded(this.publish("vacant rename", at, keepsBaton), NO_VACANT_RENAME));
+      if (createOnly) await this.create(at, keepsBaton);
+    };
+    await (this.asDirectory || !live ? this.commitBy(() => this.commitDirectory()) : this.commitAt(live, publish));
     const replaced = this.lastCheck?.takeHeld();
     if (replaced) await this.examineSoon(replaced);
     if (this.reached === "published") return;
@@ -292,7 +294,7 @@ export class Attempt implements AsyncDisposable {
     return target ? this.publishOnFastPath(target, false) : this.commitAlone("rename", committed);
   }
 
-  private publish(by: "rename" | "link", live: LiveName, keepsBaton: boolean): Promise<void> {
+  private publish(by: CommitCall, live: LiveName, keepsBaton: boolean): Promise<void> {
     // Skip the serial fast path on a network volume: `finish` is faster there, as it makes its calls in parallel.
     if (this.volume.kind === "network") return this.commitAlone(by, this.overridesMode ? live : guarded(live), live);
     const published = this.publishOnFastPath({ by, live }, keepsBaton);
@@ -302,9 +304,8 @@ export class Attempt implements AsyncDisposable {
     );
   }
 
-  private commitAlone(by: "rename" | "link", target: Name, live?: LiveName): Promise<void> {
-    // A link is its own check: it fails if the path has a file.
-    const check = async () => (by === "link" ? undefined : await this.lastCheck?.run(live));
+  private commitAlone(by: CommitCall, target: Name, live?: LiveName): Promise<void> {
+    const check = async () => await this.lastCheck?.run(live);
     return passCommitPoint(this.volume, this.openFiles, this.name, by, target, check);
   }
 

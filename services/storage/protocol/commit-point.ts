@@ -1,15 +1,17 @@
 import { eachOf } from "../../model/async/each.js";
 import type { Disk, DiskFile } from "../../volume/disk.js";
-import type { Name } from "../../volume/volume.js";
+import { type Name, vacant } from "../../volume/volume.js";
 
 /** How many files are written back concurrently. */
 const PARALLEL = 16;
 
+/** The last two fail with EEXIST if the target exists, so they need no last check. */
+export type CommitCall = "rename" | "vacant rename" | "link";
+
 /**
  * Commits an operation by renaming or hard-linking its temporary name `staged` to `target`. For a single file, `target`
- * is the user-visible path. For a directory of staged changes, it is a name in `committed/`. Callers choose "link" if
- * an existing target must not be replaced. A competitor fences the operation by renaming `staged` away, and this call
- * then fails with ENOENT (I3).
+ * is the user-visible path. For a directory of staged changes, it is a name in `committed/`. A competitor fences the
+ * operation by renaming `staged` away, and this call then fails with ENOENT (I3).
  *
  * The data of `files` is written back first (sync_file_range). ext4 and XFS persist directory operations in order, and
  * flush the disk's cache before each of their journal commits. So after a power cut a published name never leads to a
@@ -21,11 +23,12 @@ export async function passCommitPoint(
   disk: Disk,
   files: readonly DiskFile[],
   staged: Name,
-  by: "rename" | "link",
+  by: CommitCall,
   target: Name,
   lastCheck?: () => Promise<void>,
 ): Promise<void> {
   await eachOf(files, PARALLEL, async (file) => await file.writeBack());
-  await lastCheck?.();
-  await disk[by](staged, target);
+  if (by === "link") return await disk.link(staged, target);
+  if (by === "rename") await lastCheck?.();
+  await disk.rename(staged, by === "rename" ? target : vacant(target));
 }

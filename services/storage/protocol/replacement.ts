@@ -6,7 +6,17 @@ import { ulid } from "ulid";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { linkOnce } from "../../volume/network/repeats.js";
-import { codeOf, type HeldFile, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
+import {
+  codeOf,
+  type HeldFile,
+  type Name,
+  NO_VACANT_RENAME,
+  type Stat,
+  succeeded,
+  unless,
+  type Volume,
+  vacant,
+} from "../../volume/volume.js";
 import { copyBytes } from "./copy-bytes.js";
 import { isUnwritten } from "./expected.js";
 import { type DoubtError, FOUND, makeFound, SetAsideError } from "./found.js";
@@ -29,21 +39,15 @@ export function reportKept({ operation, path, report }: Replacement, kept: strin
   report(new SetAsideError(`${event} What it wrote is no revision, and is kept in .safefile/${kept}.`));
 }
 
-/**
- * Moves `staged` to `live`, where nothing was found. False if something is there by now. Unlike a rename, a link
- * replaces nothing. Throws ENOENT as a rename does.
- */
-export async function placeNew(volume: Volume, staged: Name, live: Name): Promise<boolean> {
-  try {
-    await volume.link(staged, live);
-  } catch (error) {
-    if (codeOf(error) === "EEXIST") return false;
-    if (!NO_LINK.includes(codeOf(error) ?? "")) throw error;
-    await volume.rename(staged, live);
-    return true;
-  }
-  await succeeded(volume.unlink(staged), ["ENOENT"]);
-  return true;
+/** Moves `staged` to `live`, where nothing was found. False if something is there by now. Throws as a rename does. */
+export function placeNew(volume: Volume, staged: Name, live: Name): Promise<boolean> {
+  const place = async (): Promise<void> => {
+    if (volume.kind === "local" && (await succeeded(volume.rename(staged, vacant(live)), NO_VACANT_RENAME))) return;
+    // A link replaces nothing either.
+    if (await succeeded(volume.link(staged, live), NO_LINK)) await succeeded(volume.unlink(staged), ["ENOENT"]);
+    else await volume.rename(staged, live);
+  };
+  return succeeded(place(), ["EEXIST"]);
 }
 
 /** Renames `staged` over the file with the stat `before`, and keeps that file if it has been written since. */

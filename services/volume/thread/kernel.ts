@@ -12,7 +12,7 @@ import { assertOwnBuild } from "../../model/build.js";
 import { type FilePath, parentOf } from "../../model/paths/path.js";
 import type { ExaminedEntry, FileCalls } from "../calls.js";
 import { isChangeableSync } from "../dry-run.js";
-import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, writeBackSync } from "../native.js";
+import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, renameNewSync, writeBackSync } from "../native.js";
 import { atPath, atPaths, onDisk, spelledNamesSync } from "../on-disk.js";
 import { type PackedFound, packInspected, packStat, toStat } from "../stat.js";
 import { setTimeSync } from "../times.js";
@@ -116,6 +116,7 @@ const KERNEL: Implementations = {
   futimens: setTimeSync,
   utimes: atPath(fs.utimesSync),
   rename: atPaths(fs.renameSync),
+  renameNew: renameNewSync,
   link: atPaths(fs.linkSync),
   unlink: atPath(fs.unlinkSync),
   mkdir: (path: string, mode: number) => void fs.mkdirSync(onDisk(path), mode),

@@ -3,7 +3,7 @@ import type { DirectoryRights } from "../../model/attributes/acl.js";
 import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import type { Disk, DiskAttributes, DiskFile, DiskHeld, DiskLive } from "../disk.js";
 import { isChangeableSync } from "../dry-run.js";
-import { CREATE, OPEN_HELD, openBeneathSync, writeBackSync } from "../native.js";
+import { CREATE, OPEN_HELD, openBeneathSync, renameNewSync, writeBackSync } from "../native.js";
 import { onDisk, spelledNamesSync } from "../on-disk.js";
 import type { Direction, Inspected, Name, Stat } from "../volume.js";
 import { isOpenForWritingSync } from "./open-writers.js";
@@ -189,7 +189,8 @@ export class SyncDisk implements Disk<SyncFile, SyncLive, SyncHeld>, Disposable 
   }
 
   rename(source: Name, target: Name): void {
-    fs.renameSync(onDisk(source.at), onDisk(target.at));
+    if (target.isVacant) renameNewSync(source.at, target.at);
+    else fs.renameSync(onDisk(source.at), onDisk(target.at));
   }
 
   link(source: Name, target: Name): void {

@@ -273,6 +273,7 @@ export const thread: FileCalls = {
   futimens: on("futimens"),
   utimes: on("utimes"),
   rename: on("rename"),
+  renameNew: on("renameNew"),
   link: on("link"),
   unlink: on("unlink"),
   mkdir: on("mkdir"),

@@ -25,7 +25,7 @@ export const OUTSIDE_SCENARIOS = {
 export const OUTSIDE_PLANTS = {
   "no last check": "a conditional write beside a program",
   "no look at the held file": "a write beside a program",
-  "a create by rename": "a create beside a program",
+  "a create that replaces": "a create beside a program",
   "no comparison after the commit point": "a transaction beside a program",
   "no look at the deleted file": "a deletion beside a program",
 } as const satisfies Record<string, keyof typeof OUTSIDE_SCENARIOS>;

@@ -126,8 +126,8 @@ export class OutsideSpace implements Space<Node> {
           state.live = null;
           return this.plant === "no look at the deleted file" ? "done" : "examine";
         }
-        // A link fails if the path has a file.
-        if (!state.held && now && this.plant !== "a create by rename") return inDirectory ? "compare" : again();
+        // A link, or a rename with RENAME_NOREPLACE, fails if the path has a file.
+        if (!state.held && now && this.plant !== "a create that replaces") return inDirectory ? "compare" : again();
         state.live = state.files.push("new") - 1;
         return this.plant === "no look at the held file" ? "done" : "examine";
       default: {

@@ -10,15 +10,12 @@ test("I2: a moved file appears at its new path before it leaves the old one", as
   const notes: string[] = [];
   const core = await world.core({
     tamper: {
-      link: async (real, source, target) => {
+      rename: async (real, source, target) => {
         const isNew = /\/committed\/.*\/w\d+$/.test(source.at);
         // Slow enough that a removal which does not wait for the new path would come first.
         if (isNew) await sleep(SLOW_MS);
-        await real.link(source, target);
-        if (isNew) notes.push(`${target.at.slice(-3)} is there`);
-      },
-      rename: async (real, source, target) => {
         await real.rename(source, target);
+        if (isNew) notes.push(`${target.at.slice(-3)} is there`);
         if (/\/committed\/.*\/d\d+\//.test(target.at)) notes.push(`${source.at.slice(-3)} is gone`);
       },
     },

@@ -14,6 +14,7 @@ import { SLOT_BYTES } from "../../../volume/thread/slots.js";
 import type { Handle, HeldFile, Inspected, LiveName, Stat } from "../../../volume/volume.js";
 import type { Baton, BatonLocation } from "../baton.js";
 import type { ColdGuess } from "../cold-paths.js";
+import type { CommitCall } from "../commit-point.js";
 import type { Expected } from "../expected.js";
 
 /**
@@ -94,7 +95,7 @@ export interface Entered<File = Handle, Live = LiveName> {
  * to `committed`, and its `writes` and `deletes` are then applied to the live paths.
  */
 export type CommitTarget<Live> =
-  | { readonly by: "rename" | "link"; readonly live: Live }
+  | { readonly by: CommitCall; readonly live: Live }
   | {
       readonly by: "directory";
       readonly committed: string;

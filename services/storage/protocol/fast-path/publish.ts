@@ -1,7 +1,7 @@
 import { asHint } from "../../../model/async/hint.js";
 import type { FilePath } from "../../../model/paths/path.js";
 import type { Disk, DiskFile, DiskHeld, DiskLive } from "../../../volume/disk.js";
-import { type Name, NotPlainError } from "../../../volume/volume.js";
+import { type Name, NotPlainError, vacant } from "../../../volume/volume.js";
 import { passCommitPoint } from "../commit-point.js";
 import { type Expected, isAsExpected, isTakenAsExpected, isUnwritten, mayCommit } from "../expected.js";
 import type { CommitTarget, Published, PublishJob } from "./jobs.js";
@@ -33,10 +33,10 @@ export async function publish<Held extends DiskHeld>(
     throw CHANGED;
   };
   try {
-    const name = target.by === "directory" ? disk.control(target.committed) : target.live;
-    await passCommitPoint(disk, files, staged, target.by === "link" ? "link" : "rename", name, async () => {
-      // A link is its own check: it fails if the path has a file.
-      for (const each of target.by === "link" ? [] : expected) if (!each.isForced) await check(each);
+    const [by, name] =
+      target.by === "directory" ? (["rename", disk.control(target.committed)] as const) : [target.by, target.live];
+    await passCommitPoint(disk, files, staged, by, name, async () => {
+      for (const each of expected) if (!each.isForced) await check(each);
     });
     published.reached = "committed";
     const replaced = held;
@@ -88,8 +88,7 @@ async function empty<Held extends DiskHeld>(
     const expected = expectedAt(path);
     const held = expected.stat && (await disk.hold(live));
     if (!held) {
-      await disk.link(inside(leaf), live);
-      await disk.unlink(inside(leaf));
+      await disk.rename(inside(leaf), vacant(live));
       continue;
     }
     try {
