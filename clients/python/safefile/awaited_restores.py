@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import Unpack
 
 from safefile.errors import SafefileError
@@ -31,7 +32,8 @@ class AwaitedRestores(History):
         **options: Unpack[RestoreOptions],
     ) -> v1.Restore:
         """`start_restore`, then `wait_for_restore`. Raises JOB_INCOMPLETE unless all is restored."""
-        started = self.start_restore(path, **self._under_held_lock(path, options))
+        with self._under_held_lock(path, options):
+            started = self.start_restore(path, **options)
         return self._wait(started.restore_id, on_progress, on_item, options)
 
     def run_undo(
@@ -44,7 +46,8 @@ class AwaitedRestores(History):
         **options: Unpack[RestoreOptions],
     ) -> v1.Restore:
         """`undo`, then `wait_for_restore`. Raises JOB_INCOMPLETE unless all changes are taken back."""
-        started = self.undo(path, changes, **self._under_held_lock(path, options))
+        with self._under_held_lock(path, options):
+            started = self.undo(path, changes, **options)
         return self._wait(started.restore_id, on_progress, on_item, options)
 
     def wait_for_restore(
@@ -62,12 +65,10 @@ class AwaitedRestores(History):
         """
         return self._wait(restore_id, on_progress, on_item, options)
 
-    def _under_held_lock(self, path: StrPath, options: RestoreOptions) -> RestoreOptions:
+    def _under_held_lock(self, path: StrPath, options: RestoreOptions) -> AbstractContextManager[None]:
         """A job that the caller waits for ends within the block of a held lock, so it acts under that lock."""
-        if options.get("lock_id") is None:
-            paths = [path_of(options.get("target_path") or path)]
-            options["lock_id"] = self._connection.own_locks.in_scope(self._volume(options), paths) or None
-        return options
+        paths = [path_of(options.get("target_path") or path)]
+        return self._connection.own_locks.passing(self._volume(options), paths, options)
 
     def _wait(
         self, restore_id: str, on_progress: OnProgress | None, on_item: OnItem | None, options: CallOptions

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from types import TracebackType
 from typing import Self
 
@@ -119,14 +119,9 @@ class HeldLock:
                     loss = self._renewal.failed(failure)
             self._lose(loss)
 
-    @contextlib.contextmanager
-    def _heeding_calls(self) -> Iterator[None]:
-        """Within the block, the lock is also lost when a call fails because it has ended."""
-        self._scope.on_loss = self._lose
-        try:
-            yield
-        finally:
-            self._scope.on_loss = None
+    def _leading(self) -> contextlib.AbstractContextManager[None]:
+        """Within the block, the lock fences other threads, and is also lost when a call fails because it has ended."""
+        return self._scope.leading(self._lose)
 
     def _look(self) -> None:
         """Compares the clock. If the process was stopped for long, the thread that renews the lock had no chance to

@@ -14,7 +14,7 @@ from weakref import WeakValueDictionary
 from safefile import forks
 from safefile.errors import SafefileError
 from safefile.identity import Identity
-from safefile.options import Change
+from safefile.options import Change, RestoreOptions, TreeJobOptions
 from safefile.renewal import deposed
 from safefile.v1 import file_ops_service_pb2 as files
 from safefile.v1 import tree_service_pb2 as trees
@@ -22,8 +22,16 @@ from safefile.v1.common_pb2 import MutationOptions
 from safefile.v1.lock_service_pb2 import LOCK_MODE_SHARED, LOCK_SCOPE_SUBTREE, AcquireLockRequest, Lock, LockTarget
 from safefile.v1.recovery_service_pb2 import ImportHeader, PinRevisionRequest, StartRestoreRequest
 
+_FENCED_BY_LEAD = (
+    "That was the lock of a lead of this client. While a lead's work runs, it fences all changes of the client that "
+    "name no lock, because any thread may be part of that work. Give unrelated work a client of its own."
+)
 # The innermost lock comes first.
 _SCOPES: ContextVar[tuple[Scope, ...]] = ContextVar("safefile_lock_scopes", default=())
+# The `lock_id` that the library itself has put into the options of the running call.
+_CHOSEN_ID: ContextVar[str] = ContextVar("safefile_chosen_lock_id", default="")
+# The locks of the leads whose work runs, of all clients. Each operation on it is atomic, so a fork needs no care.
+_LEADS: list[Scope] = []
 
 
 @dataclasses.dataclass(eq=False)
@@ -45,6 +53,17 @@ class Scope:
     def fences(self) -> bool:
         """A lost lock does so for ever, so that even a task that outlives the block fails with LOCK_LOST."""
         return self.is_lost or not self.is_released
+
+    @contextmanager
+    def leading(self, on_loss: Callable[[SafefileError], object]) -> Iterator[None]:
+        """The block of a leader's work. The lock then also fences changes outside it (`OwnLocks.fencing_leads`)."""
+        self.on_loss = on_loss
+        _LEADS.append(self)
+        try:
+            yield
+        finally:
+            _LEADS.remove(self)
+            self.on_loss = None
 
     def enter(self) -> None:
         # A task that outlives a lost lock may take a new one. Within that, the old lock no longer fences it.
@@ -108,6 +127,16 @@ class OwnLocks:
         scopes = _SCOPES.get()
         return [each for each in scopes if self._has(each) and each.fences and volume in ("", each.lock.volume)]
 
+    def fencing_leads(self, volume: str = "") -> list[Scope]:
+        """The leads of this client that fence the running code although they do not enclose it.
+
+        A thread inherits no scope, so any code may be part of a leader's work, unless it is in the scope of a lead.
+        """
+        leads = [each for each in _LEADS.copy() if self._has(each) and each.fences]
+        if any(each in leads for each in _SCOPES.get()):
+            return []
+        return [each for each in leads if volume in ("", each.lock.volume)]
+
     def _has(self, scope: Scope) -> bool:
         own, other = self._identity, scope.owner._identity
         return scope.owner is self or (self.adopts and own is not None and other is not None and own.matches(other))
@@ -142,22 +171,37 @@ class OwnLocks:
     def fence(
         self, volume: str, message: MutationOptions | StartRestoreRequest | ImportHeader | trees.StartTreeJobRequest
     ) -> None:
-        """Makes a request depend on all enclosing locks besides the one that it passes."""
-        ids = [each.lock.lock_id for each in self.enclosing(volume)]
+        """Makes a request depend on the enclosing locks that it does not pass. If it names no lock, also on leads."""
+        leads = self.fencing_leads(volume) if message.lock_id in ("", _CHOSEN_ID.get()) else []
+        ids = [each.lock.lock_id for each in (*self.enclosing(volume), *leads)]
         message.fencing_lock_ids.extend(each for each in ids if each != message.lock_id)
 
     def claim(self, request: Change, paths: Sequence[str] = ()) -> AbstractContextManager[None]:
         """Gives a change the enclosing locks. Send it in the block that this returns."""
         paths = paths or changed_by(request)
         # The service refuses a pin that passes a lock.
-        if not request.options.lock_id and not isinstance(request, PinRevisionRequest):
+        if request.options.lock_id or isinstance(request, PinRevisionRequest):
+            self.fence(request.volume, request.options)
+        else:
             request.options.lock_id = self.in_scope(request.volume, paths)
-        self.fence(request.volume, request.options)
+            with chosen(request.options.lock_id):
+                self.fence(request.volume, request.options)
         return self.naming(request.volume, paths, request.options.lock_id)
+
+    @contextmanager
+    def passing(self, volume: str, paths: Sequence[str], options: RestoreOptions | TreeJobOptions) -> Iterator[None]:
+        """Gives an enclosing lock to a job that the caller waits for. Start the job in the block."""
+        lock_id = ""
+        if options.get("lock_id") is None:
+            lock_id = self.in_scope(volume, paths)
+            options["lock_id"] = lock_id or None
+        with chosen(lock_id):
+            yield
 
     @contextmanager
     def noticing(self) -> Iterator[None]:
         """Tells a leader's work of the loss that an error in the block shows, because the work may catch that error."""
+        leads = self.fencing_leads()
         try:
             yield
         except SafefileError as error:
@@ -165,9 +209,13 @@ class OwnLocks:
                 lock_id = error.metadata.get("lock_id", "")
                 with self._guard:
                     own = self._scopes.get(lock_id)
-                scope = own or next((each for each in self.enclosing() if each.lock.lock_id == lock_id), None)
+                known = (*self.enclosing(), *leads)
+                scope = own or next((each for each in known if each.lock.lock_id == lock_id), None)
                 if scope is not None and not scope.is_released and (tell := scope.on_loss):
                     tell(deposed())
+                if any(each.lock.lock_id == lock_id for each in leads):
+                    message = f"{error.message} {_FENCED_BY_LEAD}"
+                    raise SafefileError(error.code, message, error.details) from error.__cause__
             raise
 
     @contextmanager
@@ -209,6 +257,16 @@ def within(scopes: Sequence[Scope]) -> Iterator[None]:
         yield
     finally:
         _SCOPES.reset(token)
+
+
+@contextmanager
+def chosen(lock_id: str) -> Iterator[None]:
+    """A change in the block that passes this lock has it from the library. So it counts as one that names no lock."""
+    token = _CHOSEN_ID.set(lock_id)
+    try:
+        yield
+    finally:
+        _CHOSEN_ID.reset(token)
 
 
 def fencing_token_of(lock: Lock, named: Sequence[LockTarget]) -> int:

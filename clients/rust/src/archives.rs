@@ -49,7 +49,8 @@ impl Client {
         options: &CallOptions,
     ) -> Result<v1::ImportTreeResponse> {
         self.fill_volume(&mut header.volume, options);
-        self.caller.own_locks.fence(&mut header.fencing_lock_ids, &header.volume, &header.lock_id);
+        self.caller.own_locks.claim(&mut header.lock_id, &mut header.fencing_lock_ids, &header.volume, &[]);
+        let obstacle = self.caller.own_locks.obstacle(&header.volume, &[], "");
         let mut import = Import {
             request_id: fill_request_id(&mut header.request_id),
             idle_max: self.caller.options.idle_max,
@@ -58,7 +59,7 @@ impl Client {
         };
         let answer = unless_cancelled(options.cancel.as_ref(), import.run(self, header, archive.into())).await;
         let answer = answer.unwrap_or_else(|| Err(cancelled(Some(&import.request_id), import.unanswered)));
-        answer.map_err(|error| self.caller.own_locks.noticed(error))
+        answer.map_err(|error| obstacle.explain(error))
     }
 }
 

@@ -54,7 +54,7 @@ impl Client {
     ) -> Result<v1::Restore> {
         self.fill_volume(&mut request.volume, options);
         let path = if request.target_path.is_empty() { &request.path } else { &request.target_path };
-        self.caller.own_locks.fill(&mut request.lock_id, &request.volume, &[path]);
+        self.caller.own_locks.claim(&mut request.lock_id, &mut request.fencing_lock_ids, &request.volume, &[path]);
         let started = self.start_job(request, options).await?;
         self.wait_for_restore(&started.restore_id, options, on_event).await
     }

@@ -26,8 +26,7 @@ impl Carried {
     /// All locks in scope fence a change of `paths`. It passes one of them, unless it names another.
     pub(crate) fn new(client: &Client, change: &ChangeOptions, paths: &[&str]) -> Self {
         let (volume, mut options) = (client.caller.volume(&change.call), mutation_options(change));
-        client.caller.own_locks.fill(&mut options.lock_id, &volume, paths);
-        client.caller.own_locks.fence(&mut options.fencing_lock_ids, &volume, &options.lock_id);
+        client.caller.own_locks.claim(&mut options.lock_id, &mut options.fencing_lock_ids, &volume, paths);
         let obstacle = client.caller.own_locks.obstacle(&volume, paths, &options.lock_id);
         Carried { volume, sent: Sent { id: options.request_id.clone(), obstacle }, options: Some(options) }
     }

@@ -13,6 +13,7 @@ use crate::error::{Error, ServiceError};
 use crate::lock_scope::{LockScope, ScopedLock};
 use crate::locks::Locks;
 use crate::options::CallOptions;
+use crate::own_locks::Leading;
 use crate::{Result, v1};
 
 /// The pause after a failed renewal. Renewals are repeated until the lock expires.
@@ -138,9 +139,11 @@ impl HeldLock {
         released
     }
 
-    /// From now on the lock is also lost when a call fails because it has ended.
-    pub(crate) fn heed_calls(&self) {
+    /// From now on the lock is also lost when a call fails because it has ended. It fences other tasks until the result
+    /// is dropped.
+    pub(crate) fn leading(&self) -> Leading {
         self.scoped.lead_lost.get_or_init(|| self.state.lost.clone());
+        self.locks.caller.own_locks.leading(self.scoped.clone())
     }
 
     fn stop(&self) {

@@ -211,11 +211,12 @@ impl Client {
         options: &CallOptions,
     ) -> Result<v1::StartRestoreResponse> {
         self.fill_volume(&mut request.volume, options);
-        self.caller.own_locks.fence(&mut request.fencing_lock_ids, &request.volume, &request.lock_id);
+        self.caller.own_locks.claim(&mut request.lock_id, &mut request.fencing_lock_ids, &request.volume, &[]);
+        let obstacle = self.caller.own_locks.obstacle(&request.volume, &[], "");
         let id = fill_request_id(&mut request.request_id);
         let context = CallContext { request_id: Some(&id), ..self.caller.reading(options) };
         let stub = |channel, request| async move { recovery(channel).start_restore(request).await };
-        self.caller.unary(context, request, stub).await
+        self.caller.unary(context, request, stub).await.map_err(|error| obstacle.explain(error))
     }
 
     /// Starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below

@@ -20,7 +20,7 @@ use crate::{CallOptions, Client, Error, HeldLock, LockOptions, Locks, LocksOptio
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Leadership {
-    /// The lock as it was when it was acquired. A spawned task passes its id as `lock_id`.
+    /// The lock as it was when it was acquired. A change of another client passes its id as `lock_id`.
     pub lock: v1::Lock,
     /// It rises with every term. Give it to other systems that the leader changes.
     pub fencing_token: i64,
@@ -78,6 +78,9 @@ impl Client {
     /// [scope](HeldLock::scope). When the lead is lost, it waits for the work to end and stands again. When the work
     /// ends while it leads, it releases the lock and returns that result. But it stands again if the work has failed
     /// because the service is away.
+    ///
+    /// While the work runs, the lock also fences all other changes of this client and its clones that name no lock. So
+    /// the work must wait for its spawned tasks before it ends, and unrelated work needs a client of its own.
     pub async fn lead<R, F: Future<Output = Result<R>>>(
         &self,
         name: &str,
@@ -89,7 +92,7 @@ impl Client {
         let mut retries = RetryLoop::new(&self.caller, reporter, cancel.cloned());
         loop {
             let held = self.campaign(name, &options.lock, &mut retries).await?;
-            held.heed_calls();
+            let leading = held.leading();
             retries.recovered();
             let (ended, lock_id) = (held.lost(), held.lock_id().to_string());
             let term =
@@ -102,6 +105,7 @@ impl Client {
                 Some(done) => done,
                 None => working.await,
             };
+            drop(leading);
             let loss = held.error();
             let was_held = self.resign(held).await;
             if let Err(cancelled) = retries.check_cancelled() {

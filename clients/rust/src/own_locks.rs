@@ -12,11 +12,22 @@ use crate::call::far;
 use crate::lock_scope::{LockScope, ScopedLock};
 use crate::{Error, v1};
 
+const FENCED_BY_LEAD: &str = " That was the lock of a lead of this client. While a lead's work runs, it fences all \
+    changes of the client that name no lock, because any task may be part of that work. Give unrelated work a client \
+    of its own, not a clone.";
+
+tokio::task_local! {
+    /// The turn lock that `update` has given to the running write. The caller has not named it.
+    pub(crate) static TURN_ID: String;
+}
+
 /// The locks that a client and its clones have acquired.
 #[derive(Clone)]
 pub(crate) struct OwnLocks {
     client_id: Uuid,
     by_id: Arc<Mutex<HashMap<String, OwnLock>>>,
+    /// The locks of the leads whose work runs. Unlike in `by_id`, they stay when they expire.
+    leads: Arc<Mutex<Vec<Arc<ScopedLock>>>>,
 }
 
 struct OwnLock {
@@ -28,7 +39,7 @@ struct OwnLock {
 
 impl Default for OwnLocks {
     fn default() -> Self {
-        OwnLocks { client_id: Uuid::new_v4(), by_id: Arc::default() }
+        OwnLocks { client_id: Uuid::new_v4(), by_id: Arc::default(), leads: Arc::default() }
     }
 }
 
@@ -65,6 +76,25 @@ impl OwnLocks {
         locks
     }
 
+    /// Notes that the work of a lead runs, until the result is dropped.
+    pub(crate) fn leading(&self, lock: Arc<ScopedLock>) -> Leading {
+        self.leads().push(lock.clone());
+        Leading { locks: self.clone(), lock }
+    }
+
+    /// The ids of the leads that fence a change although they are not in its scope. A spawned task inherits no scope,
+    /// so any task may be part of a leader's work, unless it names a lock or is in the scope of a lead.
+    fn fencing_leads(&self, volume: &str, lock_id: &str) -> Vec<String> {
+        let leads = self.leads().clone();
+        let is_named = !lock_id.is_empty() && TURN_ID.try_with(|it| it != lock_id).unwrap_or(true);
+        if is_named || leads.iter().any(|lead| self.enclosing("").iter().any(|it| Arc::ptr_eq(it, lead))) {
+            return Vec::new();
+        }
+        let fences =
+            |it: &&Arc<ScopedLock>| !it.is_released.load(SeqCst) && (volume.is_empty() || volume == it.lock.volume);
+        leads.iter().filter(fences).map(|it| it.lock.lock_id.clone()).collect()
+    }
+
     /// Whether a lock in scope covers the path, or lies below it.
     pub(crate) fn encloses(&self, volume: &str, path: &str) -> bool {
         self.enclosing(volume).iter().any(|it| meeting(&it.lock, volume, &[path]).next().is_some())
@@ -85,11 +115,13 @@ impl OwnLocks {
         }
     }
 
-    /// Adds the locks in scope to `fencing_lock_ids`, except the one that the request passes.
-    pub(crate) fn fence(&self, fencing_lock_ids: &mut Vec<String>, volume: &str, passed_id: &str) {
-        for scoped in self.enclosing(volume) {
-            let id = &scoped.lock.lock_id;
-            if id != passed_id && !fencing_lock_ids.contains(id) {
+    /// Gives a request the lock that it passes, as [`fill`](Self::fill) does, and all that fence it. A job that is only
+    /// started passes no lock by itself, so it has no `paths`.
+    pub(crate) fn claim(&self, lock_id: &mut String, fencing_lock_ids: &mut Vec<String>, volume: &str, paths: &[&str]) {
+        let leads = self.fencing_leads(volume, lock_id);
+        self.fill(lock_id, volume, paths);
+        for id in self.enclosing(volume).iter().map(|it| &it.lock.lock_id).chain(&leads) {
+            if id != lock_id && !fencing_lock_ids.contains(id) {
                 fencing_lock_ids.push(id.clone());
             }
         }
@@ -99,7 +131,7 @@ impl OwnLocks {
     pub(crate) fn obstacle(&self, volume: &str, paths: &[&str], used: &str) -> Obstacle {
         let is_in_the_way = |lock: &&v1::Lock| lock.lock_id != used && meeting(lock, volume, paths).next().is_some();
         let lock_id = self.lasting().values().map(|it| &it.lock).find(is_in_the_way).map(|it| it.lock_id.clone());
-        Obstacle { locks: self.clone(), lock_id }
+        Obstacle { locks: self.clone(), lock_id, leads: self.fencing_leads(volume, "") }
     }
 
     /// Returns the error of a call. If that shows the loss of a lead, the work is told first: it may ignore the error.
@@ -115,6 +147,10 @@ impl OwnLocks {
         failure
     }
 
+    fn leads(&self) -> MutexGuard<'_, Vec<Arc<ScopedLock>>> {
+        self.leads.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn lasting(&self) -> MutexGuard<'_, HashMap<String, OwnLock>> {
         let mut locks = self.by_id.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
@@ -123,14 +159,27 @@ impl OwnLocks {
     }
 }
 
-/// The client's own lock in the way of a call, if there is one.
+/// The time in which the work of a lead runs.
+pub(crate) struct Leading {
+    locks: OwnLocks,
+    lock: Arc<ScopedLock>,
+}
+
+impl Drop for Leading {
+    fn drop(&mut self) {
+        self.locks.leads().retain(|it| !Arc::ptr_eq(it, &self.lock));
+    }
+}
+
+/// The client's own locks that may fail a call: one in its way, and the leads outside its scope.
 pub(crate) struct Obstacle {
     locks: OwnLocks,
     lock_id: Option<String>,
+    leads: Vec<String>,
 }
 
 impl Obstacle {
-    /// Names the lock in the error of a call that has waited in vain.
+    /// Names the lock in the error of a call that has waited in vain, or that a lead has fenced.
     pub(crate) fn explain(&self, mut failure: Error) -> Error {
         if (failure.is_reason("LOCK_TIMEOUT") || failure.is_reason("LOCK_DEADLOCK"))
             && let Error::Service(error) = &mut failure
@@ -142,6 +191,12 @@ impl Obstacle {
                  HeldLock::scope, or give it that lock_id. Otherwise release the lock first."
             );
             error.metadata.insert("own_lock_id".into(), id.clone());
+        }
+        if failure.is_reason("LOCK_LOST")
+            && let Error::Service(error) = &mut failure
+            && error.metadata.get("lock_id").is_some_and(|id| self.leads.contains(id))
+        {
+            error.message += FENCED_BY_LEAD;
         }
         self.locks.noticed(failure)
     }

@@ -9,6 +9,7 @@ mod failover;
 mod file_writer;
 mod health;
 mod incidents;
+mod lead_fencing;
 mod own_locks;
 mod update;
 

@@ -29,11 +29,12 @@ impl TreeJobs {
     /// Starts a job. Each of its batches is atomic; the whole is not. An empty request id becomes a new UUID.
     pub async fn start(&self, mut request: v1::StartTreeJobRequest, options: &CallOptions) -> Result<v1::TreeJob> {
         self.client.fill_volume(&mut request.volume, options);
-        self.client.caller.own_locks.fence(&mut request.fencing_lock_ids, &request.volume, &request.lock_id);
+        self.client.caller.own_locks.claim(&mut request.lock_id, &mut request.fencing_lock_ids, &request.volume, &[]);
+        let obstacle = self.client.caller.own_locks.obstacle(&request.volume, &[], "");
         let id = fill_request_id(&mut request.request_id);
         let context = CallContext { request_id: Some(&id), ..self.client.caller.reading(options) };
         let stub = |channel, request| async move { trees(channel).start_tree_job(request).await };
-        present(self.client.caller.unary(context, request, stub).await?.job)
+        present(self.client.caller.unary(context, request, stub).await.map_err(|error| obstacle.explain(error))?.job)
     }
 
     /// Starts a job and waits for its end. Only the state `Succeeded` means that all of it is done. To see
@@ -42,7 +43,7 @@ impl TreeJobs {
         self.client.fill_volume(&mut request.volume, options);
         let paths = [request.path.as_str(), request.target_path.as_str()];
         let paths = if request.target_path.is_empty() { &paths[..1] } else { &paths[..] };
-        self.client.caller.own_locks.fill(&mut request.lock_id, &request.volume, paths);
+        self.client.caller.own_locks.claim(&mut request.lock_id, &mut request.fencing_lock_ids, &request.volume, paths);
         let started = self.start(request, options).await?;
         self.watch(&started.job_id, options).try_fold(started, |_, job| async { Ok(job) }).await
     }

@@ -11,6 +11,7 @@ use crate::acquisition::{Acquisition, LockGuard};
 use crate::call::{far, unless_cancelled};
 use crate::change::refusal;
 use crate::options::{ChangeOptions, ReadOptions, WriteOptions};
+use crate::own_locks::TURN_ID;
 use crate::retry::{cancelled, random_fraction};
 use crate::{BoxError, Client, Error, LockOptions, Outcome, Result, v1};
 
@@ -233,10 +234,10 @@ impl Client {
             return Ok(Ok(Updated { content, written: None }));
         }
         let updated = |result| Updated { content: content.clone(), written: Some(result) };
-        if turn_id.is_some() {
+        if let Some(turn_id) = turn_id {
             let mut in_turn = write.clone();
-            in_turn.change.lock_id = turn_id;
-            match self.write(path, content.clone(), in_turn).await {
+            in_turn.change.lock_id = Some(turn_id.clone());
+            match TURN_ID.scope(turn_id, self.write(path, content.clone(), in_turn)).await {
                 // The write without the turn lock shows whether the file has changed, or an enclosing lock is lost.
                 Err(error) if is_refusal(&error, &["LOCK_LOST", "LOCK_FENCED"]) => {}
                 written => return Ok(written.map(updated)),

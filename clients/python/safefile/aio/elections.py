@@ -50,6 +50,9 @@ class Elections(StateReads):
         asyncio, so is `work` itself. Once `work` has ended, the caller stands again. It also does so when `work` fails
         because the service is away. `cancel` tells `work` in the same way, and ends this call with CANCELLED, or with
         the error of `work`. `on_trouble` is as for `follow`.
+
+        While `work` runs, the lock also fences all other changes of this client that name no lock, in any thread. So
+        `work` must wait for its threads before it ends, and unrelated work needs a client of its own.
         """
         stop = following(cancel, self._connection.closing)
         loop = Loop(self._settings.retry, TroubleReporter(f'lead of "{path_of(name)}"', on_trouble), stop)
@@ -62,7 +65,7 @@ class Elections(StateReads):
                 async with held, interrupted(held.cancellation):
                     bind(stop, held.cancellation.cancel)
                     loop.recovered()
-                    with held._heeding_calls():
+                    with held._leading():
                         result = await work(held)
                     if inspect.iscoroutine(result):
                         result.close()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Generator, Iterator
+from collections.abc import Awaitable, Callable, Generator
 from types import TracebackType
 from typing import Any, Self
 
@@ -114,14 +114,9 @@ class HeldLock:
                     loss = self._renewal.failed(failure)
             self._lose(loss)
 
-    @contextlib.contextmanager
-    def _heeding_calls(self) -> Iterator[None]:
-        """Within the block, the lock is also lost when a call fails because it has ended."""
-        self._scope.on_loss = self._lose
-        try:
-            yield
-        finally:
-            self._scope.on_loss = None
+    def _leading(self) -> contextlib.AbstractContextManager[None]:
+        """Within the block, the lock fences other threads, and is also lost when a call fails because it has ended."""
+        return self._scope.leading(self._lose)
 
     def _look(self) -> None:
         """Compares the clock. If the loop was busy for long, the task that renews the lock had no chance to run."""

@@ -49,10 +49,9 @@ class TreeJobs(Service):
 
         `on_progress` is called with each state of the job.
         """
-        if options.get("lock_id") is None:
-            paths = changed_by(requests.start_tree_job("", action, path, target, options))
-            options["lock_id"] = self._connection.own_locks.in_scope(self._volume(options), paths) or None
-        job = await self.start(action, path, target, **options)
+        paths = changed_by(requests.start_tree_job("", action, path, target, options))
+        with self._connection.own_locks.passing(self._volume(options), paths, options):
+            job = await self.start(action, path, target, **options)
         async for job in self.watch(job.job_id, cancel=options.get("cancel")):  # noqa: B020 - the last one counts
             if on_progress is not None:
                 on_progress(job)

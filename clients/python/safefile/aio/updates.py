@@ -14,6 +14,7 @@ from safefile.errors import SafefileError
 from safefile.keywords import checks_keywords
 from safefile.lock_wait import LockWait
 from safefile.options import UpdateOptions, plan_of
+from safefile.own_locks import chosen
 from safefile.path import StrPath, path_of
 from safefile.update_state import Updated, UpdateState, bytes_of, decoded, encoded
 from safefile.v1.common_pb2 import FileInfo, MutationResult
@@ -89,7 +90,8 @@ class Updates(Contents):
             writing = state.writing(file)
             writing["lock_id"] = turn
             try:
-                return await self.write(path, data, mode=mode, **writing)
+                with chosen(turn):
+                    return await self.write(path, data, mode=mode, **writing)
             except SafefileError as failure:
                 # If the turn has run out, the etag still guards the write. A lost enclosing lock fails it again.
                 if failure.reason not in ("LOCK_LOST", "LOCK_FENCED") or failure.outcome != "NOT_COMMITTED":

@@ -32,15 +32,19 @@ record Election(SafefileClient client, String name) {
         Loop loop = new Loop(client.connection, new TroubleReporter("lead of \"" + name + "\"", given.onTrouble));
         while (true) {
             HeldLock held = campaign(given, loop);
-            client.connection.locks.leads.put(held.lockId(), held);
             Term<T> term;
             SafefileException loss;
             try (held) {
                 loop.recovered();
-                term = serve(held, work);
+                client.connection.locks.leads.put(held.lockId(), held);
+                try {
+                    term = serve(held, work);
+                } finally {
+                    // Before the release, which would fail the changes that still got the lock.
+                    client.connection.locks.leads.remove(held.lockId());
+                }
                 loss = (SafefileException) held.loss().orElse(null);
             } finally {
-                client.connection.locks.leads.remove(held.lockId());
                 if (client.connection.isClosing) client.locks().releaseAfterClose(held.lockId());
             }
             if (term.failure instanceof Error error) throw error;

@@ -306,11 +306,12 @@ abstract class History extends Changes {
                 .setVolume(volume(given))
                 .setRequestId(UUID.randomUUID().toString())
                 .mergeFrom(header);
-        ImportCall call = new ImportCall(connection, options, connection.locks.underHeld(sent.build()));
+        ImportHeader fenced = connection.locks.underHeld(sent.build());
+        ImportCall call = new ImportCall(connection, options, fenced);
         try {
             return call.run(archive, deadline(given, null));
         } catch (SafefileException failure) {
-            throw connection.locks.noticed(failure);
+            throw connection.locks.explained(failure, fenced);
         }
     }
 }

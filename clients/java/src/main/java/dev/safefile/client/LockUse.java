@@ -65,6 +65,11 @@ record LockUse(String volume, List<String> paths, String lockId, boolean isJob) 
         return copy.build();
     }
 
+    static List<?> fencingIdsOf(Message request) {
+        if (valueOf(request, "options") instanceof MutationOptions options) return options.getFencingLockIdsList();
+        return valueOf(request, "fencing_lock_ids") instanceof List<?> ids ? ids : List.of();
+    }
+
     boolean isOnVolumeOf(Lock lock) {
         return volume.isEmpty() || volume.equals(lock.getVolume());
     }

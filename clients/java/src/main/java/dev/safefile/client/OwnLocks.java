@@ -5,22 +5,37 @@ import dev.safefile.v1.ErrorReason;
 import dev.safefile.v1.Lock;
 import dev.safefile.v1.LockMode;
 import dev.safefile.v1.LockTarget;
+import io.grpc.Context;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
- * The client locks that one client has acquired. A change is fenced by those of its {@link LockScopes scope}. Any other
+ * The client locks that one client has acquired. A change is fenced by those of its {@link LockScopes scope}. A thread
+ * inherits no scope, so a lead whose work runs also fences the changes outside its scope that name no lock. Any other
  * call that waits for one of them in vain gets an error that says so.
  */
 final class OwnLocks {
     private record Own(Lock lock, Deadline end) {}
 
-    /** The locks of the present leaders, by id. */
+    private static final String FENCED_BY_LEAD = "That was the lock of a lead of this client. While a lead's work runs,"
+            + " it fences all changes of the client that name no lock, because any thread may be part of that work."
+            + " Give unrelated work a client of its own.";
+    /** The turn lock that `update` has given to the running write. */
+    private static final Context.Key<String> TURN_ID = Context.keyWithDefault("safefile-turn", "");
+
+    /** The locks of the leads whose work runs, by id. */
     final Map<String, HeldLock> leads = new ConcurrentHashMap<>();
+
+    /** The ids of leads, kept for as long as a request holds them: its error may come after the end of the work. */
+    private final Set<String> leadIds = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 
     private final Map<String, Own> byId = new ConcurrentHashMap<>();
 
@@ -33,6 +48,17 @@ final class OwnLocks {
 
     void forget(String lockId) {
         byId.remove(lockId);
+    }
+
+    /** Makes a write under a turn lock. The caller has not named that lock, so leads fence the write. */
+    static <T> T inTurn(String turnId, Supplier<T> write) {
+        Context turn = Context.current().withValue(TURN_ID, turnId);
+        Context before = turn.attach();
+        try {
+            return write.get();
+        } finally {
+            turn.detach(before);
+        }
     }
 
     <Q> Q underHeld(Q request) {
@@ -52,14 +78,33 @@ final class OwnLocks {
     @SuppressWarnings("unchecked")
     private <Q> Q underHeld(Q request, List<? extends Message> steps, boolean isAwaited) {
         List<HeldLock> scope = scope();
-        if (scope.isEmpty() || !(request instanceof Message message)) return request;
+        List<Lock> outside = leadsOutside(scope);
+        if ((scope.isEmpty() && outside.isEmpty()) || !(request instanceof Message message)) return request;
         LockUse use = LockUse.of(message, steps);
         List<Lock> locks =
                 scope.stream().map(HeldLock::lock).filter(use::isOnVolumeOf).toList();
         boolean chooses = "".equals(use.lockId()) && (isAwaited || !use.isJob());
         String lockId = chooses ? passed(use, locks) : use.lockId();
-        return (Q) LockUse.withLocks(
-                message, lockId, locks.stream().map(Lock::getLockId).toList());
+        boolean isNamed =
+                use.lockId() != null && !use.lockId().isEmpty() && !use.lockId().equals(TURN_ID.get());
+        List<String> fencing = isNamed
+                ? List.of()
+                : outside.stream()
+                        .filter(use::isOnVolumeOf)
+                        .map(Lock::getLockId)
+                        .toList();
+        leadIds.addAll(fencing);
+        var ids = Stream.concat(locks.stream().map(Lock::getLockId), fencing.stream());
+        return (Q) LockUse.withLocks(message, lockId, ids.toList());
+    }
+
+    /** The leads that fence code with this scope. Code in the scope of one lead is no part of another lead's work. */
+    private List<Lock> leadsOutside(List<HeldLock> scope) {
+        if (leads.isEmpty() || scope.stream().anyMatch(held -> leads.containsKey(held.lockId()))) return List.of();
+        return leads.values().stream()
+                .filter(held -> !held.isReleased())
+                .map(HeldLock::lock)
+                .toList();
     }
 
     /** The id of the lock that a change passes, or "". */
@@ -115,10 +160,12 @@ final class OwnLocks {
         return explained(failure, request, List.of());
     }
 
-    /** Adds to a LOCK_TIMEOUT that this client holds a lock on a path of the request. */
+    /** Adds to an error that this client holds a lock on a path of the request, or that one of its leads fenced it. */
     SafefileException explained(SafefileException failure, Object request, List<? extends Message> steps) {
         noticed(failure);
-        if (!failure.is(ErrorReason.ERROR_REASON_LOCK_TIMEOUT) || !(request instanceof Message message)) return failure;
+        if (!(request instanceof Message message)) return failure;
+        if (isFencedByLead(failure, message)) return failure.adding(FENCED_BY_LEAD, Map.of());
+        if (!failure.is(ErrorReason.ERROR_REASON_LOCK_TIMEOUT)) return failure;
         LockUse use = LockUse.of(message, steps);
         for (Own own : byId.values()) {
             String id = own.lock.getLockId();
@@ -129,6 +176,14 @@ final class OwnLocks {
             return failure.adding(more + advice(use, target.get()), Map.of("own_lock_id", id));
         }
         return failure;
+    }
+
+    private boolean isFencedByLead(SafefileException failure, Message request) {
+        String lockId = failure.metadata().getOrDefault("lock_id", "");
+        return Failures.isLoss(failure)
+                && leadIds.contains(lockId)
+                && LockUse.fencingIdsOf(request).contains(lockId)
+                && scope().stream().noneMatch(held -> held.lockId().equals(lockId));
     }
 
     private static String advice(LockUse use, LockTarget target) {

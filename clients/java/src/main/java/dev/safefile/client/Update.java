@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 
 /** A read-modify-write of one file, with all its rounds. */
 record Update(SafefileClient client, String path, UpdateOptions given) {
@@ -105,12 +106,14 @@ record Update(SafefileClient client, String path, UpdateOptions given) {
         Optional<FileInfo> file = read.file();
         if (file.isPresent() && Arrays.equals(changed, read.bytes())) return new Updated(file.get(), Optional.empty());
         try {
-            MutationResult result = client.write(path, changed, given.write.andThen(options -> {
+            Consumer<WriteOptions> writing = given.write.andThen(options -> {
                 options.volume(given.volume).deadline(given.deadline);
                 if (turnId != null) options.lockId(turnId);
                 // A file that another program wrote has an etag, but no revision.
                 file.ifPresentOrElse(found -> options.etag(found.getEtag()), () -> options.ifRevision(0));
-            }));
+            });
+            MutationResult result =
+                    OwnLocks.inTurn(turnId == null ? "" : turnId, () -> client.write(path, changed, writing));
             return new Updated(result.getFile(), Optional.of(result));
         } catch (SafefileException failure) {
             boolean isUnchanged = failure.outcome().orElse(null) == Outcome.NOT_COMMITTED;
