@@ -35,7 +35,11 @@ async function main(): Promise<void> {
   const state = path.resolve(".run");
   if (!path.relative(volume, state).startsWith(".."))
     throw new StartError(`The volume ${volume} must not hold ${state}: name another with SAFEFILE_VOLUME_ROOT.`);
-  await mkdir(volume, { recursive: true });
+  const wasMissing = (await mkdir(volume, { recursive: true })) !== undefined;
+  // Who deletes ./data wants to start anew, but Redis remembers the volume. An empty `.safefile` allows a new one. Any
+  // other directory may be missing with its mount, and a mirror or history root can bring the volume back.
+  if (wasMissing && volume === path.resolve("data") && !config.mirrorUrl && !config.historyRoot)
+    await mkdir(path.join(volume, ".safefile"), { mode: 0o700 });
   await mkdir(state, { recursive: true });
   const notices = process.stdout;
   const runFile = await RunFile.take(path.join(state, "run.json"), volume, { command: "make run", notices });

@@ -1,7 +1,7 @@
 /**
  * Keeps a replica from silently starting a new volume where one was lost. After a disk replacement, a missing mount or
- * `rm -rf`, the directory looks like that of a new volume. Only the mirror shows that a volume existed: it still has
- * "states", the manifests that the volume has uploaded.
+ * `rm -rf`, the directory looks like that of a new volume. The mirror shows that a volume existed: it still has
+ * "states", the manifests that the volume has uploaded. `NewVolumeGuard` asks Redis, too.
  */
 import type { Config } from "../config/config.js";
 import { rebuildCommand } from "../config/rebuild-command.js";

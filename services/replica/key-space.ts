@@ -32,6 +32,8 @@ type OpenIndex = (volumeId: string, onError: (error: Error) => void) => Index;
 export class KeySpace {
   /** The id that the volume had at the start. */
   readonly formerId: string;
+  /** How often `claim` has found Redis without this replica: at the start, and after each loss or move of the keys. */
+  registrations = 0;
   private isJudged = false;
 
   private constructor(
@@ -73,7 +75,7 @@ export class KeySpace {
     const open = await membersOf(this.volume);
     try {
       // Register before checking, so that of two copies that start at once, at least one sees the other.
-      if (open.includes(own)) await index.membership.add(own, this.mount);
+      if (open.includes(own) && (await index.membership.add(own, this.mount))) this.registrations += 1;
       if (this.isJudged) return undefined;
       if (!(await this.owner.isThisVolume(index, own))) {
         await index.membership.remove([own]);

@@ -172,6 +172,8 @@ export class Replica implements ReplicaState {
     await this.replay();
     await this.components.redis.usable();
     await this.availability.connect();
+    const { newVolume, keySpace } = this.components;
+    await this.withRetries(() => newVolume.confirm(engine.volume, keySpace.volumeId, index.line.url));
     // Check that no other copy of the volume uses our Redis keys. This must precede the first heartbeat in Redis, which
     // later replicas take as proof of ownership.
     await this.claimKeys();
@@ -190,9 +192,10 @@ export class Replica implements ReplicaState {
   }
 
   private async claimKeys(): Promise<void> {
-    const { keySpace, engine } = this.components;
+    const { keySpace, newVolume, engine } = this.components;
     const reason = await keySpace.claim(engine.index, engine.incarnation.id);
     if (reason) this.leave(reason);
+    else await newVolume.record(keySpace.volumeId, engine.index.line.url, keySpace.registrations);
   }
 
   private async giveWayToOld(): Promise<void> {

@@ -13,3 +13,9 @@ export async function hasControl(directory: string): Promise<boolean> {
   await (await unless(["EACCES"], opendir(directory)))?.close();
   return (await unless(["ENOENT"], stat(path.join(directory, CONTROL)))) !== undefined;
 }
+
+/** Whether `directory` is usable and has no `.safefile`. Opening the volume reports an unusable one. */
+export async function lacksControl(directory: string): Promise<boolean> {
+  if (!(await unless(["ENOENT", "ENOTDIR", "EACCES"], stat(directory)))?.isDirectory()) return false;
+  return (await unless(["EACCES"], hasControl(directory))) === false;
+}

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdir, readFile } from "node:fs/promises";
+import { readdir, readFile, rm } from "node:fs/promises";
 import path from "node:path";
 import test from "node:test";
 import { SafefileClient } from "@safefile/client";
@@ -34,6 +34,18 @@ test("`make run` serves ./data, and the next run finds the files of the one befo
   for await (const { revision } of later.revisions(FILE)) revisions.push(Number(revision));
   assert.deepEqual(revisions, [2, 1]);
   assert.equal(Buffer.from((await later.readRevision(FILE, 1)).bytes).toString(), "one");
+});
+
+test("`make run` starts anew after ./data was deleted", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const dir = await tempVolume(cleanup);
+  for (const text of ["one", "two"]) {
+    const run = start(cleanup, dir);
+    await (await connect(cleanup, run)).write(FILE, Buffer.from(text), { ifRevision: 0n });
+    run.signal("SIGTERM");
+    assert.equal(await run.exited, 0, run.output());
+    await rm(path.join(dir, "data"), { recursive: true });
+  }
 });
 
 test("a second run on the same data is refused, and so is one on a port in use", async (t) => {

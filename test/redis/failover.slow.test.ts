@@ -12,6 +12,7 @@ import {
   startCluster,
   startPair,
   startSentinel,
+  volumeKeysAt,
 } from "./groups.js";
 import { Load } from "./load.js";
 
@@ -92,7 +93,7 @@ test("I3, I5: the slot of the volume moves, then its node dies, under load", asy
   for (const refusal of [...load.appendRefusals, String(await paused)])
     assert.doesNotMatch(refusal, /\b(ASK|TRYAGAIN|MOVED|NEW_PRIMARY)\b/, "a call that may wait sees only a pause");
   await load.assertLocked("moved");
-  assert.equal(await first.admin.dbsize(), 0);
+  assert.deepEqual(await volumeKeysAt(first), []);
 
   await third.admin.call("CLUSTER", "REPLICATE", await idOf(second));
   await inSync(third);

@@ -66,9 +66,13 @@ export async function startCluster(cleanup: Cleanup, count: number): Promise<Nod
 
 export const idOf = async ({ admin }: Node): Promise<string> => String(await admin.call("CLUSTER", "MYID"));
 
-/** Moves the slot of all keys on `from`, as `redis-cli --cluster reshard` does. Calls `halfway` after half of them. */
+/** The keys of volumes. The key that names the volume of a directory has a slot of its own. */
+export const volumeKeysAt = async ({ admin }: Node): Promise<string[]> =>
+  (await admin.keys("*")).filter((key) => !key.startsWith("safefile:{directory-"));
+
+/** Moves the slot of the volume on `from`, as `redis-cli --cluster reshard` does. Calls `halfway` after half of them. */
 export async function moveSlot(from: Node, to: Node, all: readonly Node[], halfway: () => Promise<void>) {
-  const slot = Number(await from.admin.call("CLUSTER", "KEYSLOT", (await from.admin.randomkey()) ?? ""));
+  const slot = Number(await from.admin.call("CLUSTER", "KEYSLOT", (await volumeKeysAt(from))[0] ?? ""));
   await to.admin.call("CLUSTER", "SETSLOT", slot, "IMPORTING", await idOf(from));
   await from.admin.call("CLUSTER", "SETSLOT", slot, "MIGRATING", await idOf(to));
   const move = async (count: number): Promise<number> => {
@@ -76,7 +80,7 @@ export async function moveSlot(from: Node, to: Node, all: readonly Node[], halfw
     if (keys.length > 0) await from.admin.call("MIGRATE", "127.0.0.1", to.port, "", 0, 30_000, "KEYS", ...keys);
     return keys.length;
   };
-  await move(Math.floor((await from.admin.dbsize()) / 2));
+  await move(Math.floor((await volumeKeysAt(from)).length / 2));
   await halfway();
   while ((await move(100)) > 0);
   for (const node of new Set([to, from, ...all]))

@@ -27,8 +27,9 @@ export class Membership {
     return { mounts: new Map(mounts), watermarks: new Map(watermarks.map(([id, mark]) => [id, Number(mark)])) };
   }
 
-  async add(incarnation: IncarnationId, mount: string): Promise<void> {
-    await this.connection.ask((redis, key) => redis.hset(key("members"), incarnation, mount));
+  /** Returns whether Redis lacked the entry. */
+  async add(incarnation: IncarnationId, mount: string): Promise<boolean> {
+    return (await this.connection.ask((redis, key) => redis.hset(key("members"), incarnation, mount))) > 0;
   }
 
   /**

@@ -42,6 +42,7 @@ import { clockNotices, noticeHeld } from "../clock-notices.js";
 import { Dependencies } from "../dependencies.js";
 import { KeySpace } from "../key-space.js";
 import { Monitoring } from "../monitoring.js";
+import { NewVolumeGuard } from "../new-volume-guard.js";
 import { Notices } from "../notices.js";
 import { readPackKeys } from "../pack-keys.js";
 import type { ReplicaState } from "../state.js";
@@ -66,6 +67,7 @@ export interface Components extends Served, Readonly<ReturnType<typeof serve>> {
   readonly rollCall: RollCall;
   readonly redisReport: DependencyReport;
   readonly keySpace: KeySpace;
+  readonly newVolume: NewVolumeGuard;
   readonly files: NamedFiles;
   readonly guard: StoreGuard;
 }
@@ -76,11 +78,16 @@ const FAIL_STOP_MS = 500;
 const VOLUME_RETRY_MS = 500;
 
 /** Opens the volume. While its file server does not answer, as after a power cut of all machines, this waits. */
-async function openVolume(config: Config, log: Logger, onDurabilityError: OnDurabilityError): Promise<PosixVolume> {
+async function openVolume(
+  config: Config,
+  log: Logger,
+  newVolume: NewVolumeGuard,
+  onDurabilityError: OnDurabilityError,
+): Promise<PosixVolume> {
   for (let isFirst = true; ; isFirst = false) {
     try {
       await assertNotLost(config);
-      return await openPaired(config, onDurabilityError);
+      return await newVolume.open(() => openPaired(config, onDurabilityError));
     } catch (error) {
       if (meaningOf(codeOf(error) ?? "") !== "disconnected") throw error;
       if (isFirst) log.warn({ error: String(error) }, "the file server of the volume does not answer; waiting for it");
@@ -125,7 +132,10 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   };
   const onDurabilityError = (error: DurabilityError): void =>
     failStop(`a file cannot be made durable: ${String(error.cause)}`);
-  const volume = await openVolume(config, log, onDurabilityError);
+  const indexUrls = config.indexUrl === undefined ? config.redisUrls : [config.indexUrl];
+  const connectFor = (id: string) => connectAs(() => redisLogin.value, id);
+  const newVolume = new NewVolumeGuard(config, indexUrls, connectFor);
+  const volume = await openVolume(config, log, newVolume, onDurabilityError);
   log.info({ kind: volume.kind, why: volume.kindReason }, `the volume counts as a ${volume.kind} one`);
   const format = await openFormat(volume);
   // Check this before connecting to Redis. `KeySpace.open` may give the volume a new id, and a replica must not modify
@@ -134,9 +144,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const remade = await remakeDirectories(volume, format);
   if (remade.length > 0) log.warn({ directories: remade }, "directories of .safefile were missing, and are made again");
   const onRedisError = (error: Error): void => log.warn({ error: error.message }, "redis");
-  const indexUrls = config.indexUrl === undefined ? config.redisUrls : [config.indexUrl];
   const indexLimits = { ...config, commandTimeoutMs: config.indexTimeoutMs };
-  const connectFor = (id: string) => connectAs(() => redisLogin.value, id);
   const indexAt =
     (url: string) =>
     (id: string, onError: (error: Error) => void, connect = connectFor(id)): Index =>
@@ -257,7 +265,20 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     heartbeatMs: config.heartbeatMs,
     nameOf: async (id) => (await monitoring.reports.nameOf(id)) ?? id,
   });
-  parts = { ...served, volume, redis, redisReport, peers, placement, rollCall, keySpace, files, guard, ...serving };
+  parts = {
+    ...served,
+    volume,
+    redis,
+    redisReport,
+    peers,
+    placement,
+    rollCall,
+    keySpace,
+    newVolume,
+    files,
+    guard,
+    ...serving,
+  };
   onFailure.move();
   return parts;
 }

@@ -17,7 +17,7 @@ export const MOVED_FOREIGN = "foreign.";
 const TOP = [
   "staging|fenced|committed|batons|births|closed|journal|checkpoints|objects|uploads|imports|trees|history",
   "incarnations|members|generations|starts|locks|incidents|audit|redis|clock|mirror|reports|notified|reserve|lifted",
-  `${JOBS}|found|server|rebuild|verification|repairing|repaired|outdated`,
+  `${JOBS}|found|server|rebuild|verification|repairing|repaired|outdated|unconfirmed`,
   `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}`,
   // The names that occur only if the history has its own directory (the setting `historyRoot`). That directory may be a
   // mount point, and so may contain `lost+found`.
