@@ -242,6 +242,10 @@ test("I4: a rescue with --save-to", { skip: whyNoDisk("ext4"), timeout: 900_000 
       assert.match(listed, /gone for good.*\nTheir order is a guess/);
       const [, apply] = /(apply-plan \w+ --save-to) DIRECTORY` .* needs up to 5/.exec(listed) ?? assert.fail(listed);
       assert.match(await run(`${apply} ${volume}/rescue`, 2), /lies in the volume/);
+      assert.match(
+        await run(`${apply} /dev/shm/${path.basename(site.spare.live)}/rescue`, 2),
+        /lies in memory \(tmpfs\)/,
+      );
       assert.match(await run(`${apply} ${saveTo}`), /1 content of other programs moved to/);
       assert.equal(fs.readFileSync(`${top}/${name}`, "utf8"), "good");
     }

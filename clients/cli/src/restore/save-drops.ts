@@ -8,6 +8,7 @@ import { locationsOf, ServedVolume } from "../host-volume.js";
 import { shownName } from "../names.js";
 import { Progress } from "../progress.js";
 import { sizeText } from "../shown.js";
+import { memoryUnder } from "./in-memory.js";
 import { SaveDirectory } from "./save-directory.js";
 import { contentName } from "./space.js";
 
@@ -23,7 +24,10 @@ class ChangedError extends Error {}
 const bytesOf = (drops: readonly DroppedContent[]): number =>
   drops.reduce((sum, { sizeBytes }) => sum + Number(sizeBytes), 0);
 
-/** Refuses a directory in the volume. The copies would take the space that is short, and the restore may delete them. */
+/**
+ * Refuses a directory in the volume, where the copies would take the space that is short, and the restore may delete
+ * them. Also refuses one in memory, where a flush does nothing.
+ */
 export async function checkSaveTo(
   context: CommandContext,
   { saveTo, requestId }: { readonly saveTo?: string; readonly requestId?: string },
@@ -37,6 +41,12 @@ export async function checkSaveTo(
   if (locations.length > 0 && (await new ServedVolume(context).among(locations)))
     throw new CliError(
       `${shownName(saveTo)} lies in the volume. Nothing was done; give --save-to a directory on another disk.`,
+      EXIT.usage,
+    );
+  const memory = await memoryUnder(saveTo);
+  if (memory)
+    throw new CliError(
+      `${shownName(saveTo)} lies in memory (${memory}), so a reboot would lose the only copies. Nothing was done; give --save-to a directory on another disk.`,
       EXIT.usage,
     );
 }
