@@ -1,5 +1,5 @@
 /** The limits of calls and of the contents that they carry. */
-import { flag, KiB, MiB, number } from "./fields.js";
+import { KiB, MiB, number } from "./fields.js";
 
 export const callSettings = {
   inlineBytesMax: number(
@@ -31,9 +31,6 @@ export const callSettings = {
     100,
     3_600_000,
     "How long an upload may go without a message before the server ends the call, so that a stalled client does not occupy it for ever.",
-  ),
-  uploadEndRequired: flag(
-    "Refuses an upload that declares no end, size or digest. Set it behind a proxy, where a cancelled upload of that kind may commit its first part. Clients declare the end from version 0.3 on.",
   ),
   readIdleMs: number(
     600_000,

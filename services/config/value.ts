@@ -82,8 +82,14 @@ const plain = (name: string): string =>
     .replace(/[^a-z0-9]/g, "")
     .replace(/^safefile/, "");
 
-/** Explains in one line that a setting does not exist, and which name was probably meant. */
+/** The settings of earlier versions, each with what holds in its place. */
+const REMOVED = new Map([[plain("uploadEndRequired"), "every upload now needs an end marker, a size or a digest"]]);
+
+/** Explains in one line that a setting does not exist, and which name was probably meant or why it is gone. */
 export function unknownName(name: string, where: string | undefined, names: readonly string[]): string {
+  const at = where ? ` (${where})` : "";
+  const instead = REMOVED.get(plain(name));
+  if (instead) return `${name}: this setting no longer exists, so delete it; ${instead}${at}`;
   const meant = names.find((each) => plain(each) === plain(name));
-  return `${name}: no such setting${meant ? `; it is spelled ${meant}` : ""}${where ? ` (${where})` : ""}`;
+  return `${name}: no such setting${meant ? `; it is spelled ${meant}` : ""}${at}`;
 }

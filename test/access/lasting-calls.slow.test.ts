@@ -103,7 +103,9 @@ before(async () => {
     };
     await Promise.all(Object.values(answering).map(({ answered }) => answered()));
     const silent = {
-      upload: open(name, file.uploadFile, { part: { case: "header", value: { path: `a/upload-${name}` } } }),
+      upload: open(name, file.uploadFile, {
+        part: { case: "header", value: { path: `a/upload-${name}`, explicitEnd: true } },
+      }),
       import: open(name, recovery.importTree, { part: { case: "header", value: { path: `a/import-${name}` } } }),
       lockWait: open(name, locking.acquireLock, { targets: [{ path: `a/busy/lock-${name}` }], lockWait: LONG }),
       write: open(name, file.writeFile, { path: `a/busy/one-${name}`, data, options: { lockWait: LONG } }),

@@ -18,9 +18,9 @@ test("a client of the first version writes, describes, lists and reads files", a
   assert.equal(at(trailer, "trailer", "sizeBytes"), "3");
 });
 
-test("a client of the first version uploads a file", async () => {
+test("a client of the first version uploads a file of a known size", async () => {
   const parts: JsonObject[] = [
-    { header: { path: "old/up", options: { requestId: "old:upload" } } },
+    { header: { path: "old/up", sizeBytes: "12", options: { requestId: "old:upload" } } },
     { chunk: { data: data("first "), offset: "0" } },
     { chunk: { data: data("second"), offset: "6" } },
   ];

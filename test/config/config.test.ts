@@ -93,6 +93,7 @@ const BROKEN: readonly [file: string, says: RegExp][] = [
   ["# a\nleaseMs:5000\n", /^safefile\.yaml, line 2: "leaseMs:5000" is no setting, as `leaseMs: 5000`/],
   ["leaseMs=5000\n", /^safefile\.yaml, line 1: "leaseMs=5000" is no setting/],
   ["\n\nLeaseMs: 5000\n", /^LeaseMs: no such setting; it is spelled leaseMs \(safefile\.yaml, line 3\)$/],
+  ["uploadEndRequired: true\n", /^uploadEndRequired: .* no longer exists, so delete it; every upload .*line 1\)$/],
   ["lease_ms: 5000\n", /^lease_ms: no such setting; it is spelled leaseMs/],
   ["SAFEFILE_LEASE_MS: 5000\n", /it is spelled leaseMs/],
   ["limits:\n  leaseMs: 5000\n", /^limits: .*all stand at the left margin \(safefile\.yaml, line 1\)$/],
@@ -164,6 +165,10 @@ test("a variable that is no setting is refused, and the error suggests the inten
     /^SAFEFILE_LEASEMS: no such setting; it is spelled SAFEFILE_LEASE_MS$/,
   );
   assert.match(await problems("", { safefile_lease_ms: "5000" }), /it is spelled SAFEFILE_LEASE_MS/);
+  assert.match(
+    await problems("", { SAFEFILE_UPLOAD_END_REQUIRED: "true" }),
+    /^SAFEFILE_UPLOAD_END_REQUIRED: .* delete it/,
+  );
   assert.match(await problems("", { SAFEFILE_PORT: "7420" }), /^SAFEFILE_PORT: no such setting/);
   assert.match(await problems("", { SAFEFILE_LEASE_MS: "5" }), /^leaseMs: .*\("5" in SAFEFILE_LEASE_MS\)$/);
 });

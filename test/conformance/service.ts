@@ -9,7 +9,7 @@ import type { Service } from "./run.js";
 export const CONTENT_RULES = fileURLToPath(new URL("../../../test/conformance/content-rules.yaml", import.meta.url));
 
 /** Starts two replicas of one volume. */
-export async function startService(cleanup: Cleanup, settings: object = { uploadEndRequired: true }): Promise<Service> {
+export async function startService(cleanup: Cleanup, settings: object = {}): Promise<Service> {
   const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
   const config = { contentRulesFile: CONTENT_RULES, ...settings };
   if (IS_ROOT) giveToOrdinaryUser(volume);

@@ -25,6 +25,6 @@ test("with the manual's variables for a mesh, the shipped pods serve only their 
   const [changes = ""] = read("docs/security.md").match(/(?<=```yaml\n)- \{ name: SAFEFILE_[^`]*/) ?? [];
   const variables: { name: string; value: string }[] = [...env, ...parse(changes)];
   const config = loadConfig(Object.fromEntries(variables.map(({ name, value }) => [name, value])));
-  assert.deepEqual([config.front, config.tlsCertFile, config.uploadEndRequired], ["xfcc", undefined, true]);
+  assert.deepEqual([config.front, config.tlsCertFile], ["xfcc", undefined]);
   assert.deepEqual([config.listen].flat(), ["127.0.0.1:7420"]);
 });

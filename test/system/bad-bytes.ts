@@ -16,7 +16,7 @@ const NEW = [appendFile, patchFile, moveFile, copyFile, makeDirectory, setAttrib
 const { listRevisions, readRevision, rollbackFile, startRestore, rebuildIndex, watchRestore } = recovery;
 const HISTORY = [listRevisions, readRevision, rollbackFile];
 const WITH_PATH = [statFile, listFiles, readFile, writeFile, deleteFile, watchFiles, ...HISTORY];
-const header = ask(uploadFile, { part: { case: "header", value: { path: "a.txt" } } }).frames;
+const header = ask(uploadFile, { part: { case: "header", value: { path: "a.txt", explicitEnd: true } } }).frames;
 
 /** Requests of bytes that no client library would send. */
 export const BAD_BYTES: readonly BadCase[] = BYTES.flatMap(([what, bytes]) => {

@@ -48,11 +48,19 @@ export function upload(
   data: Uint8Array = SMALL,
   ...more: Uint8Array[]
 ): Call {
-  const offsets = [data, ...more].map((_, at, all) => all.slice(0, at).reduce((sum, each) => sum + each.length, 0));
-  const chunks = [data, ...more].map((each, at) => ({
+  const explicitEnd = header.sizeBytes === undefined && !header.sha256?.length;
+  const pieces = explicitEnd
+    ? [data, ...more].filter((each) => each.length > 0).concat(new Uint8Array())
+    : [data, ...more];
+  const offsets = pieces.map((_, at, all) => all.slice(0, at).reduce((sum, each) => sum + each.length, 0));
+  const chunks = pieces.map((each, at) => ({
     part: { case: "chunk" as const, value: { data: each, offset: BigInt(offsets[at]!) } },
   }));
-  return ask(file.uploadFile, { part: { case: "header", value: { path: "a.txt", ...header } as never } }, ...chunks);
+  return ask(
+    file.uploadFile,
+    { part: { case: "header", value: { path: "a.txt", explicitEnd, ...header } as never } },
+    ...chunks,
+  );
 }
 
 /** A valid restore, except for the overridden fields. */

@@ -137,7 +137,7 @@ const listed = (pageToken: string, path = "") => ask(file.listFiles, { path, pag
 const reading = (range: object) => ask(file.readFile, { path: "a.txt", ...range });
 const writing = (change: object) => ask(file.writeFile, { path: "a.txt", data: SMALL, ...change });
 
-const header = { part: { case: "header" as const, value: { path: "a.txt" } } };
+const header = { part: { case: "header" as const, value: { path: "a.txt", explicitEnd: true } } };
 const chunk = (data: Uint8Array, offset: number, sum?: number) => ({
   part: {
     case: "chunk" as const,
@@ -145,7 +145,7 @@ const chunk = (data: Uint8Array, offset: number, sum?: number) => ({
   },
 });
 const chunkAt = (offset: bigint) => ({ part: { case: "chunk" as const, value: { data: SMALL, offset } } });
-const named = { part: { case: "header" as const, value: { path: "a.txt", uploadId: "mine" } } };
+const named = { part: { case: "header" as const, value: { path: "a.txt", uploadId: "mine", explicitEnd: true } } };
 const uploading = (...messages: Parameters<typeof ask<typeof file.uploadFile>>[1][]) =>
   ask(file.uploadFile, ...messages);
 
@@ -180,6 +180,7 @@ const WRITES: BadCase[] = [
   ),
   sent("no message at all", uploading(), "header"),
   sent("no header", uploading(chunk(SMALL, 0)), "header"),
+  sent("a header without an end", upload({ explicitEnd: false }), "header.explicit_end"),
   sent("two headers", uploading(header, header), "chunk"),
   sent("a second header after large content", uploading(header, chunk(LARGE, 0), header), "chunk"),
   sent("a message with nothing in it", uploading(header, {}), "chunk"),

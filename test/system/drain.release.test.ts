@@ -174,7 +174,7 @@ test("a draining replica ends streams, and answers the changes under way", async
       options: { lockWait: create(DurationSchema, { seconds: 60n }) },
     }),
   );
-  const header = { part: { case: "header" as const, value: { path: "upload.txt" } } };
+  const header = { part: { case: "header" as const, value: { path: "upload.txt", explicitEnd: true } } };
   const half = { part: { case: "chunk" as const, value: { data: LARGE } } };
   const upload = first.raw.send(ask(file.uploadFile, header, half), { end: false });
   const watch = first.raw.send(ask(admin.watchEvents, {}));

@@ -40,7 +40,13 @@ test("a change gives the file the requested modification time, and its revision 
         {
           part: {
             case: "header",
-            value: { path: `upload${uploadId}`, updateTime, uploadId, options: { requestId: `request${uploadId}` } },
+            value: {
+              path: `upload${uploadId}`,
+              sizeBytes: BigInt(data.length),
+              updateTime,
+              uploadId,
+              options: { requestId: `request${uploadId}` },
+            },
           },
         },
         { part: { case: "chunk", value: { data } } },

@@ -8,19 +8,13 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { FileOpsService, type UploadHeaderSchema } from "#gen/file_ops_service_pb.js";
 import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
-import { ask, type RawClient } from "../support/raw.js";
-import { startReplica } from "../support/replica.js";
-import { connect, startWorld, type World } from "../support/world.js";
+import { ask } from "../support/raw.js";
+import { startWorld, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;
-/** Calls a replica with `uploadEndRequired`. */
-let strict: RawClient;
 before(async () => {
   world = await startWorld(cleanup);
-  const { volume, redis } = world;
-  const config = { uploadEndRequired: true };
-  strict = connect(cleanup, await startReplica({ cleanup, volume, redis: [redis.url], config })).raw;
 });
 after(() => cleanup.end());
 
@@ -53,7 +47,7 @@ for (const [kind, uploadId] of [
     });
 
   test(`an upload ${kind} that has only its end makes an empty file`, async () => {
-    const { code } = await strict.send(upload({ path: kind, uploadId, explicitEnd: true }, chunk("")));
+    const { code } = await world.raw.send(upload({ path: kind, uploadId, explicitEnd: true }, chunk("")));
     assert.deepEqual([code, await held(kind)], ["OK", ""]);
   });
 }
@@ -75,17 +69,16 @@ test("an upload that was cut off keeps its bytes, and goes on from them", async 
   const header = { path: "resumed", uploadId: "resumed", explicitEnd: true };
   const first = "x".repeat(200_000);
   assert.equal((await world.raw.send(upload(header, chunk(first)))).code, "INVALID_ARGUMENT");
-  const { code } = await strict.send(upload(header, chunk("y", first.length), chunk("", first.length + 1)));
+  const { code } = await world.raw.send(upload(header, chunk("y", first.length), chunk("", first.length + 1)));
   assert.deepEqual([code, await held("resumed")], ["OK", `${first}y`]);
 });
 
-test("a caller that declares no end is served, unless the replica requires an end, a size or a digest", async () => {
-  const refused = await strict.send(upload({ path: "old" }, chunk("new")), { end: false });
+test("an upload without an end marker, a size or a digest is refused at its first message", async () => {
+  const refused = await world.raw.send(upload({ path: "old" }), { end: false });
   assert.deepEqual([refused.fields, await held("old")], [["header.explicit_end"], undefined]);
-  assert.equal((await world.raw.send(upload({ path: "old" }, chunk("new")))).code, "OK");
   for (const declared of [{ sizeBytes: 3n }, { sha256: createHash("sha256").update("new").digest() }]) {
-    assert.equal((await strict.send(upload({ path: "old", ...declared }, chunk("new")))).code, "OK");
-    assert.equal((await strict.send(upload({ path: "old", ...declared }, chunk("n")))).code, "INVALID_ARGUMENT");
+    assert.equal((await world.raw.send(upload({ path: "old", ...declared }, chunk("new")))).code, "OK");
+    assert.equal((await world.raw.send(upload({ path: "old", ...declared }, chunk("n")))).code, "INVALID_ARGUMENT");
   }
   assert.equal(await held("old"), "new");
 });

@@ -15,6 +15,8 @@ const NAME = { path: "dir/large.bin", uploadId: "mine" };
 /** With a declared size, the server can tell a stream that ends early from a complete one. */
 const SIZE = { sizeBytes: BigInt(BYTES.length) };
 const UNSIZED = { sizeBytes: undefined as never };
+/** For a stream that is cut after its last byte. Without the mark, the server may take that cut for its end. */
+const MARKED = { explicitEnd: true };
 const timeout = 120_000;
 
 // Frequent flushes keep the test's data small. Only a process that is proven dead may be ended.
@@ -161,7 +163,7 @@ test("a stream that is cut again and again keeps all received bytes", { timeout 
   const { volume, stream, isPublished } = await start(t);
   // If a cut counted as the end, the upload would be committed, and its bytes removed because the caller is gone.
   for (let held = 0; held < BYTES.length; held += MIB / 4) {
-    const next = await stream(0).send(BYTES.subarray(held, held + MIB / 4), held);
+    const next = await stream(0, MARKED).send(BYTES.subarray(held, held + MIB / 4), held);
     await received(volume, held + MIB / 4);
     await next.cut();
     assert.equal(await heldBytes(stream(0)), held + MIB / 4);
@@ -172,7 +174,7 @@ test("a stream that is cut again and again keeps all received bytes", { timeout 
 
 test("a complete upload can be committed without sending another chunk", { timeout }, async (t) => {
   const { volume, stream, isPublished } = await start(t);
-  const first = await stream(0).send(BYTES);
+  const first = await stream(0, MARKED).send(BYTES);
   await received(volume, BYTES.length);
   await first.cut();
   await commits(stream(0, { sizeBytes: BigInt(BYTES.length) }).end());

@@ -20,10 +20,15 @@ export type Header = MessageInitShape<typeof UploadHeaderSchema>;
 const CHUNK_BYTES = 256 * 1024;
 const DEADLINE_MS = 120_000;
 
-/** One UploadFile call, message by message, over its own connection, which a test can cut. */
+/**
+ * One UploadFile call, message by message, over its own connection, which a test can cut. Without a size or a digest it
+ * marks its end.
+ */
 export class UploadStream {
   readonly answer: Promise<Answer<UploadFileResponse>>;
   readonly #call: grpc.ClientDuplexStream<Uint8Array, UploadFileResponse>;
+  readonly #marksEnd: boolean;
+  #endOffset = 0n;
 
   constructor(cleanup: Cleanup, address: string, header: Header, metadata = new grpc.Metadata()) {
     const client = new grpc.Client(address, grpc.credentials.createInsecure(), { "grpc.enable_retries": 0 });
@@ -42,7 +47,8 @@ export class UploadStream {
     this.answer = new Promise((resolve) =>
       this.#call.on("status", (status: grpc.StatusObject) => resolve(answerOf(status, messages))),
     );
-    this.#write({ part: { case: "header", value: header as never } });
+    this.#marksEnd = header.explicitEnd ?? (header.sizeBytes === undefined && !header.sha256?.length);
+    this.#write({ part: { case: "header", value: { ...header, explicitEnd: this.#marksEnd } as never } });
   }
 
   /** Sends `bytes` as chunks that start at `offset`, as fast as the server accepts them. */
@@ -57,6 +63,7 @@ export class UploadStream {
 
   /** Sends one chunk without any checks. Returns false when the server is slower. */
   sendChunk(value: MessageInitShape<typeof ContentChunkSchema>): boolean {
+    this.#endOffset = (value.offset ?? 0n) + BigInt(value.data?.length ?? 0);
     return this.#write({ part: { case: "chunk", value: value as never } });
   }
 
@@ -66,6 +73,7 @@ export class UploadStream {
 
   /** Ends the stream, which requests the commit. */
   end(): Promise<Answer<UploadFileResponse>> {
+    if (this.#marksEnd) this.sendChunk({ offset: this.#endOffset });
     this.#call.end();
     return this.answer;
   }

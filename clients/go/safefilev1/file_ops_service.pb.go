@@ -1243,7 +1243,8 @@ type UploadHeader struct {
 	// A stream that ends without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. An empty chunk
 	// with a crc32c, which is 0, only keeps the call alive. Version 0.2 of the server ignores this field and takes both.
 	//
-	// With the setting uploadEndRequired, a header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT.
+	// A header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT, because a cancellation can reach the
+	// server as a normal end of the stream. With sha256 alone, such an end is CHECKSUM_MISMATCH, and drops the kept bytes.
 	ExplicitEnd bool `protobuf:"varint,9,opt,name=explicit_end,json=explicitEnd,proto3" json:"explicit_end,omitempty"`
 	// With upload_id, for a source that can be read only once: how many bytes the client keeps to send them again. The
 	// server then flushes after each quarter of that, and keeps a broken upload for minutes only. To learn what it may

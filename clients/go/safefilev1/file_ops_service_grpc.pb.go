@@ -71,9 +71,10 @@ type FileOpsServiceClient interface {
 	// writes that it has received.
 	WriteFiles(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteFilesRequest, WriteFilesResponse], error)
 	// Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
-	// ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-	// changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
-	// server cannot otherwise tell a cancelled stream from one that has ended.
+	// ends its side of the stream. The path is locked only when the server has all bytes. The header must say where the
+	// content ends, by `explicit_end`, `size_bytes` or `sha256`; INVALID_ARGUMENT otherwise. A stream that breaks or is
+	// cancelled before that end changes nothing, and can be resumed if it had an upload_id. After that end, a cancelled
+	// upload may still commit its whole content.
 	UploadFile(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadFileRequest, UploadFileResponse], error)
 	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
 	// file is written again, unless the request sets `in_place`.
@@ -362,9 +363,10 @@ type FileOpsServiceServer interface {
 	// writes that it has received.
 	WriteFiles(grpc.BidiStreamingServer[WriteFilesRequest, WriteFilesResponse]) error
 	// Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
-	// ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-	// changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
-	// server cannot otherwise tell a cancelled stream from one that has ended.
+	// ends its side of the stream. The path is locked only when the server has all bytes. The header must say where the
+	// content ends, by `explicit_end`, `size_bytes` or `sha256`; INVALID_ARGUMENT otherwise. A stream that breaks or is
+	// cancelled before that end changes nothing, and can be resumed if it had an upload_id. After that end, a cancelled
+	// upload may still commit its whole content.
 	UploadFile(grpc.ClientStreamingServer[UploadFileRequest, UploadFileResponse]) error
 	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
 	// file is written again, unless the request sets `in_place`.

@@ -10,7 +10,7 @@ export function requireEnd(header: UploadHeader): void {
   if (header.explicitEnd || header.sizeBytes !== undefined || header.sha256.length > 0) return;
   refuse(
     "header.explicit_end",
-    "must be set, because this replica has uploadEndRequired: use a client of version 0.3 or later, or give size_bytes",
+    "must be set, unless the header has size_bytes or sha256: a stream that is cut off would pass for the whole file. With it, end the upload by a chunk without data and crc32c",
   );
 }
 

@@ -103,8 +103,9 @@ export class UploadFile {
     if (header.sizeBytes !== undefined) checkPosition(header.sizeBytes, "header.size_bytes");
     checkRequestId(header.uploadId, "header.upload_id");
     checkPosition(header.replayBytes, "header.replay_bytes");
-    if (this.limits.uploadEndRequired) requireEnd(header);
-    return canonicalPath(header.path, "header.path");
+    const path = canonicalPath(header.path, "header.path");
+    requireEnd(header);
+    return path;
   }
 
   private checkOf(path: FilePath, { requestId }: Options, { caller, signal }: CallContext): UploadCheck | undefined {

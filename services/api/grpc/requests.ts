@@ -1,24 +1,14 @@
-import { type DescMessage, isMessage } from "@bufbuild/protobuf";
+import type { DescMessage } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { ArgumentInvalidError, CallEndedError, LimitExceededError } from "../../errors/index.js";
 import { readInSlices, UndecodableRequest, Undecoded } from "./definition.js";
 import { ReadAhead } from "./read-ahead.js";
-import { roundTrip } from "./round-trip.js";
 
 export function readableOne(request: object): object {
   if (!(request instanceof UndecodableRequest)) return request;
   if (request.cause instanceof LimitExceededError) throw request.cause;
   throw new ArgumentInvalidError({ field: "request", problem: "is not a well-formed message of this RPC" });
-}
-
-/**
- * Whether this is the header of an upload without an end marker. A size or digest does not replace the marker: a client
- * may cancel after its last byte, and a commit that then fails would use up the bytes that were kept for resuming.
- */
-function isOpenEnded(message: object): boolean {
-  if (!isMessage(message, UploadFileRequestSchema) || message.part.case !== "header") return false;
-  return !message.part.value.explicitEnd;
 }
 
 /** The requests of a stream, until the caller ends it. Throws when the call is cancelled or the replica drains. */
@@ -41,7 +31,6 @@ export async function* readable(
   let leave = (): void => undefined;
   const end = (): void => leave();
   drained.addEventListener("abort", end, { once: true });
-  let needsTrueEnd = false;
   const readAhead = schema.typeName === UploadFileRequestSchema.typeName ? new ReadAhead(call) : undefined;
   // Adjust before the first read, so that an upload that waits for memory holds only its header.
   readAhead?.adjust();
@@ -56,7 +45,6 @@ export async function* readable(
       const message = readableOne(
         next.value instanceof Undecoded ? await readInSlices(schema, next.value) : next.value,
       );
-      needsTrueEnd ||= isOpenEnded(message);
       readAhead?.adjust();
       const paced = admit(message);
       if (paced) await paced;
@@ -65,9 +53,6 @@ export async function* readable(
   } finally {
     drained.removeEventListener("abort", end);
   }
-  // Make sure that the upload was finished, and not cancelled. A Node client cancels with a half-close, which looks
-  // like a normal end, and then a reset. After a PING round trip, any such reset has arrived.
-  if (needsTrueEnd) await roundTrip(call);
   // The request stream of a cancelled call ends normally, and grpc-js sets `cancelled` only later. Sending the response
   // headers makes grpc-js check for a cancellation at once.
   call.sendMetadata(new grpc.Metadata());

@@ -127,7 +127,10 @@ export const SCENARIOS: Scenarios<typeof RPC_TABLE> = {
   ReadFiles: { ...read(history, ({ tree }) => ({ tree })), answer: (all) => all.flatMap(({ entries }) => entries) },
   WriteFile: change(markedFile, (s) => ({ path: s.file, data })),
   WriteFiles: change(oneFile, (s) => ({ write: { path: s.file, data, options: { requestId: s.tree } } })),
-  UploadFile: change(foreignFile, (s) => [part("header", atFile(s)), part("chunk", { data })]),
+  UploadFile: change(foreignFile, (s) => [
+    part("header", { ...atFile(s), sizeBytes: BigInt(data.length) }),
+    part("chunk", { data }),
+  ]),
   AppendFile: change(oneFile, (s) => ({ path: s.file, data })),
   PatchFile: change(oneFile, (s) => ({
     path: s.file,

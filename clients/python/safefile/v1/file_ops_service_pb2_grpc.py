@@ -192,9 +192,10 @@ class FileOpsServiceServicer:
 
     def UploadFile(self, request_iterator, context):
         """Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
-        ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-        changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
-        server cannot otherwise tell a cancelled stream from one that has ended.
+        ends its side of the stream. The path is locked only when the server has all bytes. The header must say where the
+        content ends, by `explicit_end`, `size_bytes` or `sha256`; INVALID_ARGUMENT otherwise. A stream that breaks or is
+        cancelled before that end changes nothing, and can be resumed if it had an upload_id. After that end, a cancelled
+        upload may still commit its whole content.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

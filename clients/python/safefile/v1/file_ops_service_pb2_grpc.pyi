@@ -62,9 +62,10 @@ class FileOpsServiceStub:
     """
     UploadFile: _grpc.StreamUnaryMultiCallable[_file_ops_service_pb2.UploadFileRequest, _file_ops_service_pb2.UploadFileResponse]
     """Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
-    ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-    changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
-    server cannot otherwise tell a cancelled stream from one that has ended.
+    ends its side of the stream. The path is locked only when the server has all bytes. The header must say where the
+    content ends, by `explicit_end`, `size_bytes` or `sha256`; INVALID_ARGUMENT otherwise. A stream that breaks or is
+    cancelled before that end changes nothing, and can be resumed if it had an upload_id. After that end, a cancelled
+    upload may still commit its whole content.
     """
     AppendFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]
     """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
@@ -141,9 +142,10 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     """
     UploadFile: _aio.StreamUnaryMultiCallable[_file_ops_service_pb2.UploadFileRequest, _file_ops_service_pb2.UploadFileResponse]  # type: ignore[assignment]
     """Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
-    ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-    changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
-    server cannot otherwise tell a cancelled stream from one that has ended.
+    ends its side of the stream. The path is locked only when the server has all bytes. The header must say where the
+    content ends, by `explicit_end`, `size_bytes` or `sha256`; INVALID_ARGUMENT otherwise. A stream that breaks or is
+    cancelled before that end changes nothing, and can be resumed if it had an upload_id. After that end, a cancelled
+    upload may still commit its whole content.
     """
     AppendFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]  # type: ignore[assignment]
     """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
@@ -259,9 +261,10 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_file_ops_service_pb2.UploadFileResponse, _abc.Awaitable[_file_ops_service_pb2.UploadFileResponse]]:
         """Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
-        ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-        changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
-        server cannot otherwise tell a cancelled stream from one that has ended.
+        ends its side of the stream. The path is locked only when the server has all bytes. The header must say where the
+        content ends, by `explicit_end`, `size_bytes` or `sha256`; INVALID_ARGUMENT otherwise. A stream that breaks or is
+        cancelled before that end changes nothing, and can be resumed if it had an upload_id. After that end, a cancelled
+        upload may still commit its whole content.
         """
 
     @_abc_1.abstractmethod

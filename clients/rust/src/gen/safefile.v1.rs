@@ -2869,7 +2869,8 @@ pub struct UploadHeader {
     /// A stream that ends without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. An empty chunk
     /// with a crc32c, which is 0, only keeps the call alive. Version 0.2 of the server ignores this field and takes both.
     ///
-    /// With the setting uploadEndRequired, a header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT.
+    /// A header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT, because a cancellation can reach the
+    /// server as a normal end of the stream. With sha256 alone, such an end is CHECKSUM_MISMATCH, and drops the kept bytes.
     #[prost(bool, tag="9")]
     pub explicit_end: bool,
     /// With upload_id, for a source that can be read only once: how many bytes the client keeps to send them again. The

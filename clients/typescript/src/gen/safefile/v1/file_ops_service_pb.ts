@@ -766,7 +766,8 @@ export type UploadHeader = Message<"safefile.v1.UploadHeader"> & {
    * A stream that ends without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. An empty chunk
    * with a crc32c, which is 0, only keeps the call alive. Version 0.2 of the server ignores this field and takes both.
    *
-   * With the setting uploadEndRequired, a header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT.
+   * A header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT, because a cancellation can reach the
+   * server as a normal end of the stream. With sha256 alone, such an end is CHECKSUM_MISMATCH, and drops the kept bytes.
    *
    * @generated from field: bool explicit_end = 9;
    */
@@ -2379,9 +2380,10 @@ export const FileOpsService: GenService<{
   },
   /**
    * Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
-   * ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-   * changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
-   * server cannot otherwise tell a cancelled stream from one that has ended.
+   * ends its side of the stream. The path is locked only when the server has all bytes. The header must say where the
+   * content ends, by `explicit_end`, `size_bytes` or `sha256`; INVALID_ARGUMENT otherwise. A stream that breaks or is
+   * cancelled before that end changes nothing, and can be resumed if it had an upload_id. After that end, a cancelled
+   * upload may still commit its whole content.
    *
    * @generated from rpc safefile.v1.FileOpsService.UploadFile
    */
