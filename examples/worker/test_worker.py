@@ -3,6 +3,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import safefile
+from safefile.testing import Cluster
 
 from worker import LEAD, Worker, count_words
 
@@ -11,8 +12,8 @@ def test_a_word_may_span_chunks() -> None:
     assert count_words([b"one t", b"", b"w", b"o ", b"three", b" four"]) == 4
 
 
-def test_the_work_goes_on_after_the_lead_was_lost(safefile_client: safefile.Client) -> None:
-    client, stop = safefile_client, safefile.Cancellation()
+def test_the_work_goes_on_after_the_lead_was_lost(safefile_cluster: Cluster) -> None:
+    client, stop = safefile_cluster.client, safefile.Cancellation()
 
     def store(name: str, text: str) -> None:
         entry = json.dumps({"name": name})
@@ -24,10 +25,11 @@ def test_the_work_goes_on_after_the_lead_was_lost(safefile_client: safefile.Clie
 
     timeout = threading.Timer(60, stop.cancel)
     timeout.start()
-    with ThreadPoolExecutor() as pool:
+    # A lead fences all changes of its client, so the worker needs its own.
+    with safefile.Client(safefile_cluster.addresses) as own, ThreadPoolExecutor() as pool:
         try:
             store("a", "one two")
-            pool.submit(Worker(client).run, stop)
+            pool.submit(Worker(own).run, stop)
             assert reaches({"documents": 1, "words": 2})
 
             leader = client.leader(LEAD)
