@@ -240,6 +240,7 @@ export class Attempt implements AsyncDisposable {
     { isNew = false, keepsBaton = false, overridesMode = false } = {},
   ): Promise<void> {
     this.overridesMode = overridesMode;
+    await this.lastCheck?.compareYoung();
     let createOnly = !this.asDirectory && (this.parts[0]?.createOnly || (isNew && this.volume.kind === "network"));
     const publish = async (at: LiveName): Promise<void> => {
       if (!createOnly && !isNew) return await this.publish("rename", at, keepsBaton);

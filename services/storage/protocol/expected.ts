@@ -11,12 +11,23 @@ export interface Expected<Found = Stat> {
   readonly path: FilePath;
   /** Undefined if the path had no file or link. */
   readonly stat: Found | undefined;
+  /** The digest of a file that was stored so soon after a write that a further one may not show in its stat. */
+  readonly sha256?: Uint8Array;
   /** The file stays, at this path or another one. Other programs may go on writing to it. */
   readonly keepsInode?: boolean;
   /** The change is an append or a change of attributes, which must not replace a file that is open for writing. */
   readonly mustBeClosed?: boolean;
   /** The change commits whatever the path holds by then. Its publication keeps a content that the history lacks. */
   readonly isForced?: boolean;
+}
+
+/** Before Linux 6.13 the times of files advance only with the kernel's tick, which takes up to 10 ms. */
+const TICK_MS = 20;
+
+/** Whether a write at this moment could leave the file with the ctime that it has. */
+export function isYoung({ ctimeNs }: Stat): boolean {
+  const stepMs = TICK_MS + (ctimeNs % 1_000_000_000n === 0n ? 1_000 : 0);
+  return Math.abs(Date.now() - Number(ctimeNs / 1_000_000n)) < stepMs;
 }
 
 /** Whether the file has the same bytes. It ignores the ctime, which a rename or a lost name changes, too. */

@@ -1,5 +1,6 @@
 import { ChangedMeanwhileError } from "../../errors/index.js";
 import { eachOf } from "../../model/async/each.js";
+import { sameBytes } from "../../model/content.js";
 import type { OperationId } from "../../model/operation.js";
 import { type HeldFile, ignoreNotPlain, type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
 import { type Expected, isAsExpected, mayCommit } from "./expected.js";
@@ -31,6 +32,15 @@ export class LastCheck implements AsyncDisposable {
       if (each.stat) await (live ? this.holdChecked(each, live) : this.volume.refresh(each.path));
     });
     this.begun.catch(() => undefined); // `run` reports it
+  }
+
+  /** The part that the fast path leaves out. Throws ChangedMeanwhileError unless the young files have their bytes. */
+  async compareYoung(): Promise<void> {
+    for (const { path, stat, sha256 } of this.expected) {
+      if (!stat || !sha256) continue;
+      const now = await unless(["ENOENT"], this.volume.examine(path, stat.sizeBytes)).catch(ignoreNotPlain);
+      if (!now?.sha256 || !sameBytes(now.sha256, sha256)) throw new ChangedMeanwhileError({ path });
+    }
   }
 
   /** Throws ChangedMeanwhileError unless each path is as expected. */

@@ -28,6 +28,7 @@ import type { Journals } from "../../storage/journal/journals.js";
 import type { Store } from "../../storage/objects/store.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
+import { isYoung } from "../../storage/protocol/expected.js";
 import { bridged, type Head, type Heads, ignoreDamage, outsideSinceMs } from "../../storage/protocol/heads.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import { cancellable } from "../../volume/cancellation.js";
@@ -325,6 +326,7 @@ export class Backup {
     // lost or damaged them, save the live file as if it were an external change (I18).
     const isStored = seen.isHead && (await this.isStored(intent, head, locked, stored));
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
+    const wasYoung = !isStored && seen.stat?.type === "file" && isYoung(seen.stat);
     if (!isStored) {
       // A group commit cannot save an external change, so dissolve the group, and let its members run alone. The backup
       // object would be named after this operation, the group's last member, but be referenced by the first member's
@@ -360,7 +362,8 @@ export class Backup {
     const hasWholeSeconds = ctimeNs % 1_000_000_000n === 0n;
     const hash = delta?.hash;
     const stat = content && seen.stat;
-    return { intent, live, head, external, content, revision, stat, mtimeNs, inode, hasWholeSeconds, hash, lastRights };
+    const found = { stat, isYoung: wasYoung, mtimeNs, inode, hasWholeSeconds };
+    return { intent, live, head, external, content, revision, ...found, hash, lastRights };
   }
 
   private async isStored(

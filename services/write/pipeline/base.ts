@@ -29,6 +29,8 @@ export interface PathBase {
   readonly revision: number;
   /** The live file or link as it was before it was compared or stored; undefined when there is none. */
   readonly stat?: Stat | undefined;
+  /** Whether `external` was stored within a clock tick of its write. */
+  readonly isYoung?: boolean;
   /** Modification time of the live file; 0 when there is none. */
   readonly mtimeNs: bigint;
   /** Its inode; 0 when there is none. */

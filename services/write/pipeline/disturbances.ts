@@ -25,7 +25,7 @@ export function expectedOf({ paths }: Base, { files }: Staged, isLocal: boolean)
   const movedInodes = new Map<string, bigint>();
   for (const file of files)
     if (file?.base.intent.source?.from === "path") movedInodes.set(file.base.intent.source.path, file.inode);
-  return paths.flatMap(({ intent, stat }, part): Expected | [] => {
+  return paths.flatMap(({ intent, stat, content, isYoung }, part): Expected | [] => {
     const { path, kind, inPlace } = intent;
     if (inPlace || kind.endsWith("_DIRECTORY")) return [];
     const staysInPlace = stat !== undefined && files[part]?.inode === stat.inode && kind === "ATTRIBUTES";
@@ -35,6 +35,7 @@ export function expectedOf({ paths }: Base, { files }: Staged, isLocal: boolean)
     return {
       path,
       stat,
+      ...(isYoung && content && !keepsInode && !isForced(intent) && { sha256: content.sha256 }),
       ...(keepsInode && { keepsInode }),
       ...(mustBeClosed && { mustBeClosed }),
       ...(isForced(intent) && { isForced: true }),

@@ -47,6 +47,7 @@ for (const [way, change] of Object.entries(WAYS)) {
   });
 
   test(`${way} keeps its last read of a file that never holds still`, async (t) => {
-    assert.equal(await keptBy(t, change, READS_MAX), "012");
+    // The last write makes a delete begin again. A large transaction leaves the file that has it.
+    assert.equal(await keptBy(t, change, READS_MAX), way === "a delete" ? "0123" : "012");
   });
 }
