@@ -47,6 +47,10 @@ export const fenced = (operation: Operation): string => `fenced/${operation}`;
 export const committed = (operation: Operation): string => `committed/${operation}`;
 export const closed = (incarnation: string): string => `closed/${incarnation}`;
 export const live = (path: Path): string => `live/${path}`;
+/** The file of the one client lock that changes of the model depend on. */
+export const LOCK_FILE = "locks/lock";
+/** The marker of a change that depends on that lock. `path` is the first of its paths. */
+export const marker = (operation: Operation, path: Path): string => `locks/${operation}.${path}`;
 export const baton = (path: Path): string => `batons/${path}`;
 
 const parentOf = (name: string): string => name.slice(0, name.lastIndexOf("/"));
@@ -271,6 +275,25 @@ export const giveToken = (path: Path, epoch: number): Call<void> =>
   new Call(
     `token ${epoch} for ${path}`,
     (state) => void state.tokens.set(path, Math.max(epoch, state.tokens.get(path) ?? 0)),
+    true,
+  );
+
+/**
+ * The next holder gets the lock. Each change that depends on the old lock is visible by now, or must never commit, as
+ * if it had been answered NOT_COMMITTED.
+ */
+export const passLockOn = (dependents: readonly Operation[]): Call<void> =>
+  new Call(
+    "the next holder has the lock",
+    (state) => {
+      for (const operation of dependents) {
+        const paths = [...state.heads].filter(([, chain]) => chain.includes(operation)).map(([path]) => path);
+        if (paths.length === 0) state.answers.set(operation, "NOT_COMMITTED");
+        for (const path of paths)
+          if (state.head(path) === operation && state.names.get(live(path)) !== state.leftBy(operation, path))
+            throw new Violation(`fencing: the next holder begins before ${operation} is visible at ${path}`);
+      }
+    },
     true,
   );
 

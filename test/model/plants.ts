@@ -79,6 +79,42 @@ export const PLANTS = {
     fault: "a fencing token is given before the raised baton is durable",
     foundIn: "a lock and a writer",
   },
+  "no look for markers": {
+    fault: "a grant leaves the changes alone that depend on the lock before",
+    foundIn: "a leader's write and the next leader",
+  },
+  "marker after the check": {
+    fault: "a change checks its lock before it makes its marker",
+    foundIn: "a leader's write and the next leader",
+  },
+  "lock checked early": {
+    fault: "a change checks its lock before it is staged",
+    foundIn: "a leader's write and the next leader",
+  },
+  "markers listed early": {
+    fault: "a grant lists the markers before it removes the old lock's file",
+    foundIn: "a leader's write and the next leader",
+  },
+  "markers only after an expiry": {
+    fault: "a grant looks for markers only if it has removed the old lock's file itself",
+    foundIn: "a leader's transaction, a release and the next leader",
+  },
+  "marker removed first": {
+    fault: "a grant removes a marker before it stops that change",
+    foundIn: "a leader's write and two grants",
+  },
+  "dependent left unpublished": {
+    fault: "a grant does not publish a committed change of the lock before",
+    foundIn: "a leader's transaction, a release and the next leader",
+  },
+  "dependent keeps its baton": {
+    fault: "a grant leaves no trace for a replay of the change that it has stopped",
+    foundIn: "a leader's write and the next leader",
+  },
+  "dependent stopped without a sync": {
+    fault: "a lock is given before the stop of an earlier holder's change is durable",
+    foundIn: "a leader's write and the next leader",
+  },
   "the rest of a group counts": {
     fault: "replay reads the records of a group that began before a final checkpoint",
     foundIn: "a slow group that is declared dead",

@@ -23,6 +23,8 @@ export interface Spec {
   readonly obstructed?: readonly Path[];
   /** For a move without a second name: the target of the deleted path. */
   readonly movesTo?: Path;
+  /** The change names a client lock, which covers none of its paths. */
+  readonly namesLock?: boolean;
 }
 
 /** Thrown when an operation cannot go on. It then stops itself and answers NOT_COMMITTED, if it still can. */
@@ -45,7 +47,10 @@ export class Replica {
   *change(spec: Spec, kept?: Baton): Program {
     const { operation, request, followers = [] } = spec;
     let record: readonly Change[] | undefined;
+    const marker = call.marker(operation, Object.keys(spec.changes).sort()[0] as Path);
     try {
+      if (spec.namesLock && !this.has("marker after the check")) yield* call.create(marker, "file");
+      if (spec.namesLock && this.has("lock checked early")) yield* this.checkLock();
       if (!this.has("staged late")) yield* this.stage(spec);
       if (request && this.has("request looked up early")) yield* this.refuseRepeat(request);
       const changes: Change[] = [];
@@ -54,6 +59,8 @@ export class Replica {
         changes.push({ path, kind, epoch, base: last, ...(kind === "delete" && spec.movesTo && { to: spec.movesTo }) });
       }
       if (this.has("staged late")) yield* this.stage(spec);
+      if (spec.namesLock && !this.has("lock checked early")) yield* this.checkLock();
+      if (spec.namesLock && this.has("marker after the check")) yield* call.create(marker, "file");
       for (const change of changes) yield* this.findBase(spec, change);
       if (this.has("answer first")) yield* call.answer(operation, "COMMITTED");
       if (!this.has("publish first")) {
@@ -69,6 +76,11 @@ export class Replica {
       if (!(error instanceof GivenUp)) throw error;
       yield* this.stop(spec, record);
     }
+    if (spec.namesLock) yield* call.unlink(marker);
+  }
+
+  private *checkLock(): Program {
+    if (!(yield* call.exists(call.LOCK_FILE))) throw new GivenUp();
   }
 
   /** The records of a group become durable one by one, since a kill or a power cut may tear their flush. */
@@ -337,6 +349,36 @@ export class Replica {
       yield* call.giveToken(path, next.epoch);
       return;
     }
+  }
+
+  /**
+   * Grants the client lock to its next holder, after it has expired or was released. `dependents` are for the check
+   * only: the grant finds them by their markers.
+   */
+  *grant(dependents: readonly Operation[]): Program {
+    const early = this.has("markers listed early") ? yield* call.list("locks") : undefined;
+    const hasEnded = yield* call.unlink(call.LOCK_FILE);
+    const isSkipped = this.has("no look for markers") || (!hasEnded && this.has("markers only after an expiry"));
+    for (const name of isSkipped ? [] : (early ?? (yield* call.list("locks")))) {
+      const [operation, path] = name.split(".") as [Operation, Path?];
+      if (path === undefined) continue;
+      if (this.has("marker removed first")) yield* call.unlink(call.marker(operation, path));
+      yield* this.stopDependent(operation, path);
+      yield* call.unlink(call.marker(operation, path));
+    }
+    yield* call.passLockOn(dependents);
+  }
+
+  /** Stops or publishes an operation. The baton of one path tells a replay that a stopped one has not committed. */
+  private *stopDependent(operation: Operation, path: Path): Program {
+    const seen = yield* call.look(path);
+    const outcome = yield* this.fence(operation);
+    if (outcome === "COMMITTED" && !this.has("dependent left unpublished"))
+      yield* this.publish(operation, yield* call.changesOf(operation), []);
+    if (outcome !== "STOPPED") return;
+    if (seen?.owner === operation && !isFinished(seen) && !this.has("dependent keeps its baton"))
+      yield* call.moveBaton(path, seen, { ...seen, owner: seen.last });
+    if (!this.has("dependent stopped without a sync")) yield* call.syncNames();
   }
 
   /**

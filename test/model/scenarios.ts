@@ -1,5 +1,5 @@
 /** Small worlds in which every order of steps can be searched. Each is named after the programs that meet in it. */
-import type { Program } from "./calls.js";
+import { LOCK_FILE, type Program, unlink } from "./calls.js";
 import type { Scenario } from "./commit-space.js";
 import type { Plant } from "./plants.js";
 import { Replica, type Spec } from "./programs.js";
@@ -14,15 +14,18 @@ interface World {
   readonly files?: readonly Path[];
   /** Paths that never had a file. */
   readonly missing?: readonly Path[];
+  /** Whether a client lock has its file. */
+  readonly isLocked?: boolean;
 }
 
-function world({ files = [], missing = [] }: World): State {
+function world({ files = [], missing = [], isLocked }: World): State {
   const names = new Map([..."ABCD"].map((incarnation) => [`staging/${incarnation}`, "directory"]));
   for (const path of files) {
     names.set(`live/${path}`, OLDEST);
     names.set(`batons/${path}`, `0 ${OLDEST} ${OLDEST}`);
     names.set(`born/${path}`, "births/lost");
   }
+  if (isLocked) names.set(LOCK_FILE, "file");
   const heads = new Map<Path, readonly Operation[]>(missing.map((path) => [path, []]));
   for (const path of files) heads.set(path, [OLDEST]);
   return new State(names, new Map(names), [], new Map(), new Set(), heads, new Map(), new Map());
@@ -46,6 +49,10 @@ const inTurn = (...programs: (() => Program)[]) =>
   function* (): Program {
     for (const program of programs) yield* program();
   };
+
+function* release(): Program {
+  yield* unlink(LOCK_FILE);
+}
 
 const SCENARIOS = {
   "two writers": (by) =>
@@ -141,6 +148,45 @@ const SCENARIOS = {
       world({ files: ["p"] }),
       () => by.raise("A1", "p"),
       () => by.raise("B1", "p"),
+    ),
+  "a leader's write and the next leader": (by) =>
+    of(
+      world({ files: ["p"], isLocked: true }),
+      () => by.change({ ...write("A1", "p"), namesLock: true }),
+      () => by.grant(["A1"]),
+    ),
+  "a leader's create and the next leader's write": (by) =>
+    of(
+      world({ missing: ["p"], isLocked: true }),
+      () => by.change({ operation: "A1", changes: { p: "create" }, namesLock: true }),
+      inTurn(
+        () => by.grant(["A1"]),
+        () => by.change(write("B1", "p")),
+      ),
+    ),
+  "a leader's transaction, a release and the next leader": (by) =>
+    of(
+      world({ files: ["p", "q"], isLocked: true }),
+      () => by.change({ operation: "A1", changes: { p: "write", q: "delete" }, namesLock: true }),
+      inTurn(
+        release,
+        () => by.grant(["A1"]),
+      ),
+    ),
+  "a leader's write and two grants": (by) =>
+    of(
+      world({ files: ["p"], isLocked: true }),
+      () => by.change({ ...write("A1", "p"), namesLock: true }),
+      // Either may stop for ever at any step, as if it were killed.
+      () => by.grant(["A1"]),
+      () => by.grant(["A1"]),
+    ),
+  "a leader's write, a writer and the next leader": (by) =>
+    of(
+      world({ files: ["p"], isLocked: true }),
+      () => by.change({ ...write("A1", "p"), namesLock: true }),
+      () => by.change(write("B1", "p")),
+      () => by.grant(["A1"]),
     ),
   "a checkpoint between writers": (by) =>
     of(
