@@ -5,7 +5,6 @@ import {
   ContentRejectedError,
   DrainingError,
   LockEndedError,
-  LockFencedError,
   LockLostError,
   type SafeOperationError,
 } from "../errors/index.js";
@@ -167,12 +166,6 @@ export class Mutations {
     try {
       return await this.carryOut(change, options, context);
     } catch (error) {
-      // Another writer has taken over the path, or the lease was lost. If the request named a client lock, the real
-      // cause may be that this lock has ended. Check that, and report it instead.
-      if (error instanceof LockFencedError || error instanceof LockLostError)
-        await this.assertLocks(options, context).catch((cause: unknown) => {
-          if (cause instanceof LockEndedError) throw cause;
-        });
       if (!(error instanceof ContentRejectedError) || context.rights.mayRead(error.details.path)) throw error;
       const isKnown = (change.large ?? change).intents.every(
         ({ path, kind }) => path !== error.details.path || KNOWN_CONTENT.has(kind),

@@ -128,12 +128,14 @@ export class History {
     isPinned: boolean,
     permit = OWN_WORK,
     isOwn = (_path: string) => true,
+    checkLocks?: () => Promise<void>,
   ): Promise<boolean> {
     if (!isPinned && !(await this.manifests.current()).name) return false;
     await upgradeTo2(this.dependencies);
     return await this.manifests.update(async (manifest) => {
       const others = manifest.pins.filter((pin) => pin.path !== path || pin.revision !== revision);
       if (isPinned === others.length < manifest.pins.length) return undefined;
+      await checkLocks?.();
       if (!isPinned) return { ...manifest, pins: others };
       const gap = gapAt(await this.dependencies.archive.gapsOf(path), revision);
       if (gap) throw new RevisionRemovedError(path, gap, revision);

@@ -4,9 +4,8 @@ import { leasePassingLocks, type PassingRequest } from "../locks/client-locks/pa
 import type { Leases } from "../locks/leases/leases.js";
 import { subtreeTarget } from "../locks/leases/target.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
-import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
-import type { Job, JobRequest } from "./job.js";
+import { type Job, type JobRequest, locksOfJob } from "./job.js";
 
 export interface JobLocks {
   readonly leases: Leases;
@@ -20,16 +19,16 @@ export interface JobLocks {
  */
 export async function jobLease(
   { leases, clientLocks, limits }: JobLocks,
-  { request, traceId }: Job<JobRequest & { readonly priority: number; readonly lockId?: LeaseId | undefined }>,
+  { request, traceId }: Job<JobRequest & { readonly priority: number }>,
   trees: readonly (FilePath | "")[],
   signal: AbortSignal,
   passing: PassingRequest,
   /** Further trees, which the job only reads. */
   read: readonly FilePath[] = [],
 ): Promise<TreeLease> {
-  const { lockId, identity, priority } = request;
+  const { lockId, priority } = request;
   const [first = ""] = trees;
-  const lock = await clientLocks.using({ underLock: lockId, identity }, first);
+  const lock = await clientLocks.using(locksOfJob(request), first);
   const wanted = { ...passing, waitMs: limits.lockWaitMs, priority, traceId, signal, lock, read, isJob: true as const };
   return await leasePassingLocks({ leases, clientLocks }, trees.map(subtreeTarget), wanted).catch((error: unknown) => {
     throw endedUnder(lockId, error, first);

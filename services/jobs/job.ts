@@ -5,7 +5,7 @@
  */
 
 import { SafeOperationError } from "../errors/index.js";
-import type { IncarnationId } from "../model/operation.js";
+import type { IncarnationId, LeaseId } from "../model/operation.js";
 import type { TaskName } from "../scheduler/table.js";
 import type { StoredError } from "./stored-error.js";
 
@@ -16,8 +16,17 @@ export interface JobRequest {
   readonly identity: string;
   readonly labels: Readonly<Record<string, string>>;
   /** The lock of the caller under which the job acts. */
-  readonly lockId?: string | undefined;
+  readonly lockId?: LeaseId | undefined;
+  /** Further locks of the caller. They count only with `lockId`: a job that acts under no lock may outlast them. */
+  readonly fencingLocks?: readonly LeaseId[] | undefined;
 }
+
+/** The locks on which each change of a job depends. */
+export const locksOfJob = ({ lockId, fencingLocks, identity }: JobRequest) => ({
+  underLock: lockId,
+  fencingLocks: lockId === undefined ? undefined : fencingLocks,
+  identity,
+});
 
 /** What a caller asks for. */
 export interface JobOrder<Request = JobRequest> {

@@ -69,6 +69,8 @@ export interface RestoreRequest {
   readonly target: FilePath | "" | undefined;
   /** The lock of the caller under which the job acts. */
   readonly lockId?: LeaseId | undefined;
+  /** As in `JobRequest`. */
+  readonly fencingLocks?: readonly LeaseId[] | undefined;
   readonly dryRun: boolean;
   readonly priority: number;
   readonly labels: Readonly<Record<string, string>>;

@@ -168,10 +168,7 @@ const SCENARIOS = {
     of(
       world({ files: ["p", "q"], isLocked: true }),
       () => by.change({ operation: "A1", changes: { p: "write", q: "delete" }, namesLock: true }),
-      inTurn(
-        release,
-        () => by.grant(["A1"]),
-      ),
+      inTurn(release, () => by.grant(["A1"])),
     ),
   "a leader's write and two grants": (by) =>
     of(

@@ -72,6 +72,7 @@ async function start(
       archive: { name, sha256, keepOwners },
       identity: caller.identity,
       lockId,
+      fencingLocks,
     };
     rights.confirm();
     mutations.enter();

@@ -6,7 +6,7 @@ import { toRevision } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 
 export const pinRevision =
-  ({ mutations, revisions, history, incarnation }: ApiDependencies): Handler<"pinRevision"> =>
+  ({ mutations, revisions, history, incarnation, clientLocks }: ApiDependencies): Handler<"pinRevision"> =>
   async (request, { caller, traceId, rights, audit, facts }) => {
     const { volumeName: volume } = mutations;
     checkVolume(request.volume, volume);
@@ -22,7 +22,11 @@ export const pinRevision =
     await mutations.assertLocks({ fencingLocks }, { caller, facts });
     const info = await revisions.find(path, number);
     const isOwn = (other: string): boolean => rights.mayPin(other);
-    const hasChanged = !validateOnly && (await history.pin(path, number, request.pinned, rights.permit(caller), isOwn));
+    const named = { fencingLocks, identity: caller.identity };
+    const pin = (checkLocks?: () => Promise<void>) =>
+      history.pin(path, number, request.pinned, rights.permit(caller), isOwn, checkLocks);
+    const hasChanged =
+      !validateOnly && (await clientLocks.aroundUpdate(named, () => incarnation.nextOperation(), path, pin));
     if (!hasChanged) audit?.changesNothing();
     const pinned = validateOnly ? (await history.pinsOf(path)).has(number) : request.pinned;
     const shown = rights.mayRead(path) ? toRevision(volume, info) : { volume, path, revision: request.revision };

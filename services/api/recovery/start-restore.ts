@@ -61,8 +61,9 @@ export const startRestore =
       sent.point.case === "planId"
         ? await readPlan(sent, sent.point.value, restores, context)
         : { shown: sent, read: await readResolved(on, sent, context) };
-    const request = { ...read, identity: caller.identity, lockId: readLockId(sent.lockId, "lock_id") };
+    const lockId = readLockId(sent.lockId, "lock_id");
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
+    const request = { ...read, identity: caller.identity, lockId, fencingLocks };
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
     // Unusual names, such as invalid UTF-8, may be stored only if no replica of an old version runs. Check this for a

@@ -27,8 +27,9 @@ export const startTreeJob =
       priority: checkPriority(sent.priority, "priority"),
       labels: checkLabels(sent.labels, "labels"),
     };
-    const request = { ...asked, identity: caller.identity, lockId: readLockId(sent.lockId, "lock_id") };
+    const lockId = readLockId(sent.lockId, "lock_id");
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
+    const request = { ...asked, identity: caller.identity, lockId, fencingLocks };
     mutations.enter();
     await admitNames(history, [request.path, request.target], signal);
     // If the volume hung during the steps above, the server has already answered this call with an error that says

@@ -7,10 +7,10 @@ import {
   LockUnavailableError,
   RequestIdReusedError,
 } from "../../errors/index.js";
-import { eachOf } from "../../model/async/each.js";
+import { allOf, eachOf } from "../../model/async/each.js";
 import { Semaphore } from "../../model/async/serial.js";
 import { until } from "../../model/async/waiting.js";
-import type { LeaseId } from "../../model/operation.js";
+import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import { CallerTally } from "../../model/tally.js";
@@ -20,6 +20,7 @@ import type { HeldLease, Leases } from "../leases/leases.js";
 import { formatEntry } from "../leases/server.js";
 import type { Target } from "../leases/target.js";
 import type { OuterLock } from "../leases/tree-lease.js";
+import type { Dependents } from "./dependents.js";
 import { askAll, errorPathOf, getLease, listLeases, releaseAll } from "./lease-queries.js";
 import { PassedLocks } from "./passed-locks.js";
 import { isLockId, type LockRecord } from "./record.js";
@@ -57,10 +58,10 @@ export interface ClientLockRequest extends Pick<LockRecord, "ttlMs" | "firstTtlM
  */
 export type NamedLocks = Pick<Operation, "underLock" | "fencingLocks" | "identity">;
 
-const idsOf = ({ underLock, fencingLocks = [] }: NamedLocks): readonly LeaseId[] =>
+export const lockIdsOf = ({ underLock, fencingLocks = [] }: NamedLocks): readonly LeaseId[] =>
   underLock === undefined ? fencingLocks : [underLock, ...fencingLocks];
 
-export const namesLocks = (named: NamedLocks): boolean => idsOf(named).length > 0;
+export const namesLocks = (named: NamedLocks): boolean => lockIdsOf(named).length > 0;
 
 export interface HeldLock {
   readonly record: LockRecord;
@@ -73,10 +74,9 @@ export interface HeldLock {
  * lock was not released, broken or superseded. The fencing tokens are the epochs of the batons (the per-path ownership
  * records).
  *
- * Invariant (I3): a change under a lock cannot commit after a conflicting lock has fenced its paths. The change takes
- * its batons and then checks the lock's file. A new lock removes that file and then raises the epochs. So a late change
- * either finds no file (LOCK_LOST), or already owns a baton. In the second case, raising the epoch aborts or completes
- * the change before the new lock is returned.
+ * Invariant (I3): once a lock is granted, no change commits that depends on a conflicting lock before it, and those that
+ * have committed are visible. Every way to end a lock removes its file, at the latest in the next grant. `Dependents`
+ * says how that grant finds the changes that have already checked the file.
  *
  * - waiting: the request is in the queues of the lock servers, like any other.
  * - granted: this replica renews the lease while `establish` fences earlier users of the paths and writes the file.
@@ -92,6 +92,7 @@ export class ClientLocks {
   constructor(
     private readonly leases: Leases,
     readonly records: LockRecords,
+    readonly dependents: Dependents,
     private readonly fence: Fence,
     private readonly limits: {
       readonly locksMax: number;
@@ -143,9 +144,10 @@ export class ClientLocks {
   }
 
   /**
-   * Turns a granted lease into a client's lock. It first fences earlier writers of the paths, so that they can no
-   * longer commit (I3). Writers under an ended lock are fenced by removing that lock's file. All other writers are
-   * fenced by raising the epochs of the paths' batons. Only then is the new lock's file written.
+   * Turns a granted lease into a client's lock. It first fences earlier writers, so that they can no longer commit (I3).
+   * Those that depend on an ended lock are fenced by removing that lock's file, and stopping the ones under way. All
+   * other writers of the paths are fenced by raising the epochs of their batons. Only then is the new lock's file
+   * written, since a repeated request takes that file for a complete grant.
    */
   private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
     wanted.signal.throwIfAborted();
@@ -158,7 +160,11 @@ export class ClientLocks {
     await this.records.remove(over);
     hold.assertHeld();
     // The draft is not begun earlier, because its creation would block the listing of the same directory.
-    const record = await this.records.add(entry.id, this.withTokens(wanted, hold));
+    const fenced = allOf([this.withTokens(wanted, hold), this.dependents.stopOrphans()]);
+    const record = await this.records.add(
+      entry.id,
+      fenced.then(([withTokens]) => withTokens),
+    );
     await hold.leave();
     wanted.signal.throwIfAborted();
     if (!(await this.prolong(record, ttlMs)))
@@ -308,7 +314,7 @@ export class ClientLocks {
 
   /** Throws LOCK_LOST unless all of the locks are held at this moment. */
   async assertLasts(named: NamedLocks, path: string): Promise<void> {
-    for (const lockId of idsOf(named)) {
+    for (const lockId of lockIdsOf(named)) {
       const lock = await this.find(lockId);
       if (!lock) await this.assertLossIsCertain(lockId, path);
       if (lock?.record.identity !== named.identity) throw new LockEndedError({ lockId, path });
@@ -321,7 +327,7 @@ export class ClientLocks {
    * here, because the lock servers check it when they grant the change's lease.
    */
   async using(named: NamedLocks, path: string): Promise<OuterLock | undefined> {
-    const [lockId] = idsOf(named);
+    const [lockId] = lockIdsOf(named);
     if (lockId === undefined) return undefined;
     const { identity, fencingLocks, underLock = "" } = named;
     await this.assertLasts({ identity, fencingLocks }, path);
@@ -331,13 +337,34 @@ export class ClientLocks {
   }
 
   /**
-   * Throws LOCK_LOST if the file of a named lock is gone. The operation must take its batons before this call. A newer,
-   * conflicting lock removes the old lock's file before it takes any baton. So either this check fails, or the newer
-   * lock finds the operation's baton and aborts or completes the operation before the path is changed again (I3).
+   * Throws LOCK_LOST if the file of a named lock is gone. Other replicas must be able to stop the operation by now, so
+   * it must have its staged name and its batons, or its claim (`Dependents`).
    */
-  async assertInForce(named: NamedLocks, path: string): Promise<void> {
-    for (const lockId of idsOf(named))
-      if (!(await this.records.isThere(lockId))) throw new LockSupersededError({ lockId, path });
+  async assertInForce(operation: NamedLocks & { readonly id: OperationId }, path: string): Promise<void> {
+    if (!namesLocks(operation)) return;
+    await this.dependents.marked(operation.id);
+    for (const lockId of lockIdsOf(operation))
+      if (!(await this.records.isInForce(lockId))) throw new LockSupersededError({ lockId, path });
+  }
+
+  /**
+   * Runs an update of the manifest that depends on locks. `update` must call `check` each time that it has read the
+   * manifest. Throws LOCK_LOST.
+   */
+  async aroundUpdate<T>(
+    named: NamedLocks,
+    nextOperation: () => OperationId,
+    path: string,
+    update: (check?: () => Promise<void>) => Promise<T>,
+  ): Promise<T> {
+    if (!namesLocks(named)) return await update();
+    const id = nextOperation();
+    this.dependents.begin({ operation: id, decidedBy: "manifest" }, lockIdsOf(named));
+    try {
+      return await update(() => this.assertInForce({ ...named, id }, path));
+    } finally {
+      this.dependents.end(id, true);
+    }
   }
 
   /**
@@ -366,7 +393,7 @@ export class ClientLocks {
    * Removes the files of expired locks. A lock that is missing from Redis need not have expired, because Redis may have
    * restarted. So the file is removed only if a lease on all the lock's paths can be acquired. A restarted server
    * grants nothing until the unexpired locks are restored from their files, so such a lock would block that lease. If
-   * `nowMs` is given, old results of BreakLock are removed, too.
+   * `nowMs` is given, old results of BreakLock are removed, too. So are the markers that dead replicas have left.
    */
   async clean(nowMs = 0): Promise<number> {
     let removed = 0;
@@ -381,6 +408,7 @@ export class ClientLocks {
       removed += (await this.records.remove([entry.id])).length;
       hold.release();
     }
+    await this.dependents.stopOrphans();
     await this.records.removeRest(this.limits.requestIdKeepMs, nowMs);
     return removed;
   }

@@ -60,6 +60,9 @@ export const isLockId = (text: string): text is LeaseId => ID.test(text);
  */
 export const isLeaseId = (text: string): text is LeaseId => ID.test(text.replace(/\.[pv]/, "."));
 
+/** Whether `id` has such a letter, so that one operation after the other may use the lease. */
+export const mayBeKept = (id: LeaseId): boolean => /\.[pv]/.test(id);
+
 export function toText({ entry, tokens, ...rest }: LockRecord): string {
   const { id, rank, owner, targets } = entry;
   const tuples = targets.map(({ path, scope, mode }, at) => [path, scope, mode, tokens[at] ?? 0]);

@@ -62,7 +62,8 @@ export class LockRecords {
     return this.volume.control(`${DIRECTORY}/${leaf}`);
   }
 
-  private async leaves(): Promise<string[]> {
+  /** All names in the directory of the locks. */
+  async leaves(): Promise<string[]> {
     const leaves = (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
     this.seenMarkers = markersAmong(leaves);
     return leaves;
@@ -108,6 +109,21 @@ export class LockRecords {
   /** Whether the lock has its file at this moment. */
   async isThere(id: LeaseId): Promise<boolean> {
     return isLockId(id) && (await this.volume.stat(this.name(id))) !== undefined;
+  }
+
+  /** As `isThere`, and also right where a host's cache still shows a file that another host has removed. */
+  async isInForce(id: LeaseId): Promise<boolean> {
+    if (!this.volume.keepsOldNames) return await this.isThere(id);
+    return isLockId(id) && (await this.volume.isThere(this.name(id)));
+  }
+
+  /** Makes an empty file, without a flush. Does nothing if the directory is missing, since no lock has a file then. */
+  async addEmpty(leaf: string): Promise<void> {
+    await succeeded(this.volume.createWith(this.name(leaf), "", false), ["EEXIST", "ENOENT"]);
+  }
+
+  async removeEmpty(leaf: string): Promise<void> {
+    await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
   }
 
   /**

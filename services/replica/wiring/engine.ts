@@ -14,6 +14,7 @@ import type { Index } from "../../index/redis/index.js";
 import { lastSoundMs } from "../../integrity/verify/bookmark.js";
 import { Breaking } from "../../locks/client-locks/breaking.js";
 import { ClientLocks } from "../../locks/client-locks/client-locks.js";
+import { Dependents } from "../../locks/client-locks/dependents.js";
 import { LockRecords } from "../../locks/client-locks/records.js";
 import type { Leases } from "../../locks/leases/leases.js";
 import { SingleFlight } from "../../model/async/serial.js";
@@ -70,6 +71,7 @@ import { withFallback } from "../../write/pipeline/in-place/fallback.js";
 import { LogDigests } from "../../write/pipeline/in-place/log-digests.js";
 import { withLinks } from "../../write/pipeline/link-met.js";
 import { Lock } from "../../write/pipeline/lock.js";
+import { withNamedLocks } from "../../write/pipeline/named-locks.js";
 import { withNewNames } from "../../write/pipeline/new-names.js";
 import { type Observer, Pipeline } from "../../write/pipeline/pipeline.js";
 import { Prefills } from "../../write/pipeline/prefills.js";
@@ -79,6 +81,7 @@ import { submitTo } from "../../write/pipeline/submit.js";
 import { Validate } from "../../write/pipeline/validate.js";
 import { Verify } from "../../write/pipeline/verify.js";
 import { Uploads } from "../../write/uploads/uploads.js";
+import { stopDependentBy } from "./dependents.js";
 import { assertServable, openStorage, type StorageOptions } from "./storage.js";
 
 /** What the engine works on. A replica passes real volumes and servers, a simulation passes models of them. */
@@ -230,7 +233,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     () => incarnation.nextOperation(),
     (path) => index.headOf(path),
   );
-  const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
+  const dependents = new Dependents(lockRecords, stopDependentBy(fence, storage.claims, archive.manifests));
+  const clientLocks = new ClientLocks(leases, lockRecords, dependents, fence, config);
   const prefills = new Prefills(volume, batons, heads, config.inlineBytesMax);
   const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config), outcomes);
   const prepare = new Prepare(prefills, clientLocks);
@@ -364,7 +368,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     { isOn: () => store.allows("leanCommits"), enable: () => tryFeature(historyParts, "leanCommits") },
     contents,
   );
-  const withSpace = withReclaiming(reclaimer, withReserve(reserve, large.beside(submit), compact));
+  const withLocks = withNamedLocks(large.beside(submit), clientLocks);
+  const withSpace = withReclaiming(reclaimer, withReserve(reserve, withLocks, compact));
   return {
     ...storage,
     volume,
@@ -378,7 +383,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     leases,
     clientLocks,
     fence,
-    breaking: new Breaking(leases, lockRecords, fence),
+    breaking: new Breaking(leases, lockRecords, dependents, fence),
     incarnation,
     lostBatons,
     backups,

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { LockTimeoutError, SafeOperationError } from "../../errors/index.js";
+import { locksOfJob } from "../../jobs/job.js";
 import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";
 import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
@@ -257,15 +258,14 @@ export class Restoring {
   /** What all operations of the job have in common. */
   submission(requestId: string, standing: Lease | undefined, signal: AbortSignal): Omit<Submission, "intents"> {
     const { id, request, traceId } = this.job;
-    const { identity, priority, labels, undo, lockId } = request;
+    const { priority, labels, undo } = request;
     return {
       requestId,
       labels: undo ? { ...labels, undo: id } : labels,
-      identity,
       priority,
       traceId,
       standing,
-      underLock: lockId,
+      ...locksOfJob(request),
       linkRights: this.intents.linkRights,
       signal,
       isRestore: true,

@@ -4,13 +4,15 @@
  */
 import { LRUCache } from "lru-cache";
 import { allOf } from "../../model/async/each.js";
+import { pause } from "../../model/async/waiting.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/paths/path.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
-import { type Baton, batonDirectory, isFinished, shardOf } from "./baton.js";
+import { type Baton, batonDirectory, isFinished, newestBaton, shardOf } from "./baton.js";
 import type { Batons, Hint } from "./batons.js";
 import { clockEpoch } from "./clock-epoch.js";
+import { passedBack } from "./owned-batons.js";
 import type { Resolution, Resolver } from "./resolver.js";
 import { isStaged } from "./staging.js";
 import type { Takeover } from "./takeover.js";
@@ -18,6 +20,8 @@ import type { Takeover } from "./takeover.js";
 /** The most directories that are fsynced one by one. Beyond that, the whole file system is synced once. */
 const DIRECTORIES_MAX = 16;
 const DURABLE_MAX = 10_000;
+/** How long a GlusterFS client may still find a name that another host has renamed: a second in each of two caches. */
+const OLD_NAME_MS = 2_000;
 
 /** The result of raising the epochs in the batons (ownership records) of a lock's paths. */
 export interface Raised {
@@ -38,7 +42,7 @@ export class Fence {
 
   constructor(
     private readonly volume: Volume,
-    private readonly batons: Pick<Batons, "gate" | "cold" | "counts">,
+    private readonly batons: Pick<Batons, "gate" | "cold" | "counts" | "layout" | "move">,
     private readonly takeover: Takeover,
     private readonly resolver: Resolver,
     private readonly nextOperation: () => OperationId,
@@ -92,12 +96,30 @@ export class Fence {
   }
 
   /**
-   * Aborts `operation` if its temporary (staged) file still exists, or completes it if it commits first. Returns the
-   * outcome, or undefined if the operation has no such file.
+   * Stops `operation` durably, or publishes it as far as the file system allows if it has committed. No other operation
+   * is disturbed. `hash` is that of a path which it changes. Returns the outcome; undefined if it was not under way.
    */
-  async stop(operation: OperationId, path: FilePath): Promise<Resolution | undefined> {
-    if (!(await isStaged(this.volume, operation))) return undefined;
-    return await this.resolver.resolve(operation, path);
+  async stop(operation: OperationId, hash: PathHash): Promise<Resolution | undefined> {
+    const { volume, resolver, batons } = this;
+    const location = batons.layout.locationOf(hash);
+    const directory = batonDirectory(location);
+    // The baton is read first: if the operation owns it, it was staged before, and so the fence cannot come too early.
+    const seen = newestBaton(location, (await volume.list(volume.control(directory))) ?? []);
+    const owned = seen?.owner === operation && !isFinished(seen) ? seen : undefined;
+    const wasUnderWay = owned !== undefined || (await isStaged(volume, operation));
+    let resolution = await resolver.fence(operation);
+    if (resolution === "STOPPED" && volume.keepsOldNames) {
+      // Until its host has forgotten the staged name, the operation can still publish a new file by a link.
+      await pause(OLD_NAME_MS);
+      resolution = await resolver.fence(operation);
+    }
+    if (resolution === "COMMITTED") await resolver.publishAll(operation);
+    if (resolution === "STOPPED") {
+      // The operation may have a record and no abort. After a power cut, only the baton keeps a replay from redoing it.
+      if (owned) await batons.move(owned, passedBack(owned));
+      await this.syncEach(["batons", shardOf(hash), directory]);
+    }
+    return wasUnderWay ? resolution : undefined;
   }
 
   private raiseOne(path: FilePath, aboveEpoch: number, stopped: Map<OperationId, Resolution>): Promise<Baton> {

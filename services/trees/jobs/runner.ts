@@ -1,5 +1,6 @@
 import { SafeOperationError } from "../../errors/index.js";
 import type { JobState } from "../../jobs/job.js";
+import { locksOfJob } from "../../jobs/job.js";
 import { jobLease } from "../../jobs/job-lease.js";
 import { linkRightsOf } from "../../jobs/job-rights.js";
 import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";
@@ -155,12 +156,12 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   private async commit(large: LargeChange, standing: TreeLease | undefined): Promise<void> {
     const { job, requestId, recorder } = this;
     const { submit, rights, limits, aborting } = this.dependencies;
-    const { identity, labels, priority, lockId } = job.request;
+    const { identity, labels, priority } = job.request;
     const linkRights = linkRightsOf(rights, job);
     const finished = await submit({
       ...{ intents: [], large, asked: [recorder.status.pending?.attempt], requestId, validateOnly: false },
       ...{ identity, labels: { ...labels, [JOB_LABEL]: job.id }, priority, traceId: job.traceId, linkRights },
-      ...{ standing, underLock: lockId, lockWaitMs: limits.lockWaitMs },
+      ...{ standing, ...locksOfJob(job.request), lockWaitMs: limits.lockWaitMs },
       signal: standing ? AbortSignal.any([aborting, this.halt]) : aborting,
     });
     this.isCommitted = true;

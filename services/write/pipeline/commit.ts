@@ -54,8 +54,7 @@ export class Commit {
     const announcement = this.announcer.begin([...base.notIndexed, ...followers, record]);
     locked.announcement = announcement;
     // Decide whether to defer the baton's release (see `keepsBaton`). Never defer it for a change under a client's
-    // lock. If that lock were broken, the BreakLock call would find the baton held, and report this operation as still
-    // in progress.
+    // lock: the next lock on the path would find the baton held, and would have to resolve this operation.
     const keepsBaton = operation.underLock === undefined && this.keepsBaton(locked, base, record);
     this.journaling += 1;
     try {

@@ -4,6 +4,7 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { OWN_WORK } from "../../../services/access/shares.js";
 import { ClientLocks } from "../../../services/locks/client-locks/client-locks.js";
+import { Dependents } from "../../../services/locks/client-locks/dependents.js";
 import { LockRecords } from "../../../services/locks/client-locks/records.js";
 import { Leases } from "../../../services/locks/leases/leases.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
@@ -76,7 +77,8 @@ async function parts() {
   );
   cleanup.defer(() => leases.close());
   await leases.voting();
-  const locks = new ClientLocks(leases, records, fence, { locksMax: 10, requestIdKeepMs: 1_000 });
+  const dependents = new Dependents(records, async () => undefined);
+  const locks = new ClientLocks(leases, records, dependents, fence, { locksMax: 10, requestIdKeepMs: 1_000 });
   return { calls, fence, locks };
 }
 

@@ -1,0 +1,107 @@
+import assert from "node:assert/strict";
+import { allOf, eachOf } from "../../model/async/each.js";
+import { SingleFlights } from "../../model/async/serial.js";
+import type { LeaseId, OperationId } from "../../model/operation.js";
+import type { Resolution } from "../../storage/protocol/resolver.js";
+import { type Dependent, type DependentMarker, markerLeafOf, markersIn } from "./dependent-marker.js";
+import { isLockId } from "./record.js";
+import type { LockRecords } from "./records.js";
+
+const PARALLEL = 16;
+
+/**
+ * Stops an operation durably, or publishes it if it has committed. Returns its outcome; undefined if it was not under
+ * way.
+ */
+export type StopDependent = (dependent: Dependent) => Promise<Resolution | undefined>;
+
+/**
+ * The operations under way that depend on client locks. They may change any path, so the batons of a lock's own paths
+ * do not show them. Each has an empty file beside the lock's, its marker.
+ *
+ * Invariant (I3): once a lock is granted, no operation commits that depends on a conflicting lock before it. The
+ * operation makes its marker, becomes stoppable by its staged name or its claim, and then checks the lock's file. The
+ * grant sees to it that this file is gone, and then lists the markers. So either the check fails, or the grant finds
+ * the marker, and stops or publishes the operation. A marker is removed only after that, so the next grant completes
+ * the work of one that was killed.
+ *
+ * A marker needs no flush, since a power cut ends its operation, too.
+ */
+export class Dependents {
+  /** The markers of this replica's operations, while they are being made and afterwards. */
+  private readonly own = new Map<
+    OperationId,
+    { readonly leaves: readonly string[]; readonly made: Promise<unknown> }
+  >();
+  private readonly stopping = new SingleFlights<Resolution | undefined>();
+
+  constructor(
+    private readonly records: LockRecords,
+    private readonly stop: StopDependent,
+  ) {}
+
+  /** Begins to make the markers of an operation, which meanwhile gets its lease and its batons. */
+  begin(dependent: Dependent, lockIds: readonly LeaseId[]): void {
+    const leaves = [...new Set(lockIds.filter(isLockId))].map((lockId) => markerLeafOf({ lockId, ...dependent }));
+    const made = allOf(leaves.map((leaf) => this.records.addEmpty(leaf)));
+    // `marked` reports the failure.
+    made.catch(() => undefined);
+    this.own.set(dependent.operation, { leaves, made });
+  }
+
+  /** Resolves when the operation has its markers. */
+  async marked(operation: OperationId): Promise<void> {
+    const own = this.own.get(operation);
+    assert(own, "I3: an operation that names a lock has no marker");
+    await own.made;
+  }
+
+  /**
+   * Ends what `begin` has begun, in the background. Unless the operation is published or stopped (`isSettled`), its
+   * markers stay for `stopOrphans`. So does one that cannot be removed.
+   */
+  end(operation: OperationId, isSettled: boolean): void {
+    const own = this.own.get(operation);
+    this.own.delete(operation);
+    if (!own || !isSettled) return;
+    const remove = () => allOf(own.leaves.map((leaf) => this.records.removeEmpty(leaf)));
+    own.made.then(remove, remove).catch(() => undefined);
+  }
+
+  /**
+   * Stops or publishes the operations whose lock has no file any more. A marker does not say which paths that lock had,
+   * so this takes those of all locks. Each of them is due to fail with LOCK_LOST.
+   */
+  async stopOrphans(): Promise<void> {
+    const leaves = await this.records.leaves();
+    const listed = new Set(leaves);
+    const orphans = markersIn(leaves).filter(({ lockId }) => !listed.has(lockId));
+    await eachOf(
+      Map.groupBy(orphans, ({ lockId }) => lockId),
+      1,
+      async ([lockId, markers]) => {
+        // A listing may miss a lock that was granted while it ran.
+        if (!(await this.records.isInForce(lockId))) await this.stopAll(markers);
+      },
+    );
+  }
+
+  /** Stops or publishes the operations of a lock whose file was removed. Returns the outcomes of those under way. */
+  async stopThoseOf(id: LeaseId): Promise<Resolution[]> {
+    return await this.stopAll(markersIn(await this.records.leaves()).filter(({ lockId }) => lockId === id));
+  }
+
+  private async stopAll(markers: readonly DependentMarker[]): Promise<Resolution[]> {
+    const resolutions: Resolution[] = [];
+    await eachOf(markers, PARALLEL, async (marker) => {
+      const leaf = markerLeafOf(marker);
+      const resolution = await this.stopping.run(leaf, async () => {
+        const outcome = await this.stop(marker);
+        await this.records.removeEmpty(leaf);
+        return outcome;
+      });
+      if (resolution) resolutions.push(resolution);
+    });
+    return resolutions;
+  }
+}
