@@ -8,6 +8,7 @@ import type { FilePath } from "../../services/model/paths/path.js";
 import { setXattr } from "../../services/volume/native.js";
 import { isStale } from "../../services/volume/network/stale-names.js";
 import type { Handle, Name } from "../../services/volume/volume.js";
+import { depose, WAYS } from "../locks/client-locks/deposed.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 import { startRedis } from "../support/redis.js";
@@ -97,6 +98,16 @@ export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
     };
     assert.equal((await refusal(one.write(FILE, "fenced"))).reason, "LOCK_FENCED");
     await assert.rejects(readFile(`${roots[0]}/${FILE}`), { code: "ENOENT" });
+  },
+
+  async "I3: a change that freezes before its commit point does not land in the term of its lock's next holder"(pair) {
+    const replicas = { ...pair, root: pair.roots[1] };
+    const isCommit = (call: string) => /^(rename|link) \S+\/staging\/\S+ \S+\/(0|committed\/\S+)$/.test(call);
+    for (const name of ["write", "create", "transaction"] as const)
+      assert.equal(await depose(replicas, name, WAYS[name], "expiry", isCommit), "LOCK_LOST", name);
+    // The change checks its lock right after the other host has removed the file, which this host has just seen.
+    const isEarly = (call: string) => /^create \S+\/staging\//.test(call);
+    assert.equal(await depose(replicas, "early", WAYS.write, "release", isEarly), "LOCK_LOST");
   },
 
   "I2: a move into a directory with a quota is refused or done, never half of it": async ({ one, roots }) => {

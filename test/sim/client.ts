@@ -1,5 +1,8 @@
 import { createHash } from "node:crypto";
+import { OWN_WORK } from "../../services/access/shares.js";
 import { DrainingError, SafeOperationError } from "../../services/errors/index.js";
+import { pathTarget } from "../../services/locks/leases/target.js";
+import type { LeaseId } from "../../services/model/operation.js";
 import type { Intent, Source } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import type { Engine } from "../../services/replica/wiring/engine.js";
@@ -36,6 +39,7 @@ export class Client {
     for (let change = 0; change < changes; change++) {
       const id = this.newId(`${change}`);
       if (this.world.chance(this.world.logs ? 0.6 : 0.15)) await this.crowd(change);
+      else if (this.world.leads) await this.lead(id, await this.draw(id));
       else await this.change(id, await this.draw(id));
       if (this.world.chance(0.3)) await sleep(this.world.random() * 300);
       if (this.world.compacts || this.world.redis.areSeveral) await sleep(this.world.random() * REST_MS_MAX);
@@ -61,6 +65,27 @@ export class Client {
       for (let read = 0; read < CROWD_MAX; read++) await this.look(path);
     };
     await Promise.all(world.logs ? [...changes, reads()] : changes);
+  }
+
+  /** Makes a change that names a short lock, while another caller waits for that lock. */
+  private async lead(id: string, asked: readonly Asked[] | undefined): Promise<void> {
+    const { world } = this;
+    const plain = { requestId: "", identity: "", requestSha256: "", name: "", party: "", traceId: "", labels: {} };
+    const targets = [pathTarget(`leader-${id}` as FilePath)];
+    const wanted = { ...plain, targets, waitMs: 2000, priority: 0, signal: new AbortController().signal };
+    const acquire = () =>
+      this.at(({ clientLocks }) =>
+        clientLocks.acquire({ ...wanted, ttlMs: 50 + Math.floor(world.random() * 500) }, OWN_WORK),
+      );
+    const lockId = (await acquire())?.lock.record.entry.id;
+    const passOn = async (held: LeaseId): Promise<void> => {
+      await sleep(world.random() * 100);
+      if (world.chance(0.5)) await this.at(({ clientLocks }) => clientLocks.release(held, ""));
+      if (!(await acquire())) return;
+      world.count("lock passed on");
+      world.ledger.passedOn.add(held);
+    };
+    await Promise.all([this.change(id, asked, undefined, lockId), lockId && passOn(lockId)]);
   }
 
   private newId(name: string): string {
@@ -106,10 +131,16 @@ export class Client {
     }
   }
 
-  private async change(id: string, asked: readonly Asked[] | undefined, preferred?: Replica): Promise<void> {
+  private async change(
+    id: string,
+    asked: readonly Asked[] | undefined,
+    preferred?: Replica,
+    lockId?: LeaseId,
+  ): Promise<void> {
     const { world } = this;
     if (!asked) return;
     const request = world.ledger.begin(id, asked);
+    request.lockId = lockId;
     const doubles = world.chance(world.redis.areSeveral ? 0.2 : 0.1);
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       // An impatient caller sends the request a second time before it has an answer.
@@ -290,6 +321,7 @@ export class Client {
     const wanted = {
       intents,
       requestId: request.id,
+      fencingLocks: request.lockId ? [request.lockId] : [],
       identity: "",
       validateOnly: false,
       lockWaitMs: 2000,

@@ -86,6 +86,8 @@ export class Simulation {
   readonly moves = process.env.MOVES === "1";
   /** Whether callers mostly append in place. */
   readonly logs = process.env.LOGS === "1";
+  /** Whether callers' changes name a lock, which passes on meanwhile. */
+  readonly leads = process.env.LOCKS === "1";
   readonly liveWrites = new LiveWrites();
   /** The format with which the volume begins. Replicas that compact also upgrade it. */
   readonly format: 2 | 3;
@@ -338,6 +340,8 @@ export class Simulation {
     }
     assert(this.ledger.isWhole(path, content), `I2: ${path} holds what nobody asked for: ${content.slice(0, 60)}`);
     const operation = (source ?? "").split("/").find(isOperationId);
+    if (operation && source?.includes("/staging/"))
+      assert(!this.ledger.isDeposed(operation), `I3: ${operation} has committed after its lock had passed on`);
     if (operation && !before && (this.kind === "network" || this.logs) && source?.includes("/staging/"))
       this.ledger.linked.add(operation);
     // The file of a move takes the place of its copy, unless a later change has come between.

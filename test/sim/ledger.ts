@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { LeaseId } from "../../services/model/operation.js";
 
 /** What a request asks for one path. */
 export interface Asked {
@@ -28,6 +29,8 @@ export interface Request {
   readonly id: string;
   readonly asked: readonly Asked[];
   readonly attempts: Attempt[];
+  /** The client lock that it names. */
+  lockId?: LeaseId | undefined;
   /** What the acknowledgement said: the operation, and the revision of each path. */
   acknowledged: { operation: string; revisions: ReadonlyMap<string, number> } | undefined;
 }
@@ -74,6 +77,9 @@ export class Ledger {
   /** The highest fencing token, or epoch of a change, that a caller was told for each path. */
   readonly tokens = new Map<string, number>();
 
+  /** The client locks whose next holder has begun. */
+  readonly passedOn = new Set<LeaseId | undefined>();
+
   begin(id: string, asked: readonly Asked[]): Request {
     const request: Request = { id, asked, attempts: [], acknowledged: undefined };
     this.requests.set(id, request);
@@ -119,6 +125,11 @@ export class Ledger {
     this.published.set(path, runs);
     this.touched.delete(path);
     this.touchedSinceCut.delete(path);
+  }
+
+  /** Whether the lock that the operation names has a next holder. */
+  isDeposed(operation: string): boolean {
+    return this.passedOn.has(this.byOperation.get(operation)?.lockId);
   }
 
   isLastPublished(path: string, operation: string): boolean {

@@ -3,6 +3,7 @@
  * loose or ordered. KIND=network runs only those of the seeds that draw a network volume.
  * In some seeds, and with COMPACT=1 in all, replicas compact, retire batons and upgrade meanwhile. With MOVES=1 callers
  * also move files. With DISKS=2 the history lies on a second disk. With LOGS=1 callers mostly append in place.
+ * With LOCKS=1 their changes name a lock, which passes on meanwhile.
  */
 import { fastPathCounts } from "../../services/storage/protocol/fast-path/counts.js";
 import { Simulation } from "./cluster.js";
