@@ -116,6 +116,7 @@ export const SUITES = {
     needsDisk: true,
   },
   tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl|rises without", isInProcess: true },
+  dependents: { file: "test/locks/client-locks/dependents.test.js", env: {}, isInProcess: true },
   locks: {
     file: "test/system/locks.slow.test.js",
     env: {},

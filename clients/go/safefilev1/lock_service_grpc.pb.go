@@ -36,7 +36,8 @@ const (
 //
 // Lets clients lock paths over several calls, and shows locks and the calls that wait for them. A single change does
 // not need this: the service locks its paths by itself. A lock may end unnoticed, for example while the client is
-// paused. Its fencing tokens, which the volume keeps, then prevent late changes.
+// paused. Once the next holder has its lock, no change that names the old one commits. Other systems can refuse late
+// changes by the fencing tokens.
 type LockServiceClient interface {
 	// Locks one or several paths of a volume, all or none. LOCK_TIMEOUT when they were not free in time, LOCK_DEADLOCK
 	// when the call was part of a deadlock, LOCK_UNAVAILABLE when too few lock servers answer.
@@ -150,7 +151,8 @@ type LockService_WatchLocksClient = grpc.ServerStreamingClient[WatchLocksRespons
 //
 // Lets clients lock paths over several calls, and shows locks and the calls that wait for them. A single change does
 // not need this: the service locks its paths by itself. A lock may end unnoticed, for example while the client is
-// paused. Its fencing tokens, which the volume keeps, then prevent late changes.
+// paused. Once the next holder has its lock, no change that names the old one commits. Other systems can refuse late
+// changes by the fencing tokens.
 type LockServiceServer interface {
 	// Locks one or several paths of a volume, all or none. LOCK_TIMEOUT when they were not free in time, LOCK_DEADLOCK
 	// when the call was part of a deadlock, LOCK_UNAVAILABLE when too few lock servers answer.

@@ -1555,7 +1555,8 @@ type StartRestoreRequest struct {
 	// ignores it, and waits for the lock.
 	LockId string `protobuf:"bytes,19,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-	// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
+	// version 0.5 ignores them.
 	FencingLockIds []string `protobuf:"bytes,21,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
 	// in an order that is a guess. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
@@ -4872,7 +4873,8 @@ type ImportHeader struct {
 	// As in StartRestoreRequest.
 	LockId string `protobuf:"bytes,11,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-	// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
+	// version 0.5 ignores them.
 	FencingLockIds []string `protobuf:"bytes,12,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

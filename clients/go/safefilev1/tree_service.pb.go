@@ -1230,7 +1230,8 @@ type StartTreeJobRequest struct {
 	// Stored with the revisions, as in MutationOptions. The job adds "tree-job" with its id, by which an undo selects them.
 	Labels map[string]string `protobuf:"bytes,9,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-	// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
+	// version 0.5 ignores them.
 	FencingLockIds []string `protobuf:"bytes,10,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

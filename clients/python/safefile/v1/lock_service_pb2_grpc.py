@@ -28,7 +28,8 @@ if _version_not_supported:
 class LockServiceStub:
     """Lets clients lock paths over several calls, and shows locks and the calls that wait for them. A single change does
     not need this: the service locks its paths by itself. A lock may end unnoticed, for example while the client is
-    paused. Its fencing tokens, which the volume keeps, then prevent late changes.
+    paused. Once the next holder has its lock, no change that names the old one commits. Other systems can refuse late
+    changes by the fencing tokens.
     """
 
     def __init__(self, channel):
@@ -77,7 +78,8 @@ class LockServiceStub:
 class LockServiceServicer:
     """Lets clients lock paths over several calls, and shows locks and the calls that wait for them. A single change does
     not need this: the service locks its paths by itself. A lock may end unnoticed, for example while the client is
-    paused. Its fencing tokens, which the volume keeps, then prevent late changes.
+    paused. Once the next holder has its lock, no change that names the old one commits. Other systems can refuse late
+    changes by the fencing tokens.
     """
 
     def AcquireLock(self, request, context):
@@ -181,7 +183,8 @@ def add_LockServiceServicer_to_server(servicer, server):
 class LockService:
     """Lets clients lock paths over several calls, and shows locks and the calls that wait for them. A single change does
     not need this: the service locks its paths by itself. A lock may end unnoticed, for example while the client is
-    paused. Its fencing tokens, which the volume keeps, then prevent late changes.
+    paused. Once the next holder has its lock, no change that names the old one commits. Other systems can refuse late
+    changes by the fencing tokens.
     """
 
     @staticmethod

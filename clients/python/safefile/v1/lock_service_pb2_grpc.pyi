@@ -29,7 +29,8 @@ GRPC_VERSION: str
 class LockServiceStub:
     """Lets clients lock paths over several calls, and shows locks and the calls that wait for them. A single change does
     not need this: the service locks its paths by itself. A lock may end unnoticed, for example while the client is
-    paused. Its fencing tokens, which the volume keeps, then prevent late changes.
+    paused. Once the next holder has its lock, no change that names the old one commits. Other systems can refuse late
+    changes by the fencing tokens.
     """
 
     @_typing.overload
@@ -61,7 +62,8 @@ class LockServiceStub:
 class LockServiceAsyncStub(LockServiceStub):
     """Lets clients lock paths over several calls, and shows locks and the calls that wait for them. A single change does
     not need this: the service locks its paths by itself. A lock may end unnoticed, for example while the client is
-    paused. Its fencing tokens, which the volume keeps, then prevent late changes.
+    paused. Once the next holder has its lock, no change that names the old one commits. Other systems can refuse late
+    changes by the fencing tokens.
     """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
@@ -89,7 +91,8 @@ class LockServiceAsyncStub(LockServiceStub):
 class LockServiceServicer(metaclass=_abc_1.ABCMeta):
     """Lets clients lock paths over several calls, and shows locks and the calls that wait for them. A single change does
     not need this: the service locks its paths by itself. A lock may end unnoticed, for example while the client is
-    paused. Its fencing tokens, which the volume keeps, then prevent late changes.
+    paused. Once the next holder has its lock, no change that names the old one commits. Other systems can refuse late
+    changes by the fencing tokens.
     """
 
     @_abc_1.abstractmethod

@@ -4747,7 +4747,8 @@ pub struct StartRestoreRequest {
     #[prost(string, tag="19")]
     pub lock_id: ::prost::alloc::string::String,
     /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-    /// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
+    /// version 0.5 ignores them.
     #[prost(string, repeated, tag="21")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
@@ -5581,7 +5582,8 @@ pub struct ImportHeader {
     #[prost(string, tag="11")]
     pub lock_id: ::prost::alloc::string::String,
     /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-    /// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
+    /// version 0.5 ignores them.
     #[prost(string, repeated, tag="12")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -6606,7 +6608,8 @@ pub struct StartTreeJobRequest {
     #[prost(map="string, string", tag="9")]
     pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
     /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-    /// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
+    /// version 0.5 ignores them.
     #[prost(string, repeated, tag="10")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }

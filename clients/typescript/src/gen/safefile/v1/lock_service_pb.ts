@@ -1165,7 +1165,8 @@ export const LockEventKindSchema: GenEnum<LockEventKind> = /*@__PURE__*/
 /**
  * Lets clients lock paths over several calls, and shows locks and the calls that wait for them. A single change does
  * not need this: the service locks its paths by itself. A lock may end unnoticed, for example while the client is
- * paused. Its fencing tokens, which the volume keeps, then prevent late changes.
+ * paused. Once the next holder has its lock, no change that names the old one commits. Other systems can refuse late
+ * changes by the fencing tokens.
  *
  * @generated from service safefile.v1.LockService
  */

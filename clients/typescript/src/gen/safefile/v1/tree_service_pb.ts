@@ -628,7 +628,8 @@ export type StartTreeJobRequest = Message<"safefile.v1.StartTreeJobRequest"> & {
 
   /**
    * Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-   * not pass them, and may outlast them. A replica before version 0.5 ignores them.
+   * not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
+   * version 0.5 ignores them.
    *
    * @generated from field: repeated string fencing_lock_ids = 10;
    */
