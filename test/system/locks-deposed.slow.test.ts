@@ -33,7 +33,7 @@ test("I3: the patch of a frozen replica does not land after the leader's lock ha
     const { lockId } = await acquire(one, [exclusive("leader")], { waitMs: 20_000 });
     let isOver = false;
     const edit = { offset: 0, length: 3, data: Buffer.from(`${round}`.padEnd(3)) };
-    const patching = reasonOf(fencedBy(lockId).patch("table", [edit])).finally(() => (isOver = true));
+    const patching = reasonOf(one.patch("table", [edit], { fencingLockIds: [lockId] })).finally(() => (isOver = true));
     while (!isOver && !(await isCopying()));
     replica!.signal("SIGSTOP");
     await two.locks.renew(lockId, { ttlMs: 50 });

@@ -50,6 +50,8 @@ export interface ChangeOptions extends CallOptions, Condition {
    * lock of the enclosing `locks.withLock`.
    */
   readonly lockId?: string;
+  /** Further locks that must still be held, besides the enclosing ones. The change does not pass them. */
+  readonly fencingLockIds?: readonly string[];
   /** Stored with the revision, and readable by everyone who reads it: put no secrets here. */
   readonly labels?: Readonly<Record<string, string>>;
 }
@@ -57,7 +59,7 @@ export interface ChangeOptions extends CallOptions, Condition {
 /**
  * Converts the options to their protobuf message. The request id is chosen here, so all attempts of a call share it.
  */
-export function mutationOptions(options: ChangeOptions & { readonly fencingLockIds?: string[] }): MutationOptions {
+export function mutationOptions(options: ChangeOptions): MutationOptions {
   checkDryRun(options, "validateOnly");
   return create(MutationOptionsSchema, {
     requestId: guard("request_id", options.requestId) ?? newRequestId(),
@@ -65,7 +67,7 @@ export function mutationOptions(options: ChangeOptions & { readonly fencingLockI
     priority: options.priority ?? 0,
     labels: { ...options.labels },
     lockId: guard("lock_id", options.lockId) ?? "",
-    fencingLockIds: options.fencingLockIds ?? [],
+    fencingLockIds: [...(options.fencingLockIds ?? [])],
     ...(options.lockWaitMs === undefined ? {} : { lockWait: durationFromMs(options.lockWaitMs) }),
     ...conditionOf("precondition", options),
   });

@@ -161,10 +161,11 @@ export class OwnLocks {
   /** Makes a change under the lock that its options name, and under those of its scope. */
   async under<T>(
     reach: Reach,
-    options: { readonly lockId?: string },
+    options: { readonly lockId?: string; readonly fencingLockIds?: readonly string[] },
     change: (fencing: Fencing) => Promise<T>,
   ): Promise<T> {
     const fencing = this.fencing(reach, options.lockId);
+    fencing.fencingLockIds.push(...(options.fencingLockIds ?? []));
     try {
       return await change(fencing);
     } catch (error) {

@@ -181,6 +181,7 @@ export class WriteMany {
     if (typeof path !== "string") throw new TypeError("the path of a write must be a string");
     const data = bytesOf(write.data, path);
     const fencing = channel.locks.fencing({ volume, paths: [path] }, write.lockId, this.#scope);
+    fencing.fencingLockIds.push(...(write.fencingLockIds ?? []));
     const requestId = write.requestId ?? newRequestId();
     // Reject an empty or duplicate request id here. The service would end the whole stream, failing the other writes
     // too.
