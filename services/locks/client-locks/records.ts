@@ -62,12 +62,12 @@ export class LockRecords {
     return this.volume.control(`${DIRECTORY}/${leaf}`);
   }
 
-  /** All names in the directory of the locks. */
-  async leaves(): Promise<string[]> {
+  /** All names in the directory of the locks, by a listing that begins after the call. */
+  readonly leaves: () => Promise<readonly string[]> = coalesced(async () => {
     const leaves = (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
     this.seenMarkers = markersAmong(leaves);
     return leaves;
-  }
+  });
 
   /** All locks that have a file. Concurrent calls share a listing, since thousands of lock calls may each need one. */
   readonly all: () => Promise<readonly LockRecord[]> = coalesced(() => this.readAll());
@@ -114,7 +114,7 @@ export class LockRecords {
   /** As `isThere`, and also right where a host's cache still shows a file that another host has removed. */
   async isInForce(id: LeaseId): Promise<boolean> {
     if (!this.volume.keepsOldNames) return await this.isThere(id);
-    return isLockId(id) && (await this.volume.isThere(this.name(id)));
+    return (await this.leaves()).includes(id);
   }
 
   /** Makes an empty file, without a flush. Does nothing if the directory is missing, since no lock has a file then. */
@@ -207,12 +207,15 @@ export class LockRecords {
     const record = await this.recordOf(id);
     const stats = record && (await this.volume.stat(this.name(id)));
     if (!record || !stats) return undefined;
-    const terms = ((await this.markers()).get(id) ?? []).map((leaf) => Number(TERM.exec(leaf)?.[2]));
+    // Only a renewal makes a marker, so the first one needs no listing. A network volume may show an old time.
+    const isUnrenewed = stats.mtimeNs === UNRENEWED_NS;
+    const markers = isUnrenewed && this.volume.kind === "local" ? [] : ((await this.markers()).get(id) ?? []);
+    const terms = markers.map((leaf) => Number(TERM.exec(leaf)?.[2]));
     const renewedTtlMs = terms.length > 0 ? Math.max(...terms) : record.ttlMs;
     return {
       record,
       touchedMs: Number(stats.ctimeNs / 1_000_000n),
-      ttlMs: stats.mtimeNs === UNRENEWED_NS ? (record.firstTtlMs ?? renewedTtlMs) : renewedTtlMs,
+      ttlMs: isUnrenewed ? (record.firstTtlMs ?? renewedTtlMs) : renewedTtlMs,
       renewedTtlMs,
     };
   }
