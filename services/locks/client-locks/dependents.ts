@@ -65,7 +65,9 @@ export class Dependents {
     this.own.delete(operation);
     if (!own || !isSettled) return;
     const remove = () => allOf(own.leaves.map((leaf) => this.records.removeEmpty(leaf)));
-    own.made.then(remove, remove).catch(() => undefined);
+    Promise.allSettled([own.made])
+      .then(remove)
+      .catch(() => undefined);
   }
 
   /**
