@@ -43,6 +43,8 @@ test("the requests of a client lock, its first renewal and its release", async (
   assert.deepEqual(calls, [
     // The draft is begun before the fence, and so overlaps with it.
     ...["list locks", "list locks", "create locks"],
+    // So does the search for changes that depend on ended locks.
+    "list locks",
     ...["list batons", "rename batons", "syncDirectory batons"],
     ...["rename locks", "syncDirectory locks"],
     "list locks",
