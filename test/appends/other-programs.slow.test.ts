@@ -74,6 +74,22 @@ test("I4: an append that finds no log keeps the one that another program creates
   assert.equal(text(), "theirs\nours\n");
 });
 
+test("I4: an append that has found no log goes into the one that a daemon opens before its next attempt", async (t) => {
+  const { core, file, text } = await withLog(t);
+  fs.rmSync(file);
+  let attempts = 0;
+  const next = core.incarnation.nextOperation.bind(core.incarnation);
+  const daemon = fs.openSync(`${file}.new`, "a");
+  t.after(() => fs.closeSync(daemon));
+  t.mock.method(core.incarnation, "nextOperation", () => {
+    if (++attempts === 2) fs.renameSync(`${file}.new`, file);
+    return next();
+  });
+  assert.ok((await append(core, "ours\n")).inPlace);
+  fs.writeSync(daemon, "theirs\n");
+  assert.deepEqual([attempts, text()], [3, "ours\ntheirs\n"]);
+});
+
 test("I4: a replay leaves what other programs did to logs, and adds only an append that was cut off", async (t) => {
   const cleanup = Cleanup.of(t);
   const volume = await tempVolume(cleanup);

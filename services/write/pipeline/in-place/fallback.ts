@@ -1,4 +1,4 @@
-import { SafeOperationError, VolumeUnavailableError } from "../../../errors/index.js";
+import { OpenForWritingError, SafeOperationError, VolumeUnavailableError } from "../../../errors/index.js";
 import { SingleFlight } from "../../../model/async/serial.js";
 import { pause } from "../../../model/async/waiting.js";
 import type { Intent } from "../../../model/operation-request.js";
@@ -66,7 +66,10 @@ export function withFallback(submit: Submit, feature: Feature, contents: Content
           if (obstacle?.inode) obstacles += 1;
           continue;
         }
-        const pauseMs = mayHaveMetRotation(error) ? pausesMs.shift() : undefined;
+        // The obstacle of one file may have gone while the append waited for its writers.
+        const mayBeOver = error instanceof OpenForWritingError && obstacle?.inode !== undefined && obstacles < 2;
+        if (mayBeOver) obstacle = undefined;
+        const pauseMs = mayBeOver || mayHaveMetRotation(error) ? pausesMs.shift() : undefined;
         if (pauseMs === undefined || !(await pause(pauseMs, wanted.signal))) throw error;
       }
     throw new VolumeUnavailableError(undefined, `Other writers keep removing and creating ${asked.path}.`);

@@ -66,6 +66,8 @@ export async function checkWriters(
   intent: Intent,
   { head, isHead, stat }: { readonly head: Head | undefined; readonly isHead: boolean; readonly stat: Stat },
 ): Promise<void> {
+  // The obstacle was that of another file, as after a rotation.
+  if ((intent.replacesOnly ?? stat.inode) !== stat.inode) throw new OtherWayError();
   const isOwn = isHead && head !== undefined && isOwnFile(head);
   // On a local volume the last check asks anyway, without a round trip of its own.
   if (isOwn && volume.kind === "local" && !intent.disturbances) return;
