@@ -19,6 +19,7 @@ import { isFull } from "../volume/reserve/reserve-use.js";
 import { BackgroundRetention } from "./compaction/background-retention.js";
 import { Maintenance } from "./compaction/maintenance.js";
 import { isQuicklyMerged } from "./compaction/merges.js";
+import { regain } from "./compaction/regain.js";
 import type { CopyOf } from "./compaction/rewrite.js";
 import { Barrier, BarrierHeldError } from "./coordination/barrier.js";
 import { Retirement } from "./coordination/retirement.js";
@@ -28,6 +29,7 @@ import { withDue } from "./manifest/due.js";
 import type { PackCounts } from "./manifest/manifest.js";
 import type { Manifests } from "./manifest/manifests.js";
 import type { Policy } from "./manifest/policy.js";
+import type { PackedChange } from "./packs/pack.js";
 import type { Packs } from "./packs/packs.js";
 import { mayHaveExpired, prune, type Retained, type RetentionRequest, retained } from "./prune.js";
 import { Purge, type Purged } from "./purge/purge.js";
@@ -285,6 +287,18 @@ export class History {
   dropping<T>(id: string, signal: AbortSignal, work: (drops: StoredDrops) => Promise<T>): Promise<T> {
     const settle = () => this.settle(signal);
     return this.maintain("purge", signal, (run) => work(new StoredDrops(this.dependencies, run, settle, id)));
+  }
+
+  /** Adds those of `changes` to the history again that are still lost. */
+  regain(
+    changes: readonly PackedChange[],
+    isLost: (change: PackedChange) => Promise<boolean>,
+    copyOf: CopyOf,
+    signal: AbortSignal,
+  ): Promise<void> {
+    return this.maintain("repair of the store", signal, (run) =>
+      run.withRetries(() => regain(this.dependencies, run, changes, isLost, copyOf)),
+    );
   }
 
   /**

@@ -2,6 +2,7 @@ import { LRUCache } from "lru-cache";
 import { SafeOperationError } from "../errors/index.js";
 import { ManifestLostError } from "../history/manifest/witness.js";
 import type { RebuiltIndex } from "../index/feed/rebuild.js";
+import { isRevisionAccepted } from "../integrity/verify/known-damage.js";
 import type { Broken } from "../locks/client-locks/broken.js";
 import { Emitter } from "../model/async/emitter.js";
 import type { RevisionId } from "../model/delta.js";
@@ -106,7 +107,8 @@ export class Notices {
     if (this.damages.has(key) || this.damages.size >= DAMAGES_MAX) return;
     this.damages.add(key);
     const about = { path, revision: Number(revision) || 0, traceId, subject, resolveTimeMs: undefined };
-    this.incidents.report({ kind: "CORRUPTION", message: failure.message, ...about }, key);
+    const report = (): void => this.incidents.report({ kind: "CORRUPTION", message: failure.message, ...about }, key);
+    isRevisionAccepted(this.incidents, path, about.revision).then((isAccepted) => isAccepted || report(), report);
   }
 
   /** Records that a committed change is not visible. `owner` is its operation, or the dead incarnation that made it. */

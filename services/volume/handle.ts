@@ -3,6 +3,7 @@ import { constants } from "node:fs";
 import { allOf } from "../model/async/each.js";
 import { allowedForOwner, hasExtendedAttributes } from "../model/attributes/file-metadata.js";
 import { withoutGroup } from "../model/attributes/lost-group.js";
+import { readCachedSync, stopAtime } from "./cached-read.js";
 import type { FileCalls } from "./calls.js";
 import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
@@ -47,6 +48,7 @@ export class PosixHandle implements Handle {
   /** Sees the error of a failed read, and throws it. */
   onReadError: ((error: unknown) => never) | undefined;
   private syncing: Promise<void> | undefined;
+  private hasNoAtime: boolean | undefined;
 
   constructor(
     private readonly calls: FileCalls,
@@ -128,6 +130,11 @@ export class PosixHandle implements Handle {
       done += bytesRead;
     }
     return done;
+  }
+
+  readCached(into: Uint8Array, position: number): boolean {
+    this.hasNoAtime ??= stopAtime(this.fd);
+    return this.hasNoAtime && readCachedSync(this.fd, into, position);
   }
 
   async setAttributes(wanted: Attributes): Promise<void> {

@@ -165,6 +165,8 @@ export interface Handle extends AsyncDisposable {
   awaitWrites(): Promise<void>;
   /** Reads until `into` is full or the file ends; returns the number of bytes read. */
   read(into: Uint8Array, position: number): Promise<number>;
+  /** Fills `into` at once, if the page cache has all of it. After false, call `read`. */
+  readCached?(into: Uint8Array, position: number): boolean;
   /** Sets permission bits, modification time, owner and extended attributes. */
   setAttributes(attributes: Attributes): Promise<void>;
   /** Sets only the times. Throws EPERM for another user's file. */

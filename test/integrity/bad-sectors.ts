@@ -11,15 +11,25 @@ interface BadRange {
   readonly from: number;
   readonly to: number;
   readonly fails: () => boolean;
+  readonly code: string;
 }
 
 const ranges = new Map<string, BadRange>();
+let failsAnywhere: ((file: string) => boolean) | undefined;
 const keyOf = (stats: fs.Stats | undefined): string => `${stats?.dev} ${stats?.ino}`;
 
 /** Fails the reads of a range for as long as `fails` says so. The bytes stay. */
-export function failReads(file: string, { from = 0, to = Infinity, fails = (): boolean => true } = {}): void {
+export function failReads(
+  file: string,
+  { from = 0, to = Infinity, fails = (): boolean => true, code = "EIO" } = {},
+): void {
   const fd = fs.openSync(file, "r");
-  ranges.set(keyOf(fs.fstatSync(fd)), { fd, from, to, fails });
+  ranges.set(keyOf(fs.fstatSync(fd)), { fd, from, to, fails, code });
+}
+
+/** Asks `fails` before each read of any file, also of those that are made later. */
+export function failReadsWhere(fails: (file: string) => boolean): void {
+  failsAnywhere = fails;
 }
 
 /** Destroys the sector at `offset` for good. It is overwritten, too, so that no other kind of read finds its bytes. */
@@ -34,6 +44,7 @@ export function makeUnreadable(file: string, offset: number): void {
 export function forgetBadSectors(): void {
   for (const { fd } of ranges.values()) fs.closeSync(fd);
   ranges.clear();
+  failsAnywhere = undefined;
 }
 
 /** The names below `directory` of the files that have a bad range. */
@@ -43,10 +54,18 @@ export const unreadableIn = (directory: string): string[] =>
 const statOf = (file: string | number) =>
   typeof file === "number" ? fs.fstatSync(file) : fs.statSync(file, { throwIfNoEntry: false });
 
+/** The service names files through the descriptors of their directories. */
+const pathOf = (file: string | number): string =>
+  (typeof file === "number" ? `/proc/self/fd/${file}` : file).replace(/^\/proc\/self\/fd\/\d+/, (link) =>
+    fs.readlinkSync(link),
+  );
+
+const readError = (code: string) => Object.assign(new Error(`${code}: i/o error, read`), { code });
+
 function assertReadable(file: string | number, position: number, sizeBytes: number): void {
+  if (failsAnywhere?.(pathOf(file))) throw readError("EIO");
   const range = ranges.size > 0 && ranges.get(keyOf(statOf(file)));
-  if (range && position < range.to && range.from < position + sizeBytes && range.fails())
-    throw Object.assign(new Error("EIO: i/o error, read"), { code: "EIO" });
+  if (range && position < range.to && range.from < position + sizeBytes && range.fails()) throw readError(range.code);
 }
 
 for (const calls of [pool, thread]) {

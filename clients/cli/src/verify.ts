@@ -17,6 +17,7 @@ export async function verify(context: CommandContext, typed: string | undefined,
   const { dryRun, resume, rate } = flags;
   const path = volumePath(typed ?? "");
   let progress: Progress | undefined;
+  let outside = 0;
   let hasBegun = false;
   let summary: VerifySummary | undefined;
   try {
@@ -33,6 +34,7 @@ export async function verify(context: CommandContext, typed: string | undefined,
         });
       }
       if (event.case === "finding") {
+        if (event.value.problem === VerifyProblem.LIVE_DIFFERS) outside += 1;
         // Stop the progress bar, so that a new one starts below the printed line.
         progress?.stop();
         progress = undefined;
@@ -45,7 +47,7 @@ export async function verify(context: CommandContext, typed: string | undefined,
       output.note(`Not all was verified. Go on with ${output.proposal`verify --resume`}`);
   }
   if (!summary) throw new CliError("The verification ended before it had compared everything.");
-  await showSummary(output, summary);
+  await showSummary(output, summary, outside);
   if (summary.damaged > 0n)
     throw new CliError(
       `The store is damaged. ${dryRun ? "Without --dry-run, what has another copy is repaired." : "The findings say what to do."}`,
@@ -63,15 +65,15 @@ function showFinding(output: Output, finding: VerifyFinding): Promise<void> {
   );
 }
 
-function showSummary(output: Output, summary: VerifySummary): Promise<void> {
+function showSummary(output: Output, summary: VerifySummary, outside: number): Promise<void> {
   const bytes = Number(summary.bytes);
   const revisions = Number(summary.revisions);
   const findings = Number(summary.findings);
   const repaired = Number(summary.repaired);
   const damaged = Number(summary.damaged);
   const durationMs = summary.duration ? msOf(summary.duration) : 0;
-  const outside = findings - repaired - damaged;
-  const found = `${count(findings, "finding")} (${repaired} repaired, ${damaged} damaged, ${outside} changed by other programs)`;
+  const accepted = findings - repaired - damaged - outside;
+  const found = `${count(findings, "finding")} (${repaired} repaired, ${damaged} damaged, ${accepted > 0 ? `${accepted} accepted, ` : ""}${outside} changed by other programs)`;
   return output.item(
     { event: "summary", bytes, revisions, findings, repaired, damaged, resumed: summary.resumed, durationMs },
     `${summary.resumed ? "resumed and " : ""}verified ${count(revisions, "revision")}, ${sizeText(bytes)}: ${findings > 0 ? found : "no damage"}`,

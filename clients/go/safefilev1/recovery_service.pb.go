@@ -3415,7 +3415,7 @@ type VerifySummary struct {
 	Duration *durationpb.Duration `protobuf:"bytes,4,opt,name=duration,proto3" json:"duration,omitempty"`
 	// How many findings were repaired.
 	Repaired int64 `protobuf:"varint,5,opt,name=repaired,proto3" json:"repaired,omitempty"`
-	// How many CORRUPT and MISSING findings were not repaired.
+	// How many CORRUPT and MISSING findings were not repaired, apart from losses that CloseIncident has accepted.
 	Damaged int64 `protobuf:"varint,6,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	// True when this continued an earlier verification. The counts then include that one.
 	Resumed       bool `protobuf:"varint,7,opt,name=resumed,proto3" json:"resumed,omitempty"`

@@ -142,7 +142,9 @@ type RecoveryServiceClient interface {
 	// log.
 	ListIncidents(ctx context.Context, in *ListIncidentsRequest, opts ...grpc.CallOption) (*ListIncidentsResponse, error)
 	// Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-	// `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
+	// `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+	// incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
+	// still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
 	CloseIncident(ctx context.Context, in *CloseIncidentRequest, opts ...grpc.CallOption) (*CloseIncidentResponse, error)
 }
 
@@ -555,7 +557,9 @@ type RecoveryServiceServer interface {
 	// log.
 	ListIncidents(context.Context, *ListIncidentsRequest) (*ListIncidentsResponse, error)
 	// Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-	// `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
+	// `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+	// incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
+	// still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
 	CloseIncident(context.Context, *CloseIncidentRequest) (*CloseIncidentResponse, error)
 	mustEmbedUnimplementedRecoveryServiceServer()
 }

@@ -23,7 +23,7 @@ function unlessVolumeFails(error: unknown): undefined {
 }
 const ROOT_BEHIND = "the history root is behind, so the newest changes would be lost with the disk of the files";
 const DAMAGED =
-  "a revision or a file has damage that is not repaired; `safefile verify` lists it, and ends this warning once it is gone";
+  "a revision or a file has damage that is not repaired; `safefile verify` lists it, and ends this warning once it is gone. `safefile close-incident` accepts a loss";
 
 /**
  * Handles GetStatus, which compares a live tree with its history. The RPC requires read access to the whole tree, and

@@ -1,3 +1,4 @@
+import { acceptLoss } from "../../integrity/verify/known-damage.js";
 import type { Ledger } from "../../monitoring/incidents/ledger.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume } from "../grpc/fields.js";
@@ -8,7 +9,10 @@ export const closeIncident =
   ({ volumeName, alarms, history, incidents }: ApiDependencies): Handler<"closeIncident"> =>
   async ({ volume, incidentId }, { audit, rights }) => {
     checkVolume(volume, volumeName);
-    const { incident, wasOpen } = (await retire(incidents.ledger, incidentId)) ?? (await alarms.close(incidentId));
+    const { incident, wasOpen } =
+      (await retire(incidents.ledger, incidentId)) ??
+      (await acceptLoss(incidents, incidentId, (await history.manifests.current()).manifest.keptForRepair.length)) ??
+      (await alarms.close(incidentId));
     if (!wasOpen) audit?.changesNothing();
     audit?.concerns([incident.path]);
     const ids = (await alarms.suspects()).flatMap((each) => (each.incident === incidentId ? each.snapshots : []));

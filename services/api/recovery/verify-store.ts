@@ -51,7 +51,7 @@ async function* asOneRun(runs: readonly AsyncIterable<VerifyEvent>[]): AsyncGene
 
 function toResponse(event: VerifyEvent, startMs: number): MessageInitShape<typeof VerifyStoreResponseSchema> {
   if ("finding" in event) {
-    const { problem, revision = 0, offset = 0, isWaiting: _, ...rest } = event.finding;
+    const { problem, revision = 0, offset = 0, isWaiting: _, isSequel: _sequel, ...rest } = event.finding;
     const value = { ...rest, problem: VerifyProblem[problem], revision: BigInt(revision), offset: BigInt(offset) };
     return { event: { case: "finding", value } };
   }

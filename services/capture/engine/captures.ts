@@ -11,9 +11,9 @@ import { HeadComparison } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import type { CaptureDifference } from "./difference.js";
 import { examined } from "./examined.js";
-import { differenceOf, type Item, isProven, typeOfHead } from "./item.js";
+import { differenceOf, hasLostHead, type Item, isProven, typeOfHead } from "./item.js";
 import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary, CompleteState } from "./outcome.js";
-import { knownOf, tripsOf } from "./pairing.js";
+import { knownOf } from "./pairing.js";
 import { CaptureRun } from "./run.js";
 import { freeBytesOf, noSpaceForCapture } from "./space.js";
 import { WatchNotifier } from "./watch-notifier.js";
@@ -85,14 +85,14 @@ export class Captures {
 
   /** Yields the paths whose live entry differs from their newest revision, in byte order. It stores nothing. */
   async *differences(scope: CaptureScope & { readonly withUnchanged?: boolean }): AsyncGenerator<CaptureDifference> {
-    const { dependencies, comparison } = this;
+    const { comparison } = this;
     const examining = { signal: scope.signal };
     const examine = async (items: Item[]): Promise<Item[]> => {
       await comparison.examine(items, examining);
       await comparison.confirm(items, examining);
       return items;
     };
-    for await (const items of examined(tripsOf(dependencies, comparison.scanner, scope), examine))
+    for await (const items of examined(comparison.trips(scope), examine))
       for (const item of items) {
         if (!scope.withUnchanged && (item.verdict === "same" || item.verdict === "touched")) continue;
         const isChanging = item.verdict === "left out" && item.probed?.is === "changing" && item.walked?.stat;
@@ -115,8 +115,8 @@ export class Captures {
 
   /** The entries of a scope with their heads. It opens no file. */
   async *walk(scope: CaptureScope): AsyncGenerator<Item[]> {
-    const { dependencies, comparison } = this;
-    for await (const items of tripsOf(dependencies, comparison.scanner, scope)) {
+    const { comparison } = this;
+    for await (const items of comparison.trips(scope)) {
       await comparison.readHeads(items.filter(({ verdict }) => verdict === "open"));
       for (const item of items) item.record = undefined;
       yield items;
@@ -132,7 +132,9 @@ export class Captures {
     let found = dependencies.batons.cold.isOn ? { items: [] as Item[], unchanged: 0 } : undefined;
     for await (const items of this.walk(scope)) {
       if (see) await forEachInSlices(items, see);
-      for (const { head, walked } of items.filter(({ verdict }) => verdict === "open")) {
+      for (const item of items.filter(({ verdict }) => verdict === "open")) {
+        const { walked } = item;
+        const head = hasLostHead(item) ? undefined : item.head;
         const stat = walked?.stat;
         // A head without a ctime normally comes from a write by the service. With the same inode and mtime, the bytes
         // are most likely unchanged, so leave the file out of the estimate.

@@ -19,7 +19,10 @@ import { OldNames } from "../../volume/scan/old-names.js";
 import type { ProbeRequest, ProbeResult, ScannedEntry, Scanner } from "../../volume/scan/scanner.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { leftOutBy } from "./difference.js";
-import { type Item, isProven, leaveUnpublished, needsNoProbe, typeOfHead } from "./item.js";
+import { hasLostHead, type Item, isProven, leaveUnpublished, needsNoProbe, typeOfHead } from "./item.js";
+import { LostHeads } from "./lost-heads.js";
+import type { CaptureScope } from "./outcome.js";
+import { tripsOf } from "./pairing.js";
 
 const PARALLEL = 16;
 /**
@@ -65,11 +68,18 @@ export interface Examining {
  */
 export class HeadComparison {
   readonly scanner: Scanner;
+  private readonly lostHeads: LostHeads;
   /** Whether a replica of version 0.4.0 is running. That version drops system xattrs from the records that it packs. */
   private hasOlderPeer = false;
 
   constructor(private readonly dependencies: CaptureDependencies) {
     this.scanner = scannerOf(dependencies.volume);
+    this.lostHeads = new LostHeads(dependencies);
+  }
+
+  /** Walks `scope`, and yields its paths with their heads, as `tripsOf` does. */
+  trips(scope: CaptureScope, isForOlder = false): AsyncGenerator<Item[]> {
+    return this.lostHeads.marked(scope, tripsOf(this.dependencies, this.scanner, scope, isForOlder));
   }
 
   /** Updates `hasOlderPeer`. Call this before each capture. */
@@ -183,7 +193,7 @@ export class HeadComparison {
     const head = found ?? (await this.dependencies.revisions.head(item.path));
     item.record = head;
     item.head = head && entryOf(onlyPath(head.record, item.path));
-    if (needsNoProbe(item.head, item.walked?.stat) && !item.probed) item.verdict = "same";
+    if (needsNoProbe(item.head, item.walked?.stat) && !item.probed && !hasLostHead(item)) item.verdict = "same";
   }
 
   private async probe(items: readonly Item[], examining: Examining): Promise<void> {
@@ -325,7 +335,8 @@ function judge(item: Item, probed: ProbeResult, settledNs: bigint, isExact: bool
       !head.wasChanging &&
       typeOfHead(head) === stat.type &&
       (stat.type !== "file" || (head.sizeBytes === stat.sizeBytes && (!sha256 || sameBytes(sha256, head.sha256))));
-    item.verdict = needsNoProbe(head, stat) ? "same" : isAlike ? "open" : "differs";
+    if (hasLostHead(item)) item.verdict = "differs";
+    else item.verdict = needsNoProbe(head, stat) ? "same" : isAlike ? "open" : "differs";
   }
   return item.verdict;
 }

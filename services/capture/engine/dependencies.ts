@@ -14,6 +14,8 @@ export interface CaptureDependencies extends HistoryDependencies {
   readonly history: Pick<History, "upgrade" | "tryExactTrees" | "maintain" | "barrier" | "pack" | "retirement">;
   readonly revisions: Pick<Revisions, "head" | "headsOf">;
   readonly clock: Pick<Clock, "nowMs">;
+  /** When a verification or repair last left damage in the store; 0 if none has. */
+  readonly damageLeftMs: () => Promise<number>;
   readonly index: Index;
   readonly announcer: Announcer;
   /** The stages of the write pipeline, used for the paths that a capture commits through the journal. */

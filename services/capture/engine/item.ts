@@ -1,4 +1,5 @@
 /** An `Item` holds the state of one path while a capture compares the live entry with the path's history. */
+import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { isProven, typeOfHead } from "../../storage/journal/unchanged.js";
@@ -38,6 +39,8 @@ export interface Item {
    * the head of such a path must be found through its baton (ownership record).
    */
   isHot: boolean;
+  /** The operation of a head that cannot be restored. An entry differs from that head, whatever it holds. */
+  lostOperation?: OperationId | undefined;
   probed?: ProbeResult | undefined;
   /** Whether the ctime in `probed` is old enough that any later write must change it. */
   isSettled?: boolean;
@@ -62,6 +65,9 @@ const mayLackDetails = (head: HeadEntry, { type, links, mtimeNs }: Stat): boolea
 /** Whether the head tables prove that an entry needs no revision. */
 export const needsNoProbe = (head: HeadEntry | undefined, stat: Stat | undefined): boolean =>
   isProven(head, stat) && !head!.mayLackXattrs && !mayLackDetails(head!, stat!);
+
+export const hasLostHead = ({ head, lostOperation }: Item): boolean =>
+  head !== undefined && head.operation === lostOperation;
 
 /**
  * Whether to skip this file if it is huge and sparse, since hashing it would take very long. A file is never skipped if

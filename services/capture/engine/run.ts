@@ -12,7 +12,7 @@ import { examined } from "./examined.js";
 import { differenceOf, type Item } from "./item.js";
 import { Journaling } from "./journaling.js";
 import type { CaptureRequest, CaptureSummary } from "./outcome.js";
-import { inTrips, probeBytesOf, tripsOf } from "./pairing.js";
+import { inTrips, probeBytesOf } from "./pairing.js";
 import { assertSpace } from "./space.js";
 import type { WatchNotifier } from "./watch-notifier.js";
 
@@ -84,11 +84,7 @@ export class CaptureRun {
     // read. While such a replica is running, walk again without those paths.
     const found = isForOlder ? undefined : request.found;
     this.counts.unchanged = found?.unchanged ?? 0;
-    const trips = examined(
-      found ? inTrips(found.items) : tripsOf(dependencies, comparison.scanner, request, isForOlder),
-      examine,
-      probeBytesOf,
-    );
+    const trips = examined(found ? inTrips(found.items) : comparison.trips(request, isForOlder), examine, probeBytesOf);
     let batch: CaptureBatch | undefined;
     let committing: Promise<void> = Promise.resolve();
     try {

@@ -5,6 +5,7 @@ import { giveWay, pausably, waitInTask } from "../../scheduler/waits.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { DoubtError } from "../../storage/protocol/found.js";
 import { isFull } from "../../volume/reserve/reserve-use.js";
+import { originalsOf } from "../../volume/store/originals.js";
 import { DurabilityError } from "../../volume/volume.js";
 import { expiredBases } from "../deltas/expired-bases.js";
 import type { HistoryDependencies, PackWanted } from "../dependencies.js";
@@ -13,7 +14,7 @@ import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
 import type { Policy } from "../manifest/policy.js";
 import { withoutExpired } from "../manifest/snapshot-retention.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
-import type { PackDamagedError, PackMissingError } from "../packs/pack.js";
+import { PACKS_DIRECTORY, type PackDamagedError, type PackMissingError } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
 import { RetentionPlan, sumOf } from "../retention/plan.js";
 import { Removals } from "../retention/removals.js";
@@ -323,6 +324,8 @@ export class Maintenance {
     warn("a pack is damaged; compaction and retention go on with what is sound", fromPack(damage));
     // The unreachable mirror may have a good copy, so give up no data unless the volume is full.
     if (result === "away" && !this.steps.isTight) return;
+    // The zeros of a salvaged pack may still be filled from its original, so only a person gives them up.
+    if ((await originalsOf(volume, `${PACKS_DIRECTORY}/${damage.pack}`)).length > 0) return;
     try {
       await this.repack(damage.pack, (content, path) => liveCopyOf(volume, content, path), holdsUp);
     } catch (error) {

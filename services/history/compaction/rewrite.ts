@@ -6,6 +6,7 @@
 
 import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
+import { partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { CopyReader } from "../deltas/appended-bytes.js";
 import { deltasOn, memberOf } from "../deltas/dependents.js";
@@ -51,6 +52,8 @@ export interface Rewrite {
   readonly forgotten?: ReadonlySet<FilePath>;
   /** Set for a repair, to replace damaged contents. If it is unset, any damage fails the rewrite. */
   readonly copyOf?: CopyOf;
+  /** For a repair: changes that were lost, and are added again. Their contents come from `copyOf`. */
+  readonly regained?: readonly PackedChange[];
   /** False leaves loose contents in their objects. */
   readonly gathers?: boolean;
   /** For a repair: accept the loss of the changes in damaged table blocks, even if none of them can be recovered. */
@@ -127,6 +130,7 @@ async function replace(
   const { pack: written, generation } = await bringForward(dependencies, await draft.finish(), origin, throttle.signal);
   await commitPacks(dependencies, [written], (before) => {
     const now = successorOf(before, generation);
+    if (wanted.regained && generation !== manifest.generation) throw new OvertakenError();
     assertStillExpired(wanted.keepers?.(now) ?? now, isErasure ? now.policies : plan?.manifest.policies, expired);
     const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
     const others = now.packs.filter(({ name }) => !names.has(name));
@@ -161,6 +165,13 @@ export async function copyInto(
       const { path } = each;
       paths.set(path, [...(paths.get(path) ?? []), each]);
     }
+  }
+  for (const each of wanted.regained ?? []) {
+    const { path } = changeIn(each);
+    const { incarnation, sequence } = partsOf(each.record.operation);
+    const changes = [{ ...each, body: "lost", externalBody: "lost" } as const];
+    paths.set(path, [...(paths.get(path) ?? []), { path, ranges: [], changes }]);
+    pack.addSpan(incarnation, { first: sequence, last: sequence, record: 0 });
   }
   using _drawn = memory.draw("rewrite", paths.size);
   const going = Map.groupBy(expired, ({ path }) => path);

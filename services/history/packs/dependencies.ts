@@ -1,3 +1,4 @@
+import type { Originals } from "../../volume/store/originals.js";
 import type { Volume } from "../../volume/volume.js";
 import type { PackKey } from "./keys.js";
 import type { PackDamagedError } from "./pack.js";
@@ -10,4 +11,6 @@ export interface PackDependencies {
   readonly work: Work;
   /** Called for damage that has caused no data loss so far. */
   readonly onDamage?: ((error: PackDamagedError) => void) | undefined;
+  /** If set, a read that meets the zeros of a salvaged pack first tries to fill them from its original. */
+  readonly originals?: Originals | undefined;
 }

@@ -49,8 +49,18 @@ export class PackFile {
    * digest of the header and the directory.
    */
   static open(dependencies: PackDependencies, ref: PackRef): Promise<PackFile> {
+    const open = () => PackFile.openAsItIs(dependencies, ref);
+    // Only a sound trailer says where the directory begins, so it may take two rounds to heal both.
+    const fromDamage = ({ offset }: PackDamagedError): Range[] => [
+      [0, HEADER_BYTES],
+      [offset, ref.sizeBytes],
+    ];
+    return healing(dependencies, ref, () => healing(dependencies, ref, open, fromDamage), fromDamage);
+  }
+
+  private static openAsItIs(dependencies: PackDependencies, ref: PackRef): Promise<PackFile> {
     return withFile(dependencies.volume, ref, async (handle) => {
-      const trailerAt = ref.sizeBytes - TRAILER_BYTES;
+      const trailerAt = Math.max(0, ref.sizeBytes - TRAILER_BYTES);
       const end = await readAt(handle, trailerAt, TRAILER_BYTES);
       if (!sha256Of(end).equals(ref.sha256))
         throw new PackDamagedError(ref.name, trailerAt, "its trailer is cut off or does not match its digest");
@@ -99,8 +109,10 @@ export class PackFile {
    */
   async read(block: Block): Promise<Buffer> {
     try {
-      const stored = await this.stored(block);
-      return await this.unsealed(block, block.length > PIECE_BYTES_MAX ? giveUp(stored) : stored);
+      return await this.healing([block], async () => {
+        const stored = await this.stored(block);
+        return await this.unsealed(block, block.length > PIECE_BYTES_MAX ? giveUp(stored) : stored);
+      });
     } catch (error) {
       if (!block.parity || !(error instanceof PackDamagedError)) throw error;
       this.dependencies.onDamage?.(error);
@@ -112,11 +124,19 @@ export class PackFile {
   }
 
   /** `read` for blocks that lie side by side, with one call to the volume. */
-  async readRun(blocks: readonly Block[]): Promise<Buffer[]> {
-    const raws: Buffer[] = [];
-    for (const [at, stored] of (await this.storedRun(blocks)).entries())
-      raws.push(await this.unsealed(blocks[at]!, stored));
-    return raws;
+  readRun(blocks: readonly Block[]): Promise<Buffer[]> {
+    return this.healing(blocks, async () => {
+      const raws: Buffer[] = [];
+      for (const [at, stored] of (await this.storedRun(blocks)).entries())
+        raws.push(await this.unsealed(blocks[at]!, stored));
+      return raws;
+    });
+  }
+
+  private healing<T>(blocks: readonly Block[], read: () => Promise<T>): Promise<T> {
+    return healing(this.dependencies, this.ref, read, () =>
+      blocks.map(({ offset, length }) => [offset, offset + length]),
+    );
   }
 
   /** `check` for blocks that lie side by side. */
@@ -178,6 +198,25 @@ export class PackFile {
 
   private damaged({ offset, kind }: Block): PackDamagedError {
     return new PackDamagedError(this.ref.name, offset, `a block of ${BlockKind[kind]} does not match its digest`);
+  }
+}
+
+type Range = readonly [from: number, to: number];
+
+/** Runs `read`. If it meets damage in a salvaged pack, fills the zeros there from the original, and runs it again. */
+async function healing<T>(
+  { originals }: PackDependencies,
+  { name }: PackRef,
+  read: () => Promise<T>,
+  rangesOf: (damage: PackDamagedError) => Range[],
+): Promise<T> {
+  try {
+    return await read();
+  } catch (error) {
+    if (!originals || !(error instanceof PackDamagedError)) throw error;
+    for (const range of rangesOf(error))
+      if (!(await originals.heal(`${PACKS_DIRECTORY}/${name}`, ...range))) throw error;
+    return await read();
   }
 }
 

@@ -16,6 +16,7 @@ import type { OperationRecord } from "../../model/record.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";
 import { decodeOperation } from "../../storage/journal/record.js";
 import { decodeRevisionId } from "../../storage/journal/stored-delta.js";
+import type { Originals } from "../../volume/store/originals.js";
 import type { Volume } from "../../volume/volume.js";
 import { type Block, BlockKind } from "./block.js";
 import { mayHavePath, notePaths } from "./block-paths.js";
@@ -81,6 +82,7 @@ export class Packs implements PackDependencies {
      * (I18).
      */
     readonly onDamage?: ((error: PackDamagedError) => void) | undefined,
+    readonly originals?: Originals | undefined,
   ) {
     this.keys = options.keys ?? [];
     this.work = options.work ?? inThread;

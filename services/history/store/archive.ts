@@ -17,6 +17,7 @@ import {
 } from "../../storage/journal/packed.js";
 import type { Checkpoint } from "../../storage/journal/record.js";
 import { ContentCorruptError, ownerOf, type PackedContents } from "../../storage/objects/store.js";
+import { Originals } from "../../volume/store/originals.js";
 import { HeadTables } from "../heads/head-tables.js";
 import { type ListedPack, type Manifest, newestPackFirst, packsOf, spanning } from "../manifest/manifest.js";
 import { type Manifests, numberOf } from "../manifest/manifests.js";
@@ -24,8 +25,9 @@ import { DigestCheck } from "../packs/digest-check.js";
 import { firstOf, fromPack, ignorePackDamage, isPackDamage } from "../packs/failures.js";
 import { isDelta, isSamePack, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
 import { changeIn, heldIn, joinRanges, piecesSeenOf, recordOf } from "../packs/packed-change.js";
-import type { Packs, ScanOptions } from "../packs/packs.js";
+import { Packs, type ScanOptions } from "../packs/packs.js";
 import type { StoredPath } from "../packs/stored-path.js";
+import { EarlierPacks } from "./earlier-packs.js";
 import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt } from "./receipt.js";
 import { RevisionAt } from "./revision-at.js";
@@ -47,7 +49,8 @@ export class Archive implements Packed, PackedContents {
     /** Called, possibly repeatedly, for damage that a read has skipped (I18). */
     readonly onDamage: (error: unknown) => void = () => undefined,
   ) {
-    this.packs = packs.fresh((error) => onDamage(fromPack(this.noted(error))));
+    const passOver = (error: unknown) => onDamage(fromPack(this.noted(error)));
+    this.packs = new Packs(packs.volume, packs, passOver, new Originals(packs.volume));
     this.tables = new HeadTables(manifests, this.packs);
   }
 
@@ -292,8 +295,10 @@ export class Archive implements Packed, PackedContents {
       try {
         const isListed = seen?.every(({ pack }) => manifest.packs.some((each) => isSamePack(each, pack)));
         const pieces = isListed ? seen : await this.piecesOf(manifest, content);
-        if (!pieces) throw await this.whyMissing(content);
-        for await (const chunk of this.packs.read(content, pieces, position, to - position, { digest })) {
+        const chunks = pieces
+          ? this.packs.read(content, pieces, position, to - position, { digest })
+          : this.readLost(content, position, to);
+        for await (const chunk of chunks) {
           position += chunk.length;
           yield chunk;
         }
@@ -306,12 +311,18 @@ export class Archive implements Packed, PackedContents {
     }
   }
 
-  private async whyMissing(content: Content): Promise<Error> {
+  /** Reads a content that no listed pack has from the pack that a rewrite has replaced, or throws why it is missing. */
+  private async *readLost(content: Content, from: number, to: number): AsyncGenerator<Uint8Array> {
     const location = await this.locationOf(this.known, content);
     if (location && gapAt(await this.gapsOf(location.path), location.revision))
-      return new BackupVersionError({ path: location.path, revision: location.revision });
+      throw new BackupVersionError({ path: location.path, revision: location.revision });
+    if (location && this.known.keptForRepair.length > 0) {
+      using earlier = await EarlierPacks.open(this.packs, this.known);
+      const copy = await earlier.copyOf({ ...location, content });
+      if (copy) return yield* copy(from, to);
+    }
     const object = "object" in content.body && !content.body.packed && content.body.object;
-    return new ContentCorruptError(object ? `object ${object} is missing` : "lost before it was packed");
+    throw new ContentCorruptError(object ? `object ${object} is missing` : "lost before it was packed");
   }
 
   /** Finds the change that a content belongs to, from its object name: an operation id and the index of a change. */

@@ -64,7 +64,8 @@ export class StoredHeads implements BackupChecks {
     let soundMs: Promise<number> | undefined;
     const isSound = async ({ record: { operation }, change: { path, revision, content } }: Head): Promise<boolean> => {
       if (!content) return true;
-      if ("inline" in content.body && this.journals.isOpen(operation) && !this.archive.mayHave(operation)) return true;
+      const isInRecord = "inline" in content.body && !this.archive.mayHave(operation);
+      if (isInRecord && (await this.journals.readsBackFromOpen(operation, reading.sinceMs))) return true;
       if (content.sizeBytes <= leftBytes) leftBytes -= content.sizeBytes;
       else {
         soundMs ??= this.soundMs();

@@ -146,7 +146,7 @@ export class ManifestRepair {
       if (!locked.has(name)) report.lose(`the missing pack ${name} with ${counted(changes, "change")}${rest}`);
     for (const { file } of packs.conflicting)
       report.lose(
-        `the revisions that only ${shownName(this.volume, file)} has: it overlaps a pack that counts, and stays for a person`,
+        `the revisions that only ${shownName(this.volume, file)} has: it overlaps a pack that counts, and stays for a person. If a rewrite has replaced it, \`safefile verify\` takes them from there`,
       );
     for (const { name } of packs.unread) report.lose(`the revisions that only the damaged pack ${name} had, if any`);
     const kept = this.isRebuilt && mayLackPaths(manifests, packs, this.isLost) ? (this.manifest?.snapshots ?? []) : [];

@@ -7,9 +7,10 @@ import { dataIn } from "../../volume/holes.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { untilFresh } from "../../volume/network/stale-names.js";
 import { inRootOf, shownName, withinRoot } from "../../volume/store/history-root.js";
+import { BLOCK_BYTES } from "../../volume/store/originals.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { type Handle, succeeded, unless, type Volume } from "../../volume/volume.js";
-import { type BadBlocks, type BadFile, BLOCK_BYTES, FileFailingError } from "./bad-blocks.js";
+import { type BadBlocks, type BadFile, FileFailingError } from "./bad-blocks.js";
 import { isQuarantined, storeFiles } from "./store-files.js";
 
 const PIECE_BYTES = 1024 * 1024;
@@ -21,15 +22,22 @@ export interface SalvageContext {
   readonly throttle?: Throttle;
 }
 
-/** Reads the wanted files of the store, so that `badBlocks` learns of theirs. Returns those that cannot be opened. */
-export async function findBadBlocks(context: SalvageContext, isWanted: (name: string) => boolean): Promise<string[]> {
+/**
+ * Reads the wanted files of the store, so that `badBlocks` learns of theirs. Returns those that cannot be opened. With
+ * `stopsEarly`, it throws FileFailingError for the first file that fails too much.
+ */
+export async function findBadBlocks(
+  context: SalvageContext,
+  isWanted: (name: string) => boolean,
+  stopsEarly = false,
+): Promise<string[]> {
   const unopened: string[] = [];
   for await (const name of storeFiles(context.volume, isWanted))
     try {
       const reading = untilFresh(() => readThrough(context, name, async () => undefined));
       await unless(["ENOENT"], reading);
     } catch (error) {
-      if (!isUnreadable(error)) throw error;
+      if (!isUnreadable(error) || (stopsEarly && error instanceof FileFailingError)) throw error;
       // The mirror may have a file that fails too much. If it has not, `salvage` throws this error again.
       if (!(error instanceof FileFailingError)) unopened.push(name);
     }

@@ -4,11 +4,13 @@ import { FRAME_HEADER_BYTES } from "../../storage/journal/frame.js";
 import { segmentName, segmentOf } from "../../storage/journal/position.js";
 import { closedName } from "../../storage/protocol/names.js";
 import { historyOf, isHistoryName, shownName, withinRoot } from "../../volume/store/history-root.js";
+import { heal } from "../../volume/store/originals.js";
 import { codeOf, unless } from "../../volume/volume.js";
 import { type BadFile, FileFailingError } from "../salvage/bad-blocks.js";
 import { badBytesOf, describeBad, filesToSalvage, findBadBlocks, salvage } from "../salvage/salvage.js";
 import { holdsContents } from "../salvage/store-files.js";
 import { type Finding, FROM_BACKUP, RUN_REPAIR } from "./finding.js";
+import { describeHealable, healable } from "./healing.js";
 import type { VerifyScope } from "./scope.js";
 
 /** The files that may be replaced beside running replicas: they never change, or their newest state may be lost. */
@@ -16,13 +18,24 @@ const REPLACEABLE = /^(history|objects|journal|closed|checkpoints|incidents|repo
 /** The files that the history of any tree depends on. */
 const OF_HISTORY = /^(history|journal|checkpoints)(\/|$)/;
 
-/** Reports the files that have unreadable blocks, and salvages those that no replica writes to. */
+/** Reports the files that have unreadable blocks. For a caller, it salvages those that no replica writes to. */
 export class BlockCheck {
-  /** Whether a file has kept its bad blocks, so that ordinary reads of it still fail. */
-  hasLeftAny = false;
+  /** The files that have kept their bad blocks, so that ordinary reads of them still fail. */
+  readonly left = new Set<string>();
   private readonly reported = new Set<BadFile>();
 
   constructor(private readonly scope: VerifyScope) {}
+
+  /** Fills the zeros of salvaged files from their originals, as far as those read again. */
+  async *heal(): AsyncGenerator<Finding> {
+    const { volume, dryRun } = this.scope;
+    for await (const original of healable(this.scope)) {
+      const repaired = !dryRun && (await heal(volume, original)) > 0;
+      const next = repaired ? " They were copied from there." : dryRun ? "" : " Make room for them, and verify again.";
+      const message = `${describeHealable(volume, original)}.${next}`;
+      yield { problem: "CORRUPT", storeName: original.of, repaired, message };
+    }
+  }
 
   /** Reads all files but packs and objects, whose own checks read them. */
   async *search(): AsyncGenerator<Finding> {
@@ -41,7 +54,7 @@ export class BlockCheck {
       if (this.reported.has(file)) continue;
       this.reported.add(file);
       const { repaired = false, next } = await this.mend(name, file);
-      this.hasLeftAny ||= !repaired;
+      if (!repaired) this.left.add(name);
       const message = `${describeBad(this.scope.volume, name, file)}. ${next}`;
       yield { problem: "CORRUPT", storeName: withinRoot(name), offset: Math.min(...file.offsets), repaired, message };
     }
@@ -51,7 +64,11 @@ export class BlockCheck {
     const { scope } = this;
     const { volume } = scope;
     if (scope.dryRun) return { next: "Check the disk." };
-    // A cluster may lose the server of some files only. Verification runs unattended, so a person decides that case.
+    if (scope.isUnattended)
+      return { next: "The file was left as it is. Check the disk. If it works otherwise, run `safefile verify`." };
+    if (!file.isAway && [...scope.badBlocks.files.values()].some(({ isAway }) => isAway))
+      return { next: "Another file cannot be read at all, so this may be an outage. See to that file first." };
+    // A cluster may lose the server of some files only.
     if ((isHistoryName(name) ? historyOf(volume) : volume).kind === "network" && badBytesOf(file) >= file.sizeBytes)
       return { next: `That is all of the file, so a file server may be down. If none is: ${RUN_REPAIR}` };
     if (!REPLACEABLE.test(name)) return { next: `Replicas may write to that file. ${RUN_REPAIR}` };

@@ -49,7 +49,21 @@ export async function lastSoundMs(volume: Volume): Promise<number> {
   return (await readBookmark({ volume })).soundMs ?? 0;
 }
 
-export async function writeBookmark({ volume, incarnation }: VerifyDependencies, bookmark: Bookmark): Promise<void> {
+/** When a verification last ended, if it or a later repair has left damage. Otherwise 0. */
+export async function damageLeftMs(volume: Volume): Promise<number> {
+  const { soundMs, endedMs } = await readBookmark({ volume });
+  return soundMs === 0 ? Math.max(1, endedMs) : 0;
+}
+
+type Writer = Pick<VerifyDependencies, "volume" | "incarnation">;
+
+/** For a repair that has found a loss: the store no longer counts as sound. */
+export async function noteDamageLeft(writer: Writer): Promise<void> {
+  const { endedMs } = await readBookmark(writer);
+  await writeBookmark(writer, { endedMs, soundMs: 0, beatMs: 0 });
+}
+
+export async function writeBookmark({ volume, incarnation }: Writer, bookmark: Bookmark): Promise<void> {
   const draft = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.${NAME}`));
   try {
     await volume.createWith(draft, `${JSON.stringify(bookmark)}\n`, false);

@@ -1,11 +1,11 @@
 import type { CopyReader } from "../../history/deltas/appended-bytes.js";
 import { isPackDamage } from "../../history/packs/failures.js";
-import { isDelta, PACKS_DIRECTORY, type PackRef } from "../../history/packs/pack.js";
-import { refOf } from "../../history/packs/pack-file.js";
+import { isDelta, type PackRef } from "../../history/packs/pack.js";
 import { changeIn, heldBy, heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import { asKey } from "../../history/packs/table.js";
+import { EarlierPacks, ignoreUnusablePack, setAside } from "../../history/store/earlier-packs.js";
 import type { Content } from "../../model/content.js";
-import { type FilePath, isBelow } from "../../model/paths/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { objectNameOf, readHandle } from "../../storage/objects/store.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
@@ -33,19 +33,23 @@ async function* usable(bytes: AsyncIterable<Uint8Array> | Uint8Array[]): AsyncGe
 
 /**
  * Finds intact copies of damaged contents, by digest. It searches journal records, object files and packs, and also the
- * live file of each path that ever had such a content, under its present name.
+ * live file of each path that ever had such a content, under its present name. Last come the files that
+ * were set aside for their damage.
  */
-export class IntactCopies {
+export class IntactCopies implements Disposable {
   /** The readers for possible copies, keyed by the content's digest and then by the name of the location. */
   private readonly locations: Map<string, Map<string, CopyReader>>;
   /** The paths that had a wanted content, by its digest. */
   private readonly paths = new Map<string, Set<FilePath>>();
   private readonly live: LiveCopies;
+  private readonly wanted: Map<string, RevisionContent[]>;
 
   private constructor(
     private readonly scope: VerifyScope,
     wanted: readonly RevisionContent[],
+    private readonly earlier: EarlierPacks | undefined,
   ) {
+    this.wanted = Map.groupBy(wanted, ({ content }) => asKey(content.sha256));
     this.locations = new Map(wanted.map(({ content }) => [asKey(content.sha256), new Map()]));
     this.live = new LiveCopies(scope, (path, sizeBytes) => usable(this.readLive(path, 0, sizeBytes)));
     for (const held of wanted) this.addLive(held);
@@ -53,13 +57,15 @@ export class IntactCopies {
 
   /** Collects the possible locations of the `wanted` contents, in one pass over all records of the store. */
   static async search(scope: VerifyScope, wanted: readonly RevisionContent[]): Promise<IntactCopies> {
-    const copies = new IntactCopies(scope, wanted);
-    if (wanted.length === 0) return copies;
+    if (wanted.length === 0) return new IntactCopies(scope, wanted, undefined);
+    const earlier = await EarlierPacks.open(scope.history.packs, await scope.manifest());
+    const copies = new IntactCopies(scope, wanted, earlier);
     await copies.searchJournals();
     const { packs, keptForRepair } = await scope.manifest();
     for (const pack of packs) await copies.searchPack(pack).catch(ignoreUnusable);
-    // `keptForRepair` lists files that were found damaged. Search them too: they may have been restored from a backup.
-    for (const name of keptForRepair) await copies.searchKept(name, wanted).catch(ignoreUnusable);
+    for (const pack of earlier.refs) await copies.searchPack(pack, earlier.packs).catch(ignoreUnusablePack);
+    for (const { file, of } of await setAside(scope.volume, { keptForRepair }))
+      if (of.startsWith("objects/")) await copies.searchObject(file, wanted).catch(ignoreUnusable);
     return copies;
   }
 
@@ -77,7 +83,15 @@ export class IntactCopies {
       const file = await this.live.fileWith(path, content);
       if (file) return (from = 0) => usable(this.readLive(file, from, content.sizeBytes));
     }
+    for (const held of this.wanted.get(asKey(content.sha256)) ?? []) {
+      const copy = await this.earlier?.copyOf(held);
+      if (copy) return (from = 0) => usable(copy(from));
+    }
     return undefined;
+  }
+
+  [Symbol.dispose](): void {
+    this.earlier?.[Symbol.dispose]();
   }
 
   private async searchJournals(): Promise<void> {
@@ -99,24 +113,22 @@ export class IntactCopies {
       }
   }
 
-  private async searchPack(pack: PackRef): Promise<void> {
-    const { history, throttle } = this.scope;
-    for await (const { path, changes } of history.packs.paths(pack, { throttle, onDamage: () => undefined })) {
+  private async searchPack(pack: PackRef, packs = this.scope.history.packs): Promise<void> {
+    const { throttle } = this.scope;
+    for await (const { path, changes } of packs.paths(pack, { throttle, onDamage: () => undefined })) {
       for (const held of changes.flatMap(heldIn)) {
         const { content, body } = held;
         // A copy, or a rename by another program, shows only as a delta against another path.
         if (isDelta(body)) this.live.noteMove(body.deltaBase, path);
-        else if (body !== "lost") this.add(content, pack.name, (from) => history.packs.read(content, body, from));
+        else if (body !== "lost") this.add(content, pack.name, (from) => packs.read(content, body, from));
         this.addLive(held);
       }
       for (const change of changes) this.live.noteMove(changeIn(change).movedFrom, path);
     }
   }
 
-  private async searchKept(name: string, wanted: readonly RevisionContent[]): Promise<void> {
+  private async searchObject(name: string, wanted: readonly RevisionContent[]): Promise<void> {
     const { volume } = this.scope;
-    if (isBelow(name, PACKS_DIRECTORY))
-      return await this.searchPack(await refOf(volume, name.slice(PACKS_DIRECTORY.length + 1)));
     const stats = await volume.stat(volume.control(name));
     for (const { content } of wanted)
       if (content.sizeBytes === stats?.sizeBytes)

@@ -78,7 +78,7 @@ export class DeltaCheck {
     for (const chain of this.takeChains())
       for (const { id } of await this.damagedIn(chain))
         if (await this.contentOf(id))
-          yield { problem: "CORRUPT", path: id.path, revision: id.revision, message: UNPACKED };
+          yield { problem: "CORRUPT", path: id.path, revision: id.revision, message: UNPACKED, isSequel: true };
   }
 
   /** Splits the queue into chains, oldest first, in which each revision begins with all of the one before it. */

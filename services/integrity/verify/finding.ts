@@ -14,6 +14,8 @@ export const Finding = z.object({
    * Set for a change that waits for its publication. That is no damage, and has an incident that ends with the wait.
    */
   isWaiting: z.boolean().optional(),
+  /** Set if the finding only follows from damage that has, or has had, a finding of its own. */
+  isSequel: z.boolean().optional(),
 });
 export type Finding = z.infer<typeof Finding>;
 

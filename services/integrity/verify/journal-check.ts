@@ -43,7 +43,7 @@ export async function* checkJournal(scope: VerifyContext, incarnation: Incarnati
     }
   });
   for (const hole of holes) yield await findingOf(scope, incarnation, hole);
-  const copies = await IntactCopies.search(scope, scope.dryRun ? [] : bad);
+  using copies = await IntactCopies.search(scope, scope.dryRun ? [] : bad);
   for (const object of bad) {
     const { problem, path, revision, storeName } = object;
     const copy = await copies.of(object.content);

@@ -16,7 +16,7 @@ const WINDOW_BYTES = 256 * 1024;
  * The offset of the writer's id in a journal frame. That id names an incarnation, one run of a replica. After damage,
  * the scan searches for the id to find the next frame.
  */
-const ID_AT = 24;
+export const ID_AT = 24;
 
 /** A range of records that were durable but are unreadable: from `sequence + 1` to `last`. */
 export interface Hole extends Mark {
@@ -36,7 +36,7 @@ export async function journalsOf(volume: Volume): Promise<IncarnationId[]> {
  * What a scan needs. `incarnation` and `writer` describe the running replica's own journal, so an offline repair omits
  * them.
  */
-type ScanContext = Pick<VerifyScope, "zeroFilled" | "recordBytesMax" | "manifest" | "read"> &
+export type ScanContext = Pick<VerifyScope, "zeroFilled" | "recordBytesMax" | "manifest" | "read"> &
   Partial<Pick<VerifyScope, "incarnation" | "writer">>;
 
 /** One pass over the uncompacted part of a journal. It resynchronizes after any damage, and records the gaps. */

@@ -38,7 +38,7 @@ export async function* checkBatons(
       if (!batons.cold.isOn || !(await journals.packed.headOf(path))) yield* checkLive(scope, path);
     } else if (await volume.isThere(volume.control(batonName(baton)))) {
       const message = `The record of operation ${baton.last} is damaged or missing. It made the newest revision of a file, which was not compared.`;
-      yield { problem: "MISSING", message };
+      yield { problem: "MISSING", message, isSequel: true };
     }
   }
 }
@@ -100,8 +100,8 @@ async function* checkLive(scope: VerifyScope, path: FilePath, known?: Head): Asy
   } catch (error) {
     if (!isDamage(error)) throw error;
     const message =
-      "The record of the newest revision is damaged or missing, so the live file was not compared. If no backup has the record, write the file again: that keeps its present bytes, too.";
-    yield { problem: "MISSING", path, message };
+      "The record of the newest revision is damaged or missing, so the live file was not compared. If no backup has the record, capture or write the file again: that keeps its present bytes, too.";
+    yield { problem: "MISSING", path, message, isSequel: true };
   }
 }
 

@@ -13,6 +13,7 @@ import {
 import { heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
+import { originalsOf } from "../../volume/store/originals.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { codeOf } from "../../volume/volume.js";
 import { IntactCopies } from "./copies.js";
@@ -88,7 +89,8 @@ export async function* checkPack(
   const advice = " Write a copy of it to any path of the volume, and verify again.";
   for (const held of hit)
     yield findingOf(held, `The content lies in a damaged block of ${storeName}.`, scope.dryRun ? "" : advice);
-  for (const held of lost) yield findingOf(held, "The content was lost to earlier damage.", advice);
+  for (const held of lost)
+    yield { ...findingOf(held, "The content was lost to earlier damage.", advice), isSequel: true };
   return undefined;
 }
 
@@ -208,7 +210,10 @@ async function repair(
 ): Promise<Repair | undefined> {
   const { history } = scope;
   const wanted = [...hit, ...lost];
-  const copies = await IntactCopies.search(scope, wanted);
+  const name = `${PACKS_DIRECTORY}/${pack.name}`;
+  // The zeros of a salvaged pack may still be filled from its original, so only a person gives them up.
+  if (scope.isUnattended && problems.size > 0 && (await originalsOf(scope.volume, name)).length > 0) return undefined;
+  using copies = await IntactCopies.search(scope, wanted);
   // Rewrite a damaged pack even if no intact copy was found. Otherwise retention could not remove any revision from it.
   let isWorthIt = problems.size > 0;
   for (const { content } of lost) isWorthIt ||= (await copies.of(content)) !== undefined;

@@ -37,6 +37,8 @@ export interface VerifyScope extends VerifyDependencies {
   /** The path of the file or directory whose history is verified; "" for the whole store. */
   readonly tree: FilePath | "";
   readonly dryRun: boolean;
+  /** Whether the replica has begun the run by itself. Such a run gives up no unreadable block. */
+  readonly isUnattended?: boolean;
   readonly signal: AbortSignal;
   readonly throttle: Throttle;
   readonly badBlocks: BadBlocks;

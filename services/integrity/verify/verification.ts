@@ -7,7 +7,7 @@ import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/pa
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { isUnreadable } from "../../volume/unreadable.js";
-import { BadBlocks, VolumeFailingError } from "../salvage/bad-blocks.js";
+import { BadBlocks, FileFailingError, VolumeFailingError } from "../salvage/bad-blocks.js";
 import { zeroFilled } from "../salvage/zero-filled.js";
 import { BlockCheck } from "./block-check.js";
 import type { VerifyCounts, VerifyProgress } from "./bookmark.js";
@@ -16,6 +16,7 @@ import { type Finding, RUN_REPAIR } from "./finding.js";
 import { checkJournal } from "./journal-check.js";
 import { journalsOf } from "./journal-scan.js";
 import { checkBatons, checkLivePaths, checkLostBatons, checkPublished, shardsIn } from "./live-check.js";
+import { regainRecords } from "./lost-records.js";
 import { checkPack } from "./pack-check.js";
 import type { VerifyDependencies, VerifyScope } from "./scope.js";
 import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
@@ -34,7 +35,8 @@ const FINDINGS_KEPT_MAX = 1000;
  */
 const PATHS_KEPT_MAX = 200_000;
 
-export interface VerificationOptions extends Pick<VerifyContext, "tree" | "dryRun" | "signal" | "recordBytesMax"> {
+export interface VerificationOptions
+  extends Pick<VerifyContext, "tree" | "dryRun" | "isUnattended" | "signal" | "recordBytesMax"> {
   readonly bytesPerSecond: number;
 }
 
@@ -97,12 +99,14 @@ export class Verification {
   async *findings(): AsyncGenerator<Finding> {
     const { scope } = this;
     try {
+      for await (const finding of scope.blocks.heal()) yield this.counted(finding);
       // This is no step that a resumed run skips: a new bad block would fail each such run at the same place.
       for await (const finding of scope.blocks.search()) yield this.counted(finding);
       yield* this.step("history/manifests", this.checkManifest());
       if (scope.tree === "") this.expectedBytes = await this.storedBytes();
       for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
       yield* this.checkPacks();
+      for await (const finding of regainRecords(scope)) yield this.counted(finding);
       for (const table of scope.tree === "" ? ((await scope.manifest()).heads ?? []) : [])
         yield* this.step(`${PACKS_DIRECTORY}/${table.name}`, checkTable(scope, table));
       yield* this.step("snapshots", checkSnapshots(scope));
@@ -114,10 +118,12 @@ export class Verification {
     } catch (error) {
       if (error instanceof VolumeFailingError)
         throw new VolumeUnavailableError(error, error.message, {}, "verify again when the volume works");
-      if (isUnreadable(error) && scope.blocks.hasLeftAny) {
+      if (isUnreadable(error) && scope.blocks.left.size > 0) {
         const message = "The verification cannot go on while the files named before have unreadable blocks.";
         return yield this.counted({ problem: "CORRUPT", storeName: "history", message });
       }
+      if (error instanceof FileFailingError)
+        return yield this.counted({ problem: "CORRUPT", storeName: "history", message: error.message });
       if (error instanceof ManifestLostError)
         return yield this.counted({ problem: "CORRUPT", storeName: "history", message: error.message });
       if (!(error instanceof HistoryDamagedError)) throw error instanceof PackRefusedError ? fromPack(error) : error;

@@ -87,7 +87,7 @@ export class Verifier {
     const ended = Promise.withResolvers<void>();
     this.running = { isBackground, stop, signal, ended: ended.promise };
     try {
-      yield* this.run({ ...request, signal }, stop);
+      yield* this.run({ ...request, signal, isUnattended: isBackground }, stop);
     } catch (error) {
       if (error !== signal.reason) throw error;
     } finally {
@@ -104,20 +104,29 @@ export class Verifier {
     const bytesPerSecond = request.bytesPerSecond || verifyBytesPerSecond;
     const run = new Verification(this.dependencies, { ...request, bytesPerSecond, recordBytesMax }, from);
     const unrecorded = (error: unknown): void => this.listener.warn("damage cannot be recorded", error);
-    const damage = request.dryRun ? undefined : new KnownDamage(this.incidents);
+    const { manifests } = this.dependencies.history;
+    const known = new KnownDamage(this.incidents, () => manifests.known.manifest.keptForRepair.length);
+    const damage = request.dryRun ? undefined : known;
+    let accepted = 0;
+    const asAccepted = (finding: Finding): Finding | undefined => {
+      if (!known.isAccepted(finding)) return undefined;
+      accepted += 1;
+      return { ...finding, message: `This loss is accepted. ${finding.message}` };
+    };
     // An unreadable incident must not stop the verification, which may be about to salvage it.
-    await damage?.begin().catch(unrecorded);
+    await known.begin().catch(unrecorded);
     let bookmark: Bookmark = { endedMs, soundMs, beatMs: 0, unfinished: run.progress };
     let savedMs = Number.NEGATIVE_INFINITY;
-    for (const finding of from?.findings ?? []) yield { finding };
+    for (const finding of from?.findings ?? []) yield { finding: asAccepted(finding) ?? finding };
     try {
       for await (const finding of ticking(run.findings(), stop)) {
         if (isWhole && performance.now() - savedMs >= BEAT_MS) {
           savedMs = performance.now();
           await this.save(this.held(bookmark));
         }
-        if (finding) await damage?.add(finding).catch(unrecorded);
-        yield finding ? { finding } : { progress: { ...run.counts, bytesTotal: run.bytesTotal } };
+        const old = finding && asAccepted(finding);
+        if (finding && !old) await damage?.add(finding).catch(unrecorded);
+        yield finding ? { finding: old ?? finding } : { progress: { ...run.counts, bytesTotal: run.bytesTotal } };
       }
       bookmark = { endedMs: Date.now(), soundMs: run.counts.damaged === 0 ? Date.now() : 0, beatMs: 0 };
     } finally {
@@ -130,7 +139,7 @@ export class Verifier {
       this.listener.verified(run.counts);
     }
     yield { progress: { ...run.counts, bytesTotal: run.counts.bytes } };
-    yield { summary: { ...run.counts, resumed: from !== undefined } };
+    yield { summary: { ...run.counts, damaged: run.counts.damaged - accepted, resumed: from !== undefined } };
   }
 
   private held(bookmark: Bookmark): Bookmark {

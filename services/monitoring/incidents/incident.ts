@@ -59,6 +59,11 @@ export const Incident = z.object({
   condition: z.string().optional(),
   /** Set for damage that a verification has left: the damaged file of the store, if it is known. */
   damage: z.string().optional(),
+  /**
+   * Set if a person has closed an incident of damage, and so accepted the loss. It is the number of damaged files that
+   * the manifest kept then, which grows with each further loss.
+   */
+  acceptedAtKept: z.number().optional(),
   /** The details for the kind ALARM (mass deletion or damage). An alarm stays open until a person closes it. */
   alarm: z
     .object({

@@ -97,8 +97,15 @@ export class Incidents {
     return isNew;
   }
 
-  async end(id: string): Promise<void> {
-    if (await this.ledger.resolve(id, Date.now())) this.notify();
+  /** Returns false if the incident was over already. */
+  async end(id: string, acceptedAtKept?: number): Promise<boolean> {
+    const wasOpen = await this.ledger.resolve(id, Date.now(), acceptedAtKept);
+    if (wasOpen) this.notify();
+    return wasOpen;
+  }
+
+  remove(id: string): Promise<void> {
+    return this.ledger.remove(id);
   }
 
   /** Records a condition that begins now and lasts until `close` is called with the same key. */

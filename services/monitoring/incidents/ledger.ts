@@ -51,8 +51,14 @@ export class Ledger {
   }
 
   /** Records that an incident is over. Returns false when that was recorded before. */
-  async resolve(id: string, resolveTimeMs: number): Promise<boolean> {
-    return await this.create(`${id}${RESOLVED}`, JSON.stringify({ resolveTimeMs }));
+  async resolve(id: string, resolveTimeMs: number, acceptedAtKept?: number): Promise<boolean> {
+    return await this.create(`${id}${RESOLVED}`, JSON.stringify({ resolveTimeMs, acceptedAtKept }));
+  }
+
+  async remove(id: string): Promise<void> {
+    // Remove the incident first. Without its second file, it would count as open again.
+    await succeeded(this.volume.unlink(this.name(id)), ["ENOENT"]);
+    await succeeded(this.volume.unlink(this.name(`${id}${RESOLVED}`)), ["ENOENT"]);
   }
 
   /** All incidents, newest first. */
@@ -130,8 +136,8 @@ export class Ledger {
       if (incident.id !== id) return undefined;
       const recordedMs = leaf.changedMs;
       if (!resolved) return { incident, recordedMs, resolvedMs: undefined };
-      const { resolveTimeMs } = JSON.parse(resolved.text) as { resolveTimeMs: number };
-      return { incident: { ...incident, resolveTimeMs }, recordedMs, resolvedMs: resolved.changedMs };
+      const end = JSON.parse(resolved.text) as Pick<Incident, "resolveTimeMs" | "acceptedAtKept">;
+      return { incident: { ...incident, ...end }, recordedMs, resolvedMs: resolved.changedMs };
     } catch {
       return undefined;
     }
@@ -146,7 +152,10 @@ export class Ledger {
     return leaf;
   }
 
-  /** Removes stale temporary files, and the oldest incidents if there are too many. Open alarms and damage stay. */
+  /**
+   * Removes stale temporary files, and the oldest incidents if there are too many. Open alarms stay, and so does damage
+   * that is open or accepted.
+   */
   private async prune(): Promise<void> {
     const names = (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
     for (const name of names) {
@@ -159,9 +168,7 @@ export class Ledger {
     const entries = lastWrittenFirst(await this.readAll());
     for (const { incident } of entries.slice(Math.floor(this.incidentsMax * KEPT_PART))) {
       if ((incident.alarm || incident.damage !== undefined) && incident.resolveTimeMs === undefined) continue;
-      // Remove the incident first. Without its second file, it would count as open again.
-      await succeeded(this.volume.unlink(this.name(incident.id)), ["ENOENT"]);
-      await succeeded(this.volume.unlink(this.name(`${incident.id}${RESOLVED}`)), ["ENOENT"]);
+      if (incident.acceptedAtKept === undefined) await this.remove(incident.id);
     }
   }
 }

@@ -10,9 +10,10 @@ import { surveyManifests } from "../../integrity/repair/manifest-survey.js";
 import type { PackChoiceOptions } from "../../integrity/repair/pack-choice.js";
 import { repair } from "../../integrity/repair/repair.js";
 import { RepairRefusedError, Report } from "../../integrity/repair/report.js";
-import { salvageAll, surveyBlocks } from "../../integrity/repair/unreadable-files.js";
+import { healAll, salvageAll, surveyBlocks } from "../../integrity/repair/unreadable-files.js";
 import { BadBlocks } from "../../integrity/salvage/bad-blocks.js";
 import { zeroFilled } from "../../integrity/salvage/zero-filled.js";
+import { noteDamageLeft } from "../../integrity/verify/bookmark.js";
 import { DamagedStore } from "../../mirror/damaged-store.js";
 import { rebuildAdvice } from "../../mirror/lost-volume.js";
 import { MirrorReader } from "../../mirror/reader.js";
@@ -64,7 +65,7 @@ export async function repairVolume(config: Config, options: RepairOptions, print
     const other = await livingReplica(view, config.incarnationDeadMs);
     if (other) throw new RepairRefusedError(`${other} serves it. Stop all replicas first`);
     const report = new Report(options.dryRun, print);
-    await surveyBlocks({ volume: view, badBlocks }, options.readsContents, report);
+    await surveyBlocks({ volume: view, badBlocks }, { ...options, hasMirror: store !== undefined }, report);
     const mirrored = store && (await consultMirror(view, config, new MirrorReader(store, keys), report));
     const foreign = await describeForeign(view);
     if (foreign) report.note(foreign);
@@ -165,9 +166,11 @@ async function runRepair(work: Work, session: OfflineSession | undefined): Promi
       await new LostBatons(volume, journals, batons, resolver, writing().incarnation).repair();
     },
   };
+  await healAll(work, config.recordBytesMax, report);
   await fetchFromMirror(work, () => writing().incarnation.nextOperation());
   await repair(dependencies, format, options, report);
   await salvageAll(work, () => writing().incarnation.nextOperation(), report);
+  if (session && report.losses.length > 0) await noteDamageLeft({ volume, incarnation: session.incarnation });
 }
 
 async function fetchFromMirror(

@@ -11,7 +11,7 @@ import { IndexRebuild, type RebuiltIndex } from "../../index/feed/rebuild.js";
 import { Resender } from "../../index/feed/resender.js";
 import { Tails } from "../../index/feed/tails.js";
 import type { Index } from "../../index/redis/index.js";
-import { lastSoundMs } from "../../integrity/verify/bookmark.js";
+import { damageLeftMs, lastSoundMs } from "../../integrity/verify/bookmark.js";
 import { Breaking } from "../../locks/client-locks/breaking.js";
 import { ClientLocks } from "../../locks/client-locks/client-locks.js";
 import { LockRecords } from "../../locks/client-locks/records.js";
@@ -64,6 +64,7 @@ import { Contents } from "../../write/pipeline/contents.js";
 import { Execute } from "../../write/pipeline/execute.js";
 import { withReclaiming, withReserve } from "../../write/pipeline/freeing.js";
 import { Grouping } from "../../write/pipeline/grouping.js";
+import { HeadReadAhead } from "../../write/pipeline/head-read-ahead.js";
 import { Appending } from "../../write/pipeline/in-place/appending.js";
 import { ExternalDeltas } from "../../write/pipeline/in-place/external-deltas.js";
 import { withFallback } from "../../write/pipeline/in-place/fallback.js";
@@ -233,7 +234,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
   const prefills = new Prefills(volume, batons, heads, config.inlineBytesMax);
   const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config), outcomes);
-  const prepare = new Prepare(prefills, clientLocks);
+  const prepare = new Prepare(prefills, clientLocks, new HeadReadAhead(batons, journals));
   const backups = new StoredHeads(archive, journals, store, () => lastSoundMs(volume));
   const settling = new SingleFlight();
   const digests = new LogDigests(volume, store, archive, () => {
@@ -347,7 +348,16 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   };
   const history = new History(historyParts);
   const stages = { lock, backup, recover };
-  const captures: Captures = new Captures({ ...historyParts, history, revisions, clock, index, announcer, stages });
+  const captures: Captures = new Captures({
+    ...historyParts,
+    history,
+    revisions,
+    clock,
+    index,
+    announcer,
+    stages,
+    damageLeftMs: () => damageLeftMs(volume),
+  });
   const managed = new ManagedPaths(index, tails, revisions);
   VolumeFiller.watch(volume, listener.warn);
   const large = new LargeTransactions({

@@ -2,8 +2,10 @@
  * Each incarnation (one run of a replica process) writes its own journal of operation records. Compaction later moves
  * the records into packs, immutable files that are listed in the volume's manifest.
  */
+import { LRUCache } from "lru-cache";
 import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
+import { entriesAtMost } from "../../model/cache-limit.js";
 import { type IncarnationId, type OperationId, operationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { memoryOf, type OperationRecord, withOwnBytes } from "../../model/record.js";
@@ -23,6 +25,9 @@ import { type Scanned, Scans } from "./scans.js";
 import { Table } from "./table.js";
 import { Unpacked } from "./unpacked.js";
 import type { Appended, JournalWriter } from "./writer.js";
+
+/** More than the operations that usually run at once. A read that is dropped early is only made again. */
+const OPEN_READS_MAX = 1024;
 
 /** Identifies the change of one path by one operation. `revision` is optional, and speeds up the lookup in packs. */
 export interface ChangeKey {
@@ -63,6 +68,10 @@ export class Journals {
   private readonly reading = new Map<OperationId, Promise<OperationRecord>>();
   /** When each cached record was read from its journal, by the monotonic clock. */
   private readonly readMs = new WeakMap<OperationRecord, number>();
+  /** The latest reads of records in the open segment, with the monotonic time at which each began. */
+  private readonly openReads = new LRUCache<OperationId, { atMs: number; isSound: Promise<boolean> }>(
+    entriesAtMost(OPEN_READS_MAX),
+  );
   /** The sequence of the record that `seal` wrote last. */
   private sealed = 0;
   private emptyings = 0;
@@ -302,20 +311,36 @@ export class Journals {
     return record;
   }
 
-  /** Whether the record of `operation` lies in the segment that this replica is writing. */
-  isOpen(operation: OperationId): boolean {
-    const { incarnation, sequence } = partsOf(operation);
-    return incarnation === this.incarnation && this.own.get(sequence)?.segment === this.writer.end.segment;
+  /** Begins the read for a call of `readsBackFromOpen` that will probably follow. */
+  readAhead(operation: OperationId): void {
+    if (!this.openReads.has(operation)) void this.readsBackFromOpen(operation, 0);
   }
 
   /**
-   * Whether a journal on the volume has the record of `operation`. Reads it past the cache, unless it `isOpen` or was
-   * read after `sinceMs`. Throws JournalCorruptError, and ENOENT if its segment is gone.
+   * Whether the segment that this replica is writing has the sound record of `operation`. This costs one read, of the
+   * open file, unless one was begun after `sinceMs`. False proves no damage: `readsBack` decides that.
+   */
+  readsBackFromOpen(operation: OperationId, sinceMs: number): Promise<boolean> | boolean {
+    const known = this.openReads.get(operation);
+    if (known && known.atMs >= sinceMs) return known.isSound;
+    const { incarnation, sequence } = partsOf(operation);
+    const at = incarnation === this.incarnation ? this.own.get(sequence) : undefined;
+    if (at?.segment !== this.writer.end.segment) return false;
+    const cached = this.cache.peek(operation);
+    const isSound = this.writer.hasFrameAt(at, cached ? memoryOf(cached) : 0);
+    this.openReads.set(operation, { atMs: performance.now(), isSound });
+    return isSound;
+  }
+
+  /**
+   * Whether a journal on the volume has the record of `operation`. Reads it past the cache, unless it was read after
+   * `sinceMs`. Throws JournalCorruptError, and ENOENT if its segment is gone.
    */
   async readsBack(operation: OperationId, sinceMs: number): Promise<boolean> {
     const cached = this.cache.peek(operation);
     const readMs = (cached && this.readMs.get(cached)) ?? Number.NEGATIVE_INFINITY;
-    return readMs >= sinceMs || this.isOpen(operation) || (await this.findInJournal(operation)) !== undefined;
+    if (readMs >= sinceMs || (await this.readsBackFromOpen(operation, sinceMs))) return true;
+    return (await this.findInJournal(operation)) !== undefined;
   }
 
   /** Whether `incarnation` is this one, and its journal has no durable record after `sequence`. */

@@ -1,8 +1,18 @@
 import assert from "node:assert/strict";
+import { asHint } from "../../model/async/hint.js";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { fromReserve, isFull, mayUseReserve, withoutReserve } from "../../volume/reserve/reserve-use.js";
 import { DurabilityError, type Handle, ignoreRefusal, succeeded, type Volume } from "../../volume/volume.js";
-import { bytesIn, encodeFrameHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
+import {
+  bytesIn,
+  decodeFrame,
+  encodeFrameHeader,
+  FRAME_HEADER_BYTES,
+  FrameType,
+  frameBytesAt,
+  type Payload,
+  piecesOf,
+} from "./frame.js";
 import { statMember } from "./members.js";
 import { journalDirectory, type Mark, type Position, segmentName } from "./position.js";
 import { rescueSegment } from "./rescue.js";
@@ -158,6 +168,25 @@ export class JournalWriter {
       this.waiting.push({ type, payload, sizeBytes, space, isFreeing: mayUseReserve(), done, failed });
       this.flushing ??= withoutReserve(() => this.flush());
     });
+  }
+
+  /**
+   * Whether the open segment has a sound frame at `at`, which is about `likelyBytes` long. The segment may be closed
+   * during the read, so an error counts as false, and the caller has to read the file by its name to know more.
+   */
+  async hasFrameAt({ segment, offset }: Omit<Position, "incarnation">, likelyBytes: number): Promise<boolean> {
+    const { handle, id, limits } = this;
+    if (!handle || segment !== this.segment) return false;
+    const read = async (sizeBytes: number): Promise<Buffer> => {
+      const bytes = Buffer.allocUnsafe(sizeBytes);
+      if (handle.readCached?.(bytes, offset)) return bytes;
+      return bytes.subarray(0, (await asHint(handle.read(bytes, offset))) ?? 0);
+    };
+    const start = await read(Math.min(this.offset - offset, FRAME_HEADER_BYTES + likelyBytes));
+    let frame = decodeFrame(start, 0, id, limits.recordBytesMax);
+    if (frame === "short" && start.length >= FRAME_HEADER_BYTES)
+      frame = decodeFrame(await read(frameBytesAt(start, 0)), 0, id, limits.recordBytesMax);
+    return typeof frame === "object";
   }
 
   /** Makes the next ordinary record begin a new segment, so that compaction can remove this one. */

@@ -13,6 +13,7 @@ import type { Capability } from "../../old-formats/capabilities.js";
 import { throwIfCancelled } from "../../volume/cancellation.js";
 import { linkOnce } from "../../volume/network/repeats.js";
 import { sparseReader } from "../../volume/sparse-reader.js";
+import { Originals, zeroBlocksIn } from "../../volume/store/originals.js";
 import { codeOf, type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { aroundRange, blockSumsOf, checkedBlocks } from "./block-sums.js";
 import { DeltaChains, type RevisionContents, type RootReader } from "./chain.js";
@@ -49,6 +50,7 @@ export interface PackedContents {
  */
 export class Store {
   private readonly chains: DeltaChains;
+  private readonly originals: Originals;
 
   constructor(
     private readonly volume: Volume,
@@ -56,6 +58,7 @@ export class Store {
     private readonly contents: RevisionContents,
   ) {
     this.chains = new DeltaChains(contents);
+    this.originals = new Originals(volume);
   }
 
   emptyCaches(): void {
@@ -274,12 +277,25 @@ export class Store {
    * Reads an object, and continues from the pack if compaction has removed it. On a network volume even an open file
    * can vanish.
    */
-  private async *readObject(content: Content, object: string, from: number, to: number): AsyncGenerator<Uint8Array> {
+  private async *readObject(
+    content: Content,
+    object: string,
+    from: number,
+    to: number,
+    isHealed = false,
+  ): AsyncGenerator<Uint8Array> {
     let position = from;
     try {
       await using open = await this.open(object);
       if ((await open.stat()).sizeBytes !== content.sizeBytes) throw new ContentCorruptError(`object ${object}`);
+      let mayHeal = !isHealed;
       for await (const chunk of readHandle(sparseReader(this.volume, open), from, to)) {
+        // Zeros may be those of a salvage. The digest would tell only after they were passed on.
+        if (mayHeal && !zeroBlocksIn(chunk, position).next().done) {
+          mayHeal = false;
+          if (await this.originals.heal(objectNameOf(object), position, to))
+            return yield* this.readObject(content, object, position, to, true);
+        }
         position += chunk.length;
         yield chunk;
       }

@@ -34,7 +34,7 @@ import { cancellable } from "../../volume/cancellation.js";
 import type { Outside } from "../../volume/scan/consistent-read.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
-import type { BackupCheck, BackupChecks } from "./backup-check.js";
+import { type BackupCheck, type BackupChecks, destroys } from "./backup-check.js";
 import type { Base, PathBase } from "./base.js";
 import { capture } from "./capture.js";
 import type { GroupFollower } from "./group.js";
@@ -82,15 +82,6 @@ function alone({ record, change }: Head): Head {
   const copy = { ...change, content: own, external: undefined };
   return { record: { ...record, changes: [copy] }, change: copy };
 }
-
-/**
- * Whether the bytes at the intent's path leave the tree. After a move, an append or a change of attributes a live file
- * still has them, and the change that destroys that file checks the whole chain of deltas.
- */
-const destroys = ({ path, source }: Intent, all: readonly Intent[]): boolean =>
-  source
-    ? source.from !== "append" && source.from !== "base"
-    : !all.some((other) => other.source?.from === "path" && other.source.path === path);
 
 type Located = Awaited<ReturnType<Volume["find"]>>;
 

@@ -9,6 +9,7 @@ import type { FilePath } from "../../model/paths/path.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { type PathProbe, takesPrefill } from "../../storage/protocol/fast-path/jobs.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
+import type { HeadReadAhead } from "./head-read-ahead.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { Prefilled } from "./prefilled.js";
@@ -42,6 +43,7 @@ export class Prepare {
   constructor(
     private readonly prefills: Prefills,
     private readonly clientLocks: ClientLocks,
+    private readonly readAhead: HeadReadAhead,
   ) {}
 
   async run({ operation }: Plan, locked: LockedOperation): Promise<Prepared> {
@@ -49,6 +51,7 @@ export class Prepare {
     // outcome.
     if (locked.isRepeated) return { paths: [], areProbesProven: false };
     const { intents, checks } = operation;
+    this.readAhead.begin(intents);
     const staged = intents[0]?.inPlace ? [] : locked.group ? [locked.group.intent] : intents;
     const prefills = await this.prefills.of(staged, locked.timeMs);
     // Looks up a path's last operation in the answer of the Redis index. It serves only to detect a lost baton file, so

@@ -12,7 +12,7 @@ import type { Intent } from "../../../services/model/operation-request.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { HeadRepairs } from "../../../services/replica/head-repairs.js";
 import { ANYTHING } from "../../../services/trees/expansion.js";
-import { flip, revisionOf, SMALL, stored } from "../../integrity/verify/store.js";
+import { flip, NO_INCIDENTS, revisionOf, SMALL, stored } from "../../integrity/verify/store.js";
 import { type Core, ioError, toRemove, toWrite } from "../../support/core.js";
 import { listOf } from "../packs/fixture.js";
 import { fixtures } from "./fixture.js";
@@ -24,7 +24,6 @@ const LINE = Buffer.from("a line that was appended");
 const { signal } = new AbortController();
 const LIMITS = { ...SMALL, verifyMs: 0, verifyBytesPerSecond: 0, incarnationDeadMs: 60_000 };
 
-const NO_INCIDENTS = { report() {}, all: async () => [], keep: async () => true, end: async () => undefined };
 const verifierOf = (core: Core) => new Verifier(core, LIMITS, NO_INCIDENTS, { verified() {}, warn: assert.fail });
 const toAppend = (path: string): Intent => ({
   ...toWrite(path, ""),
@@ -78,6 +77,12 @@ const PLACES: Record<string, (core: Core, root: string) => Promise<void>> = {
     await core.changeAll([toAppend(A)]);
     await core.history.compact();
     damage(root, "history/packs/*", bytes);
+  },
+  "a record of the open segment": async (core, root) => damage(root, "journal/*/*", await written(core, 1_000)),
+  async "a record of the open segment in a chain of deltas"(core, root) {
+    await written(core, 5_000);
+    await core.changeAll([toAppend(A)]);
+    damage(root, "journal/*/*", LINE);
   },
   async "a cached record of a closed segment"(core, root) {
     const bytes = await written(core, 1_000);

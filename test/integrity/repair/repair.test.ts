@@ -22,6 +22,13 @@ test("I21: a pack that has lost its end is listed again, although the manifest i
   await assertWhole(site);
 });
 
+test("I21: an empty pack, as a kill leaves it, does not stop a repair", async (t) => {
+  const { root, site } = await start(t);
+  await fill(site);
+  writeFileSync(`${stored(root, "history/packs/*[0-9]")[0]}999`, "");
+  assert.deepEqual((await site.repair()).losses, []);
+});
+
 test("the incident of the new index after a repair does not blame Redis", async (t) => {
   const { root, site } = await start(t);
   await fill(site);

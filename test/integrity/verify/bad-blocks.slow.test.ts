@@ -2,14 +2,15 @@ import assert from "node:assert/strict";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { after, afterEach, type TestContext, test } from "node:test";
 import { Verification } from "../../../services/integrity/verify/verification.js";
+import { Verifier } from "../../../services/integrity/verify/verifier.js";
 import { prune } from "../../history/kept.js";
 import { listOf, noise } from "../../history/packs/fixture.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type Core, ioError, type Tamper, World } from "../../support/core.js";
 import { startRedis } from "../../support/redis.js";
 import { tempVolume } from "../../support/volume.js";
-import { failReads, forgetBadSectors, makeUnreadable, unreadableIn } from "../bad-sectors.js";
-import { findingsOf, flip, revisionOf, SMALL, stored } from "./store.js";
+import { failReads, failReadsWhere, forgetBadSectors, makeUnreadable, unreadableIn } from "../bad-sectors.js";
+import { findingsOf, flip, NO_INCIDENTS, revisionOf, SMALL, stored } from "./store.js";
 
 const shared = new Cleanup();
 const redis = await startRedis({ cleanup: shared });
@@ -87,6 +88,46 @@ test("I19: neither a passing error nor an outage turns into zeros", async (t) =>
   await assert.rejects(findingsOf(core), /the disk or the mount is failing/);
   forgetBadSectors();
   assert.deepEqual([await findingsOf(core), all("found/*")], [[], []]);
+});
+
+test("I19: failures that come and go are an outage, even beside a block that always fails", async (t) => {
+  const { core, all } = await start(t);
+  await core.history.compact();
+  const pack = all("history/packs/*[0-9]")[0]!;
+  failReads(pack, { from: 8192, to: 12_288 });
+  let reads = 0;
+  failReadsWhere((file) => file === pack && ++reads % 7 === 0);
+  await assert.rejects(findingsOf(core), /fail at some times and succeed at others/);
+  assert.deepEqual(all("found/*"), []);
+});
+
+test("I19: a pack of which no part reads stays as it is", async (t) => {
+  const { core, all } = await start(t);
+  await core.history.compact();
+  failReads(all("history/packs/*[0-9]")[0]!);
+  assert.match(await leftBy(core), /No part of .* can be read/);
+  assert.deepEqual(all("found/*"), []);
+});
+
+test("I19: a verification that begins by itself only reports a bad block", async (t) => {
+  const { core, all } = await start(t);
+  await core.history.compact();
+  destroy(all("history/packs/*[0-9]")[0]!, "b");
+  const limits = { ...SMALL, verifyMs: 0, verifyBytesPerSecond: 0, incarnationDeadMs: 60_000 };
+  const verifier = new Verifier(core, limits, NO_INCIDENTS, { verified() {}, warn: assert.fail });
+  const request = { tree: "", dryRun: false, resume: false, bytesPerSecond: 0, signal: t.signal } as const;
+  const before = all("history/packs/*");
+  assert.match(JSON.stringify(await listOf(verifier.verify(request, true))), /left as it is.*run `safefile verify`/);
+  assert.deepEqual([all("found/*"), all("history/packs/*")], [[], before]);
+});
+
+test("I18: ENODATA and EILSEQ from a read are bad blocks", async (t) => {
+  const { core, all, badDirectories } = await start(t);
+  await core.history.compact();
+  failReads(all("history/packs/*[0-9]")[0]!, { from: 8192, to: 12_288, code: "ENODATA" });
+  failReads(all("history/manifests/*[0-9]").at(-1)!, { code: "EILSEQ" });
+  assert.equal(await leftBy(core), "");
+  assert.deepEqual(badDirectories(), ["found", "found"]);
 });
 
 test("I19: a block that reads again once the copy is written keeps its bytes", async (t) => {

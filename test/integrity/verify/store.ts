@@ -9,6 +9,14 @@ import type { Core } from "../../support/core.js";
 /** Settings with which a few kilobytes make objects, and journals are short. */
 export const SMALL = { inlineBytesMax: 1024, journalGrowBytes: 4096, journalReserveBytes: 512, recordBytesMax: 65_536 };
 
+export const NO_INCIDENTS = {
+  report() {},
+  all: async () => [],
+  keep: async () => true,
+  end: async () => true,
+  remove: async () => undefined,
+};
+
 export function findingsOf(parts: VerifyDependencies, wanted: Partial<VerificationOptions> = {}): Promise<Finding[]> {
   const { signal } = new AbortController();
   return listOf(

@@ -20,6 +20,11 @@ export async function closeIncident(
   const closed = incident!;
   if (closed.kind === IncidentKind.REPLICA_DEAD)
     return await output.result(incidentDocument(closed), "the dead replica no longer counts as an outage");
+  if (closed.kind === IncidentKind.CORRUPTION)
+    return await output.result(
+      incidentDocument(closed),
+      "the damage no longer counts as a problem; a lost file that is put back is still used",
+    );
   const line = `closed the alarm of ${shownName(closed.path || ".")}; its snapshot ${closed.alarm?.snapshot} is deleted`;
   if (!suspects) {
     await output.result(incidentDocument(closed), line);

@@ -87,7 +87,7 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
     report: "show the state of the cluster",
     health: "ask whether a replica serves",
     top: "show live what the replicas do",
-    "close-incident": "close an alarm",
+    "close-incident": "close an alarm, or accept a loss",
     events: "show events as they happen",
     audit: "list, follow or verify what callers did",
     token: "create, list or revoke tokens",

@@ -389,7 +389,9 @@ class RecoveryServiceServicer:
 
     def CloseIncident(self, request, context):
         """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-        `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
+        `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+        incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
+        still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

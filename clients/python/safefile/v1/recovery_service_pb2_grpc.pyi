@@ -141,7 +141,9 @@ class RecoveryServiceStub:
     """
     CloseIncident: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]
     """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-    `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
+    `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+    incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
+    still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
     """
 
 @_typing.type_check_only
@@ -257,7 +259,9 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     """
     CloseIncident: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]  # type: ignore[assignment]
     """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-    `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
+    `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+    incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
+    still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
     """
 
 class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -526,7 +530,9 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.CloseIncidentResponse, _abc.Awaitable[_recovery_service_pb2.CloseIncidentResponse]]:
         """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-        `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
+        `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+        incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
+        still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
         """
 
 def add_RecoveryServiceServicer_to_server(servicer: RecoveryServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

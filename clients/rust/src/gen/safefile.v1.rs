@@ -5207,7 +5207,7 @@ pub struct VerifySummary {
     /// How many findings were repaired.
     #[prost(int64, tag="5")]
     pub repaired: i64,
-    /// How many CORRUPT and MISSING findings were not repaired.
+    /// How many CORRUPT and MISSING findings were not repaired, apart from losses that CloseIncident has accepted.
     #[prost(int64, tag="6")]
     pub damaged: i64,
     /// True when this continued an earlier verification. The counts then include that one.

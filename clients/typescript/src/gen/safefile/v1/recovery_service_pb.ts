@@ -1886,7 +1886,7 @@ export type VerifySummary = Message<"safefile.v1.VerifySummary"> & {
   repaired: bigint;
 
   /**
-   * How many CORRUPT and MISSING findings were not repaired.
+   * How many CORRUPT and MISSING findings were not repaired, apart from losses that CloseIncident has accepted.
    *
    * @generated from field: int64 damaged = 6;
    */
@@ -4078,7 +4078,9 @@ export const RecoveryService: GenService<{
   },
   /**
    * Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-   * `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
+   * `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+   * incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
+   * still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
    *
    * @generated from rpc safefile.v1.RecoveryService.CloseIncident
    */

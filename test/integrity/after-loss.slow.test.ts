@@ -1,0 +1,80 @@
+/** Protection goes on after a loss: captures store sound files again, and a person can accept what is gone (I18). */
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { listOf, noise } from "../history/packs/fixture.js";
+import { safefile } from "../support/cli.js";
+import { start } from "./repair/repairs.js";
+import type { Served } from "./repair/site.js";
+import { flip, stored } from "./verify/store.js";
+
+const NAMES = Array.from({ length: 30 }, (_, at) => `share/${at}`);
+const bytesOf = (name: string): Buffer => noise(name, 3_000);
+
+async function captured(t: TestContext) {
+  const { root, site } = await start(t, { leaseMs: 5_000 });
+  mkdirSync(`${root}/share`);
+  for (const name of NAMES) writeFileSync(`${root}/${name}`, bytesOf(name));
+  await using served = await site.serve();
+  await capture(served);
+  await served.client.applyRetention();
+  return { root, site, pack: stored(root, "history/packs/*[0-9]")[0]! };
+}
+
+async function capture({ address }: Served): Promise<string> {
+  const { code, stdout, stderr } = await safefile(["capture", "share"], { address });
+  assert.equal(code, 0, stdout + stderr);
+  return stdout;
+}
+
+async function isSafe({ client }: Served): Promise<boolean> {
+  const { event } = (await listOf(client.captures.status("share"))).at(-1)!;
+  return event.case === "summary" && event.value.safe;
+}
+
+async function damagedOf({ client }: Served): Promise<number> {
+  const { event } = (await listOf(client.verifyStore())).at(-1)!;
+  return event.case === "summary" ? Number(event.value.damaged) : assert.fail("no summary");
+}
+
+async function acceptAll({ client }: Served): Promise<void> {
+  for (const { incidentId } of await listOf(client.incidents({ unresolvedOnly: true })))
+    await client.closeIncident(incidentId);
+}
+
+test("after a pack is lost, a capture stores its files again, the loss is accepted, and the pack may return", async (t) => {
+  const { site, pack } = await captured(t);
+  const sound = readFileSync(pack);
+  rmSync(pack);
+  await using served = await site.serve();
+  const { client } = served;
+  assert((await damagedOf(served)) > 0);
+  await acceptAll(served);
+  assert.equal(await isSafe(served), false, "the files have no stored copy");
+  assert.match(await capture(served), /31 changed/);
+  assert.match(await capture(served), /0 changed|nothing/);
+  for (const name of NAMES) assert(bytesOf(name).equals((await client.readRevision(name, 2)).bytes));
+  assert.deepEqual([await damagedOf(served), await isSafe(served)], [0, true]);
+
+  writeFileSync(pack, sound);
+  assert.equal(await damagedOf(served), 0);
+  assert(bytesOf(NAMES[0]!).equals((await client.readRevision(NAMES[0]!, 1)).bytes));
+  rmSync(pack);
+  assert.deepEqual([(await damagedOf(served)) > 0, await isSafe(served)], [true, false], "that is a new loss");
+});
+
+test("an accepted loss covers the contents that the rewritten pack lacks, but no later damage", async (t) => {
+  const { root, site, pack } = await captured(t);
+  await using served = await site.serve();
+  const { client } = served;
+  for (const name of NAMES) await client.write(name, bytesOf(`second ${name}`));
+  flip(pack, 1_000);
+  assert((await damagedOf(served)) > NAMES.length);
+  assert.equal(await isSafe(served), false);
+  await acceptAll(served);
+  assert.deepEqual([await damagedOf(served), await isSafe(served)], [0, true]);
+
+  await client.write(NAMES[0]!, bytesOf("third"));
+  flip(stored(root, "objects/*/*").find((each) => readFileSync(each).equals(bytesOf(`second ${NAMES[0]}`)))!, 0);
+  assert.deepEqual([await damagedOf(served), await isSafe(served)], [1, false]);
+});
