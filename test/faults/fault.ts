@@ -12,6 +12,8 @@ export const REDIS = "redis";
 /** What happens at the n-th file-system call of an operation. */
 export type Fault = { readonly at: number } & (
   | { readonly do: "count" }
+  /** The process stops itself with SIGSTOP after each call that changes the volume. */
+  | { readonly do: "stop" }
   | {
       readonly do: "kill";
       readonly when: "before" | "after";
@@ -76,7 +78,7 @@ const REPEATED: Readonly<Record<string, Code>> = {
 
 /** Whether a real file system could cause `fault` at `call`. */
 export function suits(fault: Fault, call: Call): boolean {
-  if (fault.do === "count") return false;
+  if (fault.do === "count" || fault.do === "stop") return false;
   if (fault.do === "kill") {
     const { like = call, when } = fault;
     return like.name === call.name && call.at.startsWith(like.at) && (when === "before" || call.changes);
@@ -176,6 +178,7 @@ export function describe(fault: Fault, calls: readonly Call[]): string {
   const about = `call ${fault.at} (${call?.name} ${call?.at.replaceAll(/[0-9A-HJKMNP-TV-Z]{26}/g, "#")})`;
   if (fault.do === "kill") return `killed ${fault.when} ${about}`;
   if (fault.do === "count") return "undisturbed";
+  if (fault.do === "stop") return "stopped after each change";
   return `${fault.code}${fault.lasting ? " from" : " at"} ${about}${fault.carriedOut ? ", carried out" : ""}`;
 }
 

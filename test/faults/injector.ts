@@ -1,7 +1,7 @@
 /**
  * Loaded into every thread of a replica before its own code (`node --import`). Counts the file-system calls on the
  * volume, and kills the process at the n-th one or lets the call fail. The test arms it through a socket outside of the
- * volume; the threads learn of the fault through shared memory.
+ * volume, or from its start by SAFEFILE_TEST_FAULT; the threads learn of the fault through shared memory.
  *
  * `Reach` in fault.ts says which calls count.
  */
@@ -143,6 +143,7 @@ function interfere(fault: Fault, name: string, at: string, given: readonly unkno
     },
     after(answer) {
       if (isDue && fault.do === "kill") die();
+      if (fault.do === "stop" && call.changes) process.kill(process.pid, "SIGSTOP");
       if ("error" in answer) throw answer.error;
       if (!isDue || fault.do !== "fail") return answer.value;
       if (name === "open") fs.closeSync(answer.value as number);
@@ -215,4 +216,5 @@ const server = createServer((connection) => {
   connection.on("error", () => undefined);
   connection.unref();
 });
-if (isMainThread) server.listen(socket).unref();
+if (isMainThread && socket) server.listen(socket).unref();
+if (isMainThread && process.env.SAFEFILE_TEST_FAULT) shared.arm(JSON.parse(process.env.SAFEFILE_TEST_FAULT) as Fault);

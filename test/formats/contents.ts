@@ -5,7 +5,7 @@ export const CONTENTS: Readonly<Record<string, readonly (string | undefined)[]>>
   "team/notes.txt": ["first\n", "second\n", "third\n"],
 };
 
-/** Only in the volume of format 3: a large file and what was appended to it, whose revisions are stored as deltas. */
+/** Only in the volumes `3` and `3-FEATURE`: a large file and what was appended to it, whose revisions are stored as deltas. */
 export const LOG = { path: "team/events.log", parts: ["an event\n".repeat(20_000), "packed\n", "journaled\n"] };
 
 /**

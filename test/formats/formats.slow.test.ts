@@ -1,17 +1,36 @@
 import assert from "node:assert/strict";
-import { globSync, readFileSync } from "node:fs";
-import { readFile } from "node:fs/promises";
-import path from "node:path";
-import { test } from "node:test";
-import { upTo } from "../history/kept.js";
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import type { Config } from "../../services/config/config.js";
+import { server } from "../history/root/site.js";
+import { Site, storeOf } from "../integrity/repair/site.js";
+import { mirrored } from "../mirror/rebuild/origin.js";
 import { Cleanup } from "../support/cleanup.js";
-import { startReplica } from "../support/replica.js";
-import { connect } from "../support/world.js";
-import { CONTENTS, LOG, SHARED_LOG } from "./contents.js";
+import { safefile } from "../support/cli.js";
+import { startRedis } from "../support/redis.js";
+import { tempVolume } from "../support/volume.js";
+import { SHARED_LOG } from "./contents.js";
 import { assertExactTrees } from "./exact-trees.js";
-import { unpacked } from "./unpacked.js";
+import { answersOf } from "./records.js";
+import { answersIn, assertMigrated, assertWhole, STORED, type Stored, storedAs, unpack } from "./stored.js";
 
-const WITH_FEATURES = ["3-exact-trees", "3-path-order", "3-history-root", "3-lean-commits", "3-external-deltas"];
+async function open(t: TestContext, stored: Stored) {
+  const cleanup = Cleanup.of(t);
+  const top = await tempVolume(cleanup);
+  const volume = unpack(stored, top);
+  const { url } = await startRedis({ cleanup });
+  const historyRoot = stored.beside === "history" ? `${top}/history` : undefined;
+  const serve = (settings: Partial<Config> = {}, root = volume) =>
+    new Site(root, url, { historyRoot, leaseMs: 1_000, ...settings }).serve();
+  return { top, volume, serve };
+}
+
+async function rebuild(...words: string[]): Promise<void> {
+  const { code, said } = await server("rebuild", ...words);
+  assert.equal(code, 0, said);
+}
+
+const packsOf = (volume: string) => [...storeOf(volume)].filter(([name]) => /^history\/packs\/\d+\.\w+\.\d+$/.test(name));
 
 /** A journal has the other program's last line, and neither it nor an object has the older lines. So it is a delta. */
 function assertExternalDelta(volume: string): void {
@@ -20,31 +39,76 @@ function assertExternalDelta(volume: string): void {
   assert.deepEqual(globSync(`${volume}/.safefile/objects/*/*`), []);
 }
 
-for (const name of ["1", "1-spread-staging", "2", "3", ...WITH_FEATURES])
-  for (const volumeKind of ["local", "network"])
-    test(`a volume of format ${name} opens whole as a ${volumeKind} volume, and keeps its format`, async (t) => {
-      const site = await unpacked(Cleanup.of(t), name);
-      const historyRoot = name === "3-history-root" ? `${site.volume}/history` : undefined;
-      if (historyRoot) site.volume += "/tree";
-      const format = () => readFile(path.join(site.volume, ".safefile/format"), "utf8");
-      const before = await format();
-      const hasSharedLog = name === "3-external-deltas";
-      if (hasSharedLog) assertExternalDelta(site.volume);
-      const { client } = connect(
-        site.cleanup,
-        await startReplica({ ...site, config: { volumeKind, historyRoot, leaseMs: 1_000 } }),
-      );
-      for (const [file, texts] of Object.entries(CONTENTS)) {
-        await client.append(file, Buffer.from("more\n"));
-        assert.equal(await readFile(path.join(site.volume, file), "utf8"), `${texts.at(-1) ?? ""}more\n`);
-        for (const [at, text] of texts.entries())
-          if (text) assert.equal(Buffer.from((await client.readRevision(file, at + 1)).bytes).toString(), text);
-      }
-      for (const log of name.startsWith("3") ? [LOG, ...(hasSharedLog ? [SHARED_LOG] : [])] : [])
-        for (const revision of upTo(log.parts.length)) {
-          const { bytes } = await client.readRevision(log.path, revision);
-          assert.equal(Buffer.from(bytes).toString(), log.parts.slice(0, revision).join(""));
-        }
-      if (name.startsWith("3-")) await assertExactTrees(client, site.volume, "restored");
-      assert.equal(await format(), before);
+for (const stored of STORED)
+  for (const volumeKind of ["local", "network"] as const)
+    test(`the stored volume ${stored.name} opens whole as a ${volumeKind} volume, and keeps its packs`, async (t) => {
+      const { top, volume, serve } = await open(t, stored);
+      if (stored.name === "3-external-deltas") assertExternalDelta(volume);
+      const packs = packsOf(volume);
+      await using served = await serve({ volumeKind });
+      const kept = new Map(packsOf(volume));
+      for (const [name, digest] of packs) assert.equal(kept.get(name), digest, name);
+      await assertWhole(served.client, volume, stored, answersIn(top));
+      if (stored.hasExactTrees) await assertExactTrees(served.client, volume, "restored");
+      const { code, stdout, stderr } = await safefile(["audit", "verify"], served);
+      assert.equal(code, 0, stdout + stderr);
     });
+
+for (const stored of STORED.filter(({ beside }) => beside === "mirror")) {
+  test(`the stored mirror ${stored.name} rebuilds a whole volume`, async (t) => {
+    const { top, serve } = await open(t, stored);
+    const rebuilt = `${top}/rebuilt`;
+    await rebuild(rebuilt, "--from", `file://${top}/mirror`);
+    assertMigrated(rebuilt);
+    await using served = await serve({}, rebuilt);
+    await assertWhole(served.client, rebuilt, stored, { mirrored: answersIn(top).mirrored! });
+    if (stored.hasExactTrees) await assertExactTrees(served.client, rebuilt, "restored");
+  });
+
+  if (["release-0.3.0", "release-0.7.0"].includes(stored.name))
+    test(`the stored volume ${stored.name} goes on with its mirror`, async (t) => {
+      const { top, serve } = await open(t, stored);
+      const mirrorUrl = `file://${top}/mirror`;
+      {
+        await using served = await serve({ mirrorUrl });
+        await served.client.write("new", "after the migration");
+        await mirrored(served.client);
+      }
+      await rebuild(`${top}/rebuilt`, "--from", mirrorUrl);
+      assert.equal(readFileSync(`${top}/rebuilt/new`, "utf8"), "after the migration");
+      await using served = await serve({}, `${top}/rebuilt`);
+      assert.deepEqual(await answersOf(served.client, "later"), answersIn(top).later);
+    });
+}
+
+test("the stored history root rebuilds a whole volume", async (t) => {
+  const stored = storedAs("3-history-root");
+  const { top, volume, serve } = await open(t, stored);
+  rmSync(volume, { recursive: true });
+  mkdirSync(volume);
+  await rebuild(volume, "--history", `${top}/history`, "--in-place");
+  assertMigrated(volume);
+  await using served = await serve();
+  await assertWhole(served.client, volume, stored);
+  await assertExactTrees(served.client, volume, "restored");
+});
+
+for (const name of ["1", "1-half-upgraded", "1-upgraded"])
+  test(`the stored volume ${name} had no policy, so it keeps every revision`, async (t) => {
+    const { volume, serve } = await open(t, storedAs(name));
+    await using served = await serve();
+    assert.deepEqual(await served.client.getRetention(), []);
+    await served.client.applyRetention();
+    await assertWhole(served.client, volume, storedAs(name));
+  });
+
+for (const name of ["1", "2"])
+  test(`the migration packs the stored volume ${name} with the replica's key`, async (t) => {
+    const { volume, serve } = await open(t, storedAs(name));
+    const packKeyFile = `${await tempVolume(Cleanup.of(t))}/key`;
+    writeFileSync(packKeyFile, `${"5a".repeat(32)}\n`, { mode: 0o600 });
+    await (await serve({ packKeyFile }))[Symbol.asyncDispose]();
+    await assert.rejects(serve(), /packKeyFile|key/);
+    await using served = await serve({ packKeyFile });
+    await assertWhole(served.client, volume, storedAs(name));
+  });

@@ -1,9 +1,10 @@
 import { execFile } from "node:child_process";
-import { chmod, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { chmod, mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
+import type { SafefileClient } from "@safefile/client";
 import type { Cleanup } from "../support/cleanup.js";
 
 /** The commits of the released versions. */
@@ -14,6 +15,7 @@ export const COMMITS = {
   "0.4.0": "8d89ae2c0ec07538711ceb778103a5b707cc9e4f",
   "0.5.0": "36f0379ced7f8e43728930bf78301ab92328d561",
   "0.6.0": "b0c686b4f1057951d874dfc11f8258e6e2f6e3ce",
+  "0.7.0": "4685bf0a560f4e785c21c99c3b30138f7d3c2256",
 };
 
 const dist = fileURLToPath(new URL("../../", import.meta.url));
@@ -21,30 +23,42 @@ const root = path.dirname(path.resolve(dist));
 const run = promisify(execFile);
 
 /**
- * Compiles the server of a version. Returns its main module, relative to dist/, or undefined without the git history.
+ * Compiles the server of a version, and its TypeScript library. Returns the server's main module, relative to dist/, or
+ * undefined without the git history.
  */
 export async function releasedVersion(cleanup: Cleanup, version: keyof typeof COMMITS): Promise<string | undefined> {
-  const dir = await mkdtemp(path.join(tmpdir(), "safefile-first-version-"));
-  cleanup.defer(() => rm(dir, { recursive: true, force: true }));
+  const top = await mkdtemp(path.join(tmpdir(), "safefile-first-version-"));
+  cleanup.defer(() => rm(top, { recursive: true, force: true }));
   // Its replicas may run as another user.
-  await chmod(dir, 0o755);
-  const archive = path.join(dir, "sources.tar");
-  const files = ["services", "package.json", "tsconfig.base.json"];
+  await chmod(top, 0o755);
+  const archive = path.join(top, "sources.tar");
+  const files = ["services", "clients/typescript", "proto", "package.json", "tsconfig.base.json"];
   try {
-    await run("git", ["-C", root, "archive", "--output", archive, COMMITS[version], ...files]);
+    await run("git", ["-C", root, "archive", "--prefix=release/", "--output", archive, COMMITS[version], ...files]);
   } catch {
     return undefined;
   }
-  await run("tar", ["-xf", archive, "-C", dir]);
-  // From 0.3.0 on, the messages of the API are those of the client, to which later versions only add.
-  for (const name of ["node_modules", "clients", "proto"]) await symlink(path.join(root, name), path.join(dir, name));
-  const compilerOptions = { rootDir: ".", outDir: "dist", composite: false, incremental: false, declaration: false };
-  const include = ["services/**/*.ts"];
-  const exclude = ["**/*.test.ts"];
-  const config = { extends: "./tsconfig.base.json", compilerOptions, include, exclude };
-  await writeFile(path.join(dir, "tsconfig.json"), JSON.stringify(config));
-  await run(path.join(root, "node_modules/.bin/tsc"), ["-p", dir, "--noCheck"]);
+  await run("tar", ["-xf", archive, "-C", top]);
+  const dir = path.join(top, "release");
+  // Node looks in the inner directory first, so the server gets its own library, and all other packages from here.
+  await symlink(path.join(root, "node_modules"), path.join(top, "node_modules"));
+  await mkdir(path.join(dir, "node_modules/@safefile"), { recursive: true });
+  await symlink("../../clients/typescript", path.join(dir, "node_modules/@safefile/client"));
+  await compile(dir, "clients/typescript/src", "clients/typescript/src", "clients/typescript/dist");
+  await compile(dir, "services", ".", "dist");
   return path.relative(dist, path.join(dir, "dist/services/main.js"));
 }
 
-export const firstVersion = (cleanup: Cleanup): Promise<string | undefined> => releasedVersion(cleanup, "0.1.0");
+async function compile(dir: string, sources: string, rootDir: string, outDir: string): Promise<void> {
+  const compilerOptions = { rootDir, outDir, composite: false, incremental: false, declaration: false };
+  const include = [`${sources}/**/*.ts`];
+  const config = { extends: "./tsconfig.base.json", compilerOptions, include, exclude: ["**/*.test.ts"] };
+  await writeFile(path.join(dir, "tsconfig.json"), JSON.stringify(config));
+  await run(path.join(root, "node_modules/.bin/tsc"), ["-p", dir, "--noCheck"]);
+}
+
+/** The client class of the version whose server is `main`. It has today's type, but may lack today's functions. */
+export async function releasedClient(main: string): Promise<typeof SafefileClient> {
+  const index = path.join(dist, main, "../../../clients/typescript/dist/index.js");
+  return (await import(pathToFileURL(index).href)).SafefileClient;
+}

@@ -40,6 +40,8 @@ export interface ReplicaOptions {
   readonly uid?: number;
   /** The beginning of a command that runs the replica, such as `unshare` with its options. */
   readonly under?: readonly string[];
+  /** Is given the process at once, for a test about the time before it is ready. */
+  readonly onSpawn?: (starting: Pick<Replica, "pid" | "logs">) => void;
 }
 
 export interface Exit {
@@ -117,6 +119,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   };
   options.cleanup.defer(kill);
   options.kill?.addEventListener("abort", kill, { once: true });
+  options.onSpawn?.({ pid: child.pid!, logs: () => logs });
 
   const ready = new Promise<Ready>((resolve) => {
     createInterface({ input: child.stdout }).on("line", (line) => {
