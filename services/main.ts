@@ -91,8 +91,7 @@ async function serve(config: Config): Promise<void> {
     return exit(code);
   };
 
-  const onRefused = (error: Error): void => void refuse(error, replica);
-  const replica: Replica = await Replica.start(config, log, leave, () => end("DrainReplica"), onRefused).catch(
+  const replica: Replica = await Replica.start(config, log, leave, () => end("DrainReplica")).catch(
     (error) => refuse(error),
   );
   const addresses = await replica.serve().catch((error) => refuse(error, replica));

@@ -5,7 +5,7 @@
 export const LAYERS: readonly (readonly string[])[] = [
   ["main.ts", "run.ts"],
   ["replica", "server"],
-  ["api", "node-arguments.ts"],
+  ["api", "migration", "node-arguments.ts"],
   ["capture", "trees/jobs", "mirror/rebuild", "restore/tar"],
   ["mirror", "restore", "integrity/repair"],
   ["past", "integrity/verify", "capture/engine", "trees"],
@@ -14,12 +14,11 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["capture/engine/difference.ts"],
   // The history knows none of its users. Its top starts the work of the folders below it.
   ["history"],
-  // The upgrades. The files of this folder that serve an old volume lie further down, each just below its users.
-  ["history/purge", "old-formats"],
+  ["history/purge"],
   ["history/compaction"],
   ["history/deltas", "history/snapshots"],
   ["history/retention", "history/coordination"],
-  ["history/writers", "history/claims", "old-formats/old-batons.ts"],
+  ["history/writers", "history/claims"],
   ["history/dependencies.ts"],
   // From here down the history is only read, apart from single files and the swap of the manifest.
   ["history/store", "history/time"],
@@ -37,13 +36,12 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["storage/recovery", "redis"],
   ["storage/checkpoint", "scheduler"],
   ["storage/protocol"],
-  ["old-formats/format-2-batons.ts"],
   ["storage/protocol/baton-files.ts"],
   ["storage/protocol/birth.ts"],
   ["storage/protocol/baton.ts"],
   ["storage/journal", "storage/objects"],
   ["volume", "access"],
-  ["config", "old-formats/capabilities.ts"],
+  ["config"],
   ["memory"],
   ["model", "errors", "gen"],
 ];

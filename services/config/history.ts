@@ -17,12 +17,6 @@ export const historySettings = {
     16 * 1024 * MiB,
     "How fast compaction reads. Keep it well above the rate at which contents are written. 0 means no limit.",
   ),
-  upgradeAfterMs: number(
-    24 * HOUR_MS,
-    0,
-    3650 * 24 * HOUR_MS,
-    "How long a replica runs before it [upgrades a volume to the newest format](old-versions.md#from-020). The time counts once no older version runs. Until then you can go back.",
-  ),
   packKeyFile: file(
     "A file of keys that [encrypt packs](history.md#encrypt-the-history): 64 hex digits on each line. The first key encrypts, and all decrypt. It is read at the start.",
   ),

@@ -18,13 +18,6 @@ export class VolumeUnavailableError extends RecoveryError {
   }
 }
 
-/** A running replica of an older version blocks the format upgrade that a call needs, until an operator acts. */
-export class OlderReplicaError extends VolumeUnavailableError {
-  constructor(what: string) {
-    super(undefined, what, {}, "upgrade or stop that replica, then try again");
-  }
-}
-
 export class VolumeFullError extends RecoveryError {
   constructor(
     cause: unknown,

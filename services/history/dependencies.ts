@@ -17,7 +17,6 @@ import type { TrustedTime } from "./time/trusted-time.js";
 export interface HistoryLimits {
   readonly compactMs: number;
   readonly compactBytesPerSecond: number;
-  readonly upgradeAfterMs: number;
   readonly requestIdKeepMs: number;
   readonly incarnationDeadMs: number;
   readonly heartbeatMs: number;
@@ -58,10 +57,6 @@ export interface HistoryDependencies {
   barrierHeld(error: Error | undefined): void;
   /** Asks the other replicas to check for a barrier now instead of at their next heartbeat. Delivery is best effort. */
   wake?(): void;
-  /** Called when this replica has completed the upgrade to format 3. */
-  upgraded(): void;
-  /** Called when this replica has enabled a feature of the format. */
-  featureBegun?(name: string): void;
   /** Removes revisions from the Redis index. */
   forget(path: FilePath, revisions: readonly number[]): Promise<void>;
   /** Removes paths from the Redis index, each with all its revisions up to `revision`. */

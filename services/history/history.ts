@@ -1,14 +1,10 @@
 import { OWN_WORK, Shares } from "../access/shares.js";
-import { BackupVersionError, LimitExceededError, OlderReplicaError, SnapshotNotFoundError } from "../errors/index.js";
+import { BackupVersionError, LimitExceededError, SnapshotNotFoundError } from "../errors/index.js";
 import { Emitter } from "../model/async/emitter.js";
 import { mapInSlices } from "../model/async/event-loop.js";
 import type { CapturedTree } from "../model/captured-state.js";
 import type { FilePath, PathHash } from "../model/paths/path.js";
 import type { Snapshot } from "../model/snapshot.js";
-import { beginFeature, beginPathOrderIfDue, tryFeature } from "../old-formats/features.js";
-import { firstPolicies, upgradeTo2 } from "../old-formats/upgrade-to-2.js";
-import { upgradeTo3 } from "../old-formats/upgrade-to-3.js";
-import { Upgrades } from "../old-formats/upgrades.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import { isOnDuty } from "../scheduler/duty.js";
 import type { HistoryTaskName } from "../scheduler/table.js";
@@ -24,19 +20,18 @@ import type { CopyOf } from "./compaction/rewrite.js";
 import { Barrier, BarrierHeldError } from "./coordination/barrier.js";
 import { Retirement } from "./coordination/retirement.js";
 import type { HistoryDependencies, PackWanted } from "./dependencies.js";
-import { forgetsAny } from "./manifest/deleted.js";
+import { beginHistory } from "./manifest/first-manifest.js";
 import { withDue } from "./manifest/due.js";
 import type { PackCounts } from "./manifest/manifest.js";
 import type { Manifests } from "./manifest/manifests.js";
-import type { Policy } from "./manifest/policy.js";
+import { DEFAULT_POLICY, type Policy } from "./manifest/policy.js";
 import type { PackedChange } from "./packs/pack.js";
 import type { Packs } from "./packs/packs.js";
-import { mayHaveExpired, prune, type Retained, type RetentionRequest, retained } from "./prune.js";
+import { mayHaveExpired, prune, type Retained, type RetentionRequest } from "./prune.js";
 import { Purge, type Purged } from "./purge/purge.js";
 import type { PurgeTarget } from "./purge/selection.js";
 import { StoredDrops } from "./purge/stored-drops.js";
 import { isCarried } from "./retention/carried-policies.js";
-import { Removals } from "./retention/removals.js";
 import { Snapshots } from "./snapshots/snapshots.js";
 import { type Usage, usageOf } from "./usage.js";
 
@@ -61,7 +56,6 @@ export class History {
   readonly snapshotting: Snapshots;
   /** Asks the mirror for a pack. Without a mirror there is no answer. */
   readonly packWanted: PackWanted = new Emitter();
-  private readonly upgrades: Upgrades;
   private readonly damaged = new Set<string>();
   private readonly counted = new Map<string, PackCounts>();
   private readonly retention = new BackgroundRetention();
@@ -70,16 +64,12 @@ export class History {
     ({ manifests: this.manifests, packs: this.packs } = dependencies.archive);
     this.barrier = new Barrier(dependencies);
     this.retirement = new Retirement(dependencies, this.barrier);
-    this.upgrades = new Upgrades(dependencies);
-    this.snapshotting = new Snapshots(dependencies, this.barrier, {
-      upgrade: (signal) => this.upgrade(signal),
-      compact: (signal) => this.pack(signal),
-    });
+    this.snapshotting = new Snapshots(dependencies, this.barrier, (signal) => this.pack(signal));
   }
 
   async policies(): Promise<readonly Policy[]> {
     const { name, manifest } = await this.manifests.current();
-    return name ? manifest.policies : await firstPolicies(this.dependencies.volume);
+    return name ? manifest.policies : [DEFAULT_POLICY];
   }
 
   /** Replaces the policies atomically. `change` may run repeatedly. Retention will recheck the trees in `due`. */
@@ -87,10 +77,7 @@ export class History {
     change: (now: readonly Policy[]) => readonly Policy[],
     due: readonly string[] = [],
   ): Promise<readonly Policy[]> {
-    // A policy that removes the whole history of deleted paths needs format 3. That format shuts out older versions,
-    // which would drop the rule, and could write to a path while its history is being removed.
-    if (forgetsAny(change(await this.policies()))) await this.upgrade();
-    await upgradeTo2(this.dependencies);
+    await this.begin();
     let policies: readonly Policy[] = [];
     await this.manifests.update((manifest) => {
       policies = change(manifest.policies);
@@ -133,7 +120,7 @@ export class History {
     checkLocks?: () => Promise<void>,
   ): Promise<boolean> {
     if (!isPinned && !(await this.manifests.current()).name) return false;
-    await upgradeTo2(this.dependencies);
+    await this.begin();
     return await this.manifests.update(async (manifest) => {
       const others = manifest.pins.filter((pin) => pin.path !== path || pin.revision !== revision);
       if (isPinned === others.length < manifest.pins.length) return undefined;
@@ -157,10 +144,7 @@ export class History {
    * snapshot is gone.
    */
   async hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void> {
-    // Storing a hold would upgrade a volume of format 1, which a restore must not do. Such a volume has no retention,
-    // so it needs no hold.
-    if (await this.upgrades.isUntouched()) return;
-    await upgradeTo2(this.dependencies);
+    await this.begin();
     const kept = typeof since === "number" ? { timeMs: since } : { timeMs: NEVER_MS, generation: since.generation };
     const hold = { id, path, ...kept, incarnation: this.dependencies.incarnation.id, takenMs: Date.now() };
     await this.manifests.update((now) => {
@@ -213,8 +197,8 @@ export class History {
    * throwing: a prune must still work on a full volume, and while a replica hangs.
    */
   private async catchUp(run: Maintenance, signal: AbortSignal | undefined): Promise<string | undefined> {
-    const { volume, batons, warn } = this.dependencies;
-    if (!batons.cold.isOn || (await membersOf(volume)).length < 2) return undefined;
+    const { volume, warn } = this.dependencies;
+    if ((await membersOf(volume)).length < 2) return undefined;
     try {
       // Compact within the prune's own run, which can apply retention to free space on a full volume.
       return void (await this.settle(signal, () => run.compact()));
@@ -231,10 +215,7 @@ export class History {
   /** Packs all resolved records, then removes what the policies do not keep, or only says what that is. */
   async applyRetention(request: RetentionRequest): Promise<Retained> {
     const { dependencies } = this;
-    const { dryRun, policies, trustsClock, signal } = request;
-    const refusal = dryRun && (await this.upgrades.refusalOfDryRun("policies"));
-    if (refusal && policies) throw refusal;
-    if (refusal) return retained(0, new Removals(), 0);
+    const { dryRun, trustsClock, signal } = request;
     if (trustsClock && !dryRun) await dependencies.time.check(true);
     let incomplete: string | undefined;
     const done = await this.maintain("prune", signal, (run) =>
@@ -249,8 +230,6 @@ export class History {
 
   /** Prunes the whole volume for a write that lacks space. Returns whether any revision was removed. */
   async removeExpired(): Promise<boolean> {
-    // Without a manifest the volume has format 1, which has no retention. A write must not upgrade it.
-    if (!this.manifests.known.name) return false;
     return await this.dependencies.scheduler.start("prune or purge", async () => {
       if (!(await this.maintain("prune", undefined, (run) => mayHaveExpired(this.dependencies, run)))) return false;
       return (await this.applyRetention({ path: "", dryRun: false })).revisionsRemoved > 0;
@@ -268,24 +247,15 @@ export class History {
     signal,
     ...target
   }: PurgeTarget & Pick<RetentionRequest, "dryRun" | "signal">): Promise<Purged> {
-    const { batons } = this.dependencies;
-    const refusal = dryRun && (await this.upgrades.refusalOfDryRun("dry_run"));
-    if (refusal) throw refusal;
-    if (!dryRun) await this.upgrade(signal);
     return await this.maintain("purge", signal, async (run) => {
-      const settle = async (): Promise<void> => {
-        if (batons.cold.isOn) return await this.settle(signal);
-        // Before format 3, pack without a barrier: older versions may be running, and refuse a manifest that has one.
-        await this.barrier.seal();
-        await run.compact();
-      };
+      const settle = () => this.settle(signal);
       const retire = (hashes: readonly PathHash[]) => this.retire(hashes, signal);
       await using purge = new Purge(this.dependencies, run, { settle, retire }, target);
       return await (dryRun ? purge.plan() : purge.carryOut());
     });
   }
 
-  /** Lets a `restore --make-room` purge revisions to free space. `id` names that restore's hold. Needs format 3. */
+  /** Lets a `restore --make-room` purge revisions to free space. `id` names that restore's hold. */
   dropping<T>(id: string, signal: AbortSignal, work: (drops: StoredDrops) => Promise<T>): Promise<T> {
     const settle = () => this.settle(signal);
     return this.maintain("purge", signal, (run) => work(new StoredDrops(this.dependencies, run, settle, id)));
@@ -322,8 +292,6 @@ export class History {
    */
   async runPeriodic(signal?: AbortSignal): Promise<boolean> {
     const { dependencies } = this;
-    const due = await this.upgrades.due();
-    if (due === "nothing") return false;
     await this.barrier.seal();
     // A replica that has found a damaged head table must rebuild it even if not elected: no other replica knows.
     const hasMetDamage = dependencies.archive.tables.damageIn(this.manifests.known.manifest).length > 0;
@@ -331,7 +299,7 @@ export class History {
       this.retirement.abandon();
       return false;
     }
-    const isBehind = await this.maintain("packing and retention", signal, async (run) => {
+    return await this.maintain("packing and retention", signal, async (run) => {
       run.mayExpire("", async () => {
         const plan = await run.plan("");
         await run.findExpired(plan);
@@ -344,41 +312,6 @@ export class History {
       if (packed.status === "rejected") throw packed.reason;
       return packed.value;
     });
-    if (due === "upgrade") await this.upgrade(signal);
-    return isBehind;
-  }
-
-  /** Gives the volume the newest format now, unless it has that. Throws while an older version runs. */
-  async upgrade(signal?: AbortSignal): Promise<void> {
-    const { dependencies, barrier } = this;
-    if (dependencies.batons.cold.isOn) return;
-    await this.maintain("upgrade", signal, (run) => upgradeTo3(dependencies, barrier, () => run.compact(), signal));
-  }
-
-  /**
-   * Enables the format feature `path-order`, after which version 0.4.0 refuses the volume. Throws OlderReplicaError.
-   */
-  requirePathOrder(what: string, signal?: AbortSignal): Promise<void> {
-    return beginFeature(this.dependencies, "pathOrder", what, () => this.upgrade(signal));
-  }
-
-  /**
-   * Enables the format feature `exact-trees`. Call this before storing anything that version 0.3.0 would misread or
-   * drop. While such a version runs, it throws OlderReplicaError with the message "<what> needs the feature …".
-   */
-  requireExactTrees(what: string, signal?: AbortSignal): Promise<void> {
-    return beginFeature(this.dependencies, "exactTrees", what, () => this.upgrade(signal));
-  }
-
-  /** The same for work that can do without the feature. False while an older version runs. */
-  async tryExactTrees(signal?: AbortSignal): Promise<boolean> {
-    try {
-      await this.requireExactTrees("This", signal);
-      return true;
-    } catch (error) {
-      if (error instanceof OlderReplicaError) return false;
-      throw error;
-    }
   }
 
   /** Packs all resolved records, for a caller that waits. */
@@ -403,6 +336,11 @@ export class History {
     return this.retirement.around(() => run.compact(), signal);
   }
 
+  /** Creates the first manifest, if a full volume has prevented that at the start. */
+  private begin(): Promise<void> {
+    return beginHistory(this.dependencies.volume, this.manifests);
+  }
+
   /** Runs `work` as a scheduler task that holds this replica's lock on the history. */
   maintain<T>(
     task: HistoryTaskName,
@@ -411,13 +349,7 @@ export class History {
   ): Promise<T> {
     const { dependencies } = this;
     return dependencies.scheduler.run(task, signal, async () => {
-      await upgradeTo2(dependencies);
-      // Only these two tasks may enable `path-order`. The others also run for dry runs and repairs, which must not
-      // change the format.
-      if (task === "batch of a capture" || task === "packing and retention") await beginPathOrderIfDue(dependencies);
-      // A local volume gains no speed from `lean-commits`, so an older one stays open to version 0.5.0.
-      if (task === "packing and retention" && dependencies.volume.kind === "network")
-        await tryFeature(dependencies, "leanCommits");
+      await this.begin();
       await dependencies.time.check();
       return await work(new Maintenance(dependencies, dependencies.time.nowMs, this.damaged, signal, this.packWanted));
     });

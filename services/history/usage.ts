@@ -4,7 +4,7 @@ import type { HistoryDependencies } from "./dependencies.js";
 import type { ListedPack, Manifest, PackCounts } from "./manifest/manifest.js";
 import { HISTORY } from "./manifest/manifests.js";
 import { Throttle } from "./packs/throttle.js";
-import { packedPaths, revisionsIn } from "./retention/retention.js";
+import { pathsOf, revisionsIn } from "./retention/retention.js";
 import { recordSizeOf } from "./writers/new-pack.js";
 
 const STORE = ["journal", "objects", HISTORY];
@@ -103,7 +103,7 @@ async function countsOf(
   if (known) return known;
   const throttle = new Throttle(dependencies.limits.compactBytesPerSecond);
   const counts = { paths: 0, revisions: 0 };
-  for await (const { ranges } of packedPaths(dependencies, { ...manifest, packs: [pack] }, throttle)) {
+  for await (const { ranges } of pathsOf(dependencies, pack, throttle)) {
     if (ranges.some(({ first }) => first === 1)) counts.paths += 1;
     counts.revisions += revisionsIn(ranges.filter((each) => each.pack));
   }

@@ -3,7 +3,6 @@ import {
   BackupStorageError,
   LockEndedError,
   LockSupersededError,
-  OlderReplicaError,
   SafeOperationError,
 } from "../errors/index.js";
 
@@ -12,13 +11,12 @@ export const isLockOver = (error: unknown): boolean =>
   error instanceof LockEndedError || error instanceof LockSupersededError;
 
 /**
- * Returns the delay before a retry, or undefined for a permanent error. Two errors count as permanent although they may
- * have a `retryAfterMs`. `BackupStorageError` usually means that the stored content is gone. `OlderReplicaError` lasts
- * until an operator upgrades an old replica, so retries would only delay the job at each affected path.
+ * Returns the delay before a retry, or undefined for a permanent error. `BackupStorageError` counts as permanent although it may
+ * have a `retryAfterMs`, because it usually means that the stored content is gone.
  */
 export const mayPassAfterMs = (error: unknown): number | undefined =>
   error instanceof SafeOperationError &&
-  !(error instanceof BackupStorageError || error instanceof OlderReplicaError) &&
+  !(error instanceof BackupStorageError) &&
   !isLockOver(error)
     ? error.facts.retryAfterMs
     : undefined;

@@ -98,9 +98,8 @@ export class ScheduleFiles {
   }
 
   /**
-   * Whether a replica of version 0.4.0 or older has run since `sinceMs`. Those versions remove schedules without a
-   * tombstone, so a missing file then proves no loss. They are recognized by the field `followsIndex`, which only newer
-   * versions write when they register.
+   * Whether the volume records a replica that has run since `sinceMs`, and removed schedules without a tombstone. A
+   * missing file then proves no loss. Those are the replicas up to 0.4.0, whose files lack `followsIndex`.
    */
   private async hadOlderReplica(sinceMs: number): Promise<boolean> {
     const { volume } = this;
@@ -109,7 +108,7 @@ export class ScheduleFiles {
       if ((await this.changedMs(closedName(id))) >= sinceMs) since.push(id);
     for (const id of since) {
       const identity = await identityOf(volume, id);
-      if (identity && !identity.followsIndex) return true;
+      if (identity && (identity.format ?? 1) < 4 && !identity.followsIndex) return true;
     }
     return false;
   }

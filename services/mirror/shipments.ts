@@ -5,7 +5,6 @@ import { capturedUntil } from "../model/captured-state.js";
 import { isIncarnationId } from "../model/operation.js";
 import { openAlarmsIn, type Snapshot } from "../model/snapshot.js";
 import { SUSPECTS_NAME } from "../monitoring/incidents/suspects.js";
-import { allows } from "../old-formats/capabilities.js";
 import { beatMs } from "../storage/journal/members.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { readWhole } from "../volume/network/stale-names.js";
@@ -31,7 +30,7 @@ export class Shipments {
     const { volume, archive, journals } = this.parts;
     const timeMs = await this.nowMs();
     const current = await archive.manifests.current();
-    if (!allows(current.manifest, "headTables") || !current.manifest.heads) return undefined;
+    if (!current.manifest.heads) return undefined;
     for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId))
       for await (const _record of journals.scan(incarnation, archive.markOf(incarnation))) return undefined;
     // A compaction during the scan could have made the journals look empty, although `current` lacks their records. So
@@ -43,7 +42,6 @@ export class Shipments {
   /** Marks a consistent cut in the journals of all replicas, as a snapshot does, and compacts up to it. */
   async take(signal: AbortSignal): Promise<Shipment> {
     const { history } = this.parts;
-    await history.upgrade(signal);
     const timeMs = await this.nowMs();
     let taken = history.manifests.known;
     await history.snapshotting.cuts.take({

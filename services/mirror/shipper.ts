@@ -5,7 +5,7 @@ import { PackDamagedError } from "../history/packs/pack.js";
 import { ScheduleFiles } from "../jobs/schedule-files.js";
 import { eachOf } from "../model/async/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
-import { HISTORY_ROOT, openFormat } from "../storage/protocol/format.js";
+import { FORMAT_VERSION, openFormat } from "../storage/protocol/format.js";
 import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import { AuditShipper } from "./audit-shipper.js";
 import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
@@ -241,10 +241,8 @@ export class Shipper {
       this.newest?.name.manifestName === shipment.manifestName ? this.newest.name.timeMs + 1 : 0,
     );
     const name = nameState({ ...shipment, timeMs, isPartial: lost.length > 0 });
-    const format = await openFormat(volume);
-    // Omit HISTORY_ROOT, which says that this volume keeps its history on a second file system. For a rebuilt volume,
-    // the options of the rebuild decide that.
-    format.features = format.features.filter((each) => each !== HISTORY_ROOT);
+    // The flags of the format describe this volume alone. For a rebuilt volume, the options of the rebuild decide them.
+    const format = { volumeId: (await openFormat(volume)).volumeId, version: FORMAT_VERSION, features: [] };
     const state: MirrorState = { ...shipment, ...name, format, objects, lost };
     await this.lineage.recordIntent(name.manifestName);
     if (await this.lineage.isOvertaken(name)) return false;

@@ -27,7 +27,7 @@ type OpenIndex = (volumeId: string, onError: (error: Error) => void) => Index;
 /**
  * Chooses the volume id, which is part of all the volume's keys in Redis. A copy of a volume begins with the id of the
  * original. If it finds the keys in use by the original, it switches to a new id (I19). The new id is written to
- * `.safefile/format`, so that replicas of older versions use it, too.
+ * `.safefile/format`, so that all replicas use it.
  */
 export class KeySpace {
   /** The id that the volume had at the start. */

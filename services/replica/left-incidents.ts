@@ -68,7 +68,7 @@ export class LeftIncidents {
     const { heartbeatMs, reportMs, mirrorMs } = this.config;
     const [topic, name = ""] = condition.split(" ");
     if (UNTIL_CLOSED.includes(condition)) return (this.closedMs.get(condition) ?? 0) > createTimeMs;
-    // Versions up to 0.5.0 open these.
+    // Only incidents that were stored up to 0.5.0 have these topics.
     if (topic === "lock" || topic === "index") return placement.isConnected;
     if (topic === "Redis" && verdicts.urls.some((url) => verdicts.of(url)?.failure?.server === name)) return false;
     if (topic === "capture") return await this.hasCaptured(name, createTimeMs);

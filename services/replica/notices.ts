@@ -88,7 +88,7 @@ export class Notices {
     const { path = "", revision = "0", where = "" } = failure.metadata;
     const volume = VOLUME_REASONS[failure.reason];
     // VOLUME_UNAVAILABLE without a cause is no I/O failure, so it opens no incident. It means that the service is
-    // waiting for another replica, for example before an upgrade.
+    // waiting for another replica, for example at a barrier.
     const isWaiting = failure.reason === "VOLUME_UNAVAILABLE" && failure.cause === undefined;
     if (volume && !isWaiting) {
       const { errno } = failure.metadata;

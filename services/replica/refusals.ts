@@ -8,7 +8,6 @@ import { NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
 import { repairAdvice, unreadableAdvice } from "../model/repair-advice.js";
 import { shellWord } from "../model/shell-word.js";
-import { OldReplicaError } from "../old-formats/old-replicas.js";
 import { RedisSettingError } from "../redis/examination.js";
 import { segmentName } from "../storage/journal/position.js";
 import { JournalCorruptError } from "../storage/journal/reader.js";
@@ -46,7 +45,6 @@ const REFUSALS = [
   [NamedFileError, "a file of the settings cannot be used", false],
   [ManifestLostError, "the manifest is lost", true],
   [PackKeyError, "packKeyFile cannot be used", false],
-  [OldReplicaError, "a replica of version 0.1.0 serves the volume", false],
   [RedisSettingError, "Redis cannot be used as it is set", false],
 ] as const;
 

@@ -11,8 +11,6 @@ import {
   VolumeUnavailableError,
 } from "../errors/index.js";
 import { retry, within } from "../model/async/waiting.js";
-import { OldReplicaError, OldReplicas } from "../old-formats/old-replicas.js";
-import { isFromFormat1 } from "../old-formats/upgrade-to-2.js";
 import type { PeriodicName } from "../scheduler/table.js";
 import { Timetable } from "../scheduler/timetable.js";
 import { toClientError } from "../storage/protocol/client-error.js";
@@ -68,8 +66,6 @@ export class Replica implements ReplicaState {
    */
   private unfinished: UnfinishedReplayError | undefined;
   private takesChanges = false;
-  /** True if this replica is stopping because one of version 0.1.0, which cannot share the volume, has started. */
-  private isGivingWay = false;
   private drained: Promise<Drained> | undefined;
   private shutdown!: Drain;
   /** The newest note of a barrier for which another replica has woken this one. */
@@ -78,7 +74,6 @@ export class Replica implements ReplicaState {
   private availability!: Availability;
   private background!: BackgroundWork;
   private timetable!: Timetable;
-  private old: OldReplicas | undefined;
   /** Background work, other than the periodic tasks, that ends when the replica drains. */
   private readonly ending: Promise<void>[] = [];
 
@@ -87,21 +82,16 @@ export class Replica implements ReplicaState {
     private readonly log: Logger,
     readonly leave: (reason: string) => void,
     private readonly onDrained: () => void,
-    private readonly onRefused: (error: Error) => void,
   ) {}
 
-  /**
-   * Builds a replica, which `serve` then starts. `onDrained` is called when an administrator drains it, and `onRefused`
-   * when it finds while it serves that it must stop until an operator has acted.
-   */
+  /** Builds a replica, which `serve` then starts. `onDrained` is called when an administrator drains it. */
   static async start(
     config: Config,
     log: Logger,
     leave: (reason: string) => void,
     onDrained: () => void,
-    onRefused: (error: Error) => void = (error) => leave(error.message),
   ): Promise<Replica> {
-    const replica = new Replica(config, log, leave, onDrained, onRefused);
+    const replica = new Replica(config, log, leave, onDrained);
     replica.components = await assemble(config, log, replica);
     replica.availability = new Availability(replica.components, replica, config, log);
     replica.background = new BackgroundWork(replica.components, config, log);
@@ -118,7 +108,6 @@ export class Replica implements ReplicaState {
       "the check of Redis": () => this.availability.checkRedis(),
       "the check of the store": () => this.availability.checkStore(),
       "the claim of the keys in Redis": () => this.claimKeys(),
-      "the search for old replicas": () => this.giveWayToOld(),
       "the check of the volume": () => {
         this.checkVolume();
         this.availability.report();
@@ -161,10 +150,6 @@ export class Replica implements ReplicaState {
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
     this.components.monitoring.start(addresses);
     this.components.notices.publication.subscribe((published) => server.health.set({ published }));
-    // Version 0.1.0 must not run beside this replica. It can open only volumes that were created in storage format 1.
-    if (await isFromFormat1(engine.volume))
-      this.old = new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs);
-    await this.old?.assertNone();
     const repair = new RepairMark(engine.volume);
     await repair.assertNotBegun();
     // Replay before waiting for Redis. The replay needs only the volume, and other programs may already be reading the
@@ -196,13 +181,6 @@ export class Replica implements ReplicaState {
     const reason = await keySpace.claim(engine.index, engine.incarnation.id);
     if (reason) this.leave(reason);
     else await newVolume.record(keySpace.volumeId, engine.index.line.url, keySpace.registrations);
-  }
-
-  private async giveWayToOld(): Promise<void> {
-    const found = this.recovered && (await this.old?.poll());
-    if (!(found instanceof OldReplicaError) || this.draining.signal.aborted) return;
-    this.isGivingWay = true;
-    this.onRefused(found);
   }
 
   /**
@@ -336,7 +314,7 @@ export class Replica implements ReplicaState {
       this.closing.abort();
       await Promise.all([this.timetable.ended(), this.noting, ...this.ending]);
     };
-    const hasServed = this.takesChanges && !this.isGivingWay;
+    const hasServed = this.takesChanges;
     return await this.shutdown.run(drainMs, { draining, stopping, hasServed, endBackground });
   }
 
@@ -345,9 +323,6 @@ export class Replica implements ReplicaState {
     const { server, volume } = this.components;
     const { leases, index } = this.components.engine;
     await this.drain(this.config.drainMs);
-    // The 0.1.0 replica cannot find this version's request ids in the index, so it would not recognize retries.
-    // Invalidate the index, so that the old replica rebuilds it.
-    if (this.isGivingWay) await index.invalidate().catch(() => undefined);
     // Reads were still accepted during the drain. Stop that now, and give running reads the rest of the drain time.
     await server.close(this.shutdown.leftMs);
     const { trail } = this.components.audit;

@@ -131,11 +131,6 @@ export const PERIODIC = {
     from: "connected",
     until: "close",
   },
-  "the search for old replicas": {
-    does: "stops this replica when one of version 0.1.0 starts",
-    ...beat,
-    from: "connected",
-  },
   "the check of the volume": {
     does: "refuses calls while the volume does not answer",
     every: ["volumeSilentMs", 250],
@@ -223,7 +218,6 @@ export const PERIODIC = {
 const OF_THE_HISTORY = {
   packing: { does: "packs the journals for a snapshot, the mirror or a barrier", priority: "high" },
   "batch of a capture": { does: "adds one pack with the revisions of cold paths", priority: "high" },
-  upgrade: { does: "takes the volume to the newest format", priority: "high", isSingle: true },
   prune: { does: "packs, then removes all that the policies do not keep", priority: "normal" },
   purge: { does: "removes revisions from every file of the store", priority: "normal" },
   "packing and merging": {
@@ -277,9 +271,9 @@ export interface Wait {
 export const WAITS = {
   note: {
     for: "a replica to confirm that its earlier changes have ended",
-    who: "an instant, a purge, a prune, the upgrade, and a large transaction on recently changed paths",
+    who: "an instant, a purge, a prune, and a large transaction on recently changed paths",
     limit:
-      "three times `incarnationDeadMs`; an instant 10 minutes, the upgrade 10 s. Then the call fails, and names the replica",
+      "three times `incarnationDeadMs`; an instant 10 minutes. Then the call fails, and names the replica",
   },
   instant: {
     for: "the instant of a snapshot or of the mirror to end",

@@ -2,7 +2,6 @@ import type { DescService } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { keepPingingAfterGoAway } from "@safefile/client/internal/keepalive";
 import type { TlsFiles } from "../../access/access.js";
-import { protectSocket, removeDeadSocket } from "../../access/socket-file.js";
 import type { Config } from "../../config/config.js";
 import type { Reloaded } from "../../config/named-files.js";
 import { DrainingError } from "../../errors/index.js";
@@ -14,7 +13,7 @@ import { definitionOf } from "./definition.js";
 import { type OnStream, serveDirectly } from "./direct.js";
 import { Health } from "./health.js";
 import { Intake } from "./intake.js";
-import { ListenError } from "./listen-error.js";
+import { bind, PLAIN } from "./bind.js";
 import { streamsRequests } from "./method-kind.js";
 import { addReflection } from "./reflection.js";
 import { SERVICE_BY_KEY, type Services } from "./services.js";
@@ -38,8 +37,6 @@ const RESETS_PER_SECOND_MAX = 2_000;
 
 /** How long the calls under way may go on after `shedConnections`. */
 const SHED_MS = 600_000;
-
-const PLAIN = grpc.ServerCredentials.createInsecure();
 
 /** The gRPC server, with the API services, health checks and reflection. It also starts and stops the web console. */
 export class Server {
@@ -172,20 +169,4 @@ function boundIntake(server: grpc.Server, routes: readonly Route[], limits: Conf
     if (uploadPaths.has(headers[":path"] ?? "")) intakes.get(session)?.addUpload(stream);
     else intakes.get(session)?.addRequest(stream);
   };
-}
-
-/** Binds an address and returns it with its port. */
-async function bind(server: grpc.Server, address: string, credentials: grpc.ServerCredentials): Promise<string> {
-  const [, socket] = /^unix:(?:\/\/)?(.+)$/.exec(address) ?? [];
-  // Remove a socket file that a killed server has left. This cannot wait until a bind has failed, because grpc-js
-  // caches the failure, and would return it for the second attempt too.
-  if (socket) await removeDeadSocket(socket);
-  const port = await new Promise<number>((resolve, reject) =>
-    server.bindAsync(address, socket ? PLAIN : credentials, (error, bound) =>
-      error ? reject(new ListenError(address, error)) : resolve(bound),
-    ),
-  );
-  if (!socket) return address.replace(/:\d+$/, `:${port}`);
-  await protectSocket(socket);
-  return address;
 }

@@ -8,7 +8,7 @@ import { Serial } from "../../model/async/serial.js";
 import { isRedo, NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
-import { type Baton, isFinished } from "../../storage/protocol/batons.js";
+import { absentBaton, type Baton, isFinished } from "../../storage/protocol/baton.js";
 import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
 import type { HistoryDependencies } from "../dependencies.js";
 
@@ -44,7 +44,7 @@ interface Walk {
  * before its first call.
  */
 export class CommitStatus {
-  private readonly walks = new Map<FilePath, Promise<Walk | undefined>>();
+  private readonly walks = new Map<FilePath, Promise<Walk>>();
   /** Prefetched changes by path. A walk removes each one as it reaches it. */
   private readonly ahead = new Map<FilePath, Map<OperationId, Link & { readonly revision: number }>>();
   private readonly readingAhead = new Serial();
@@ -97,11 +97,10 @@ export class CommitStatus {
     let walk = await this.walkOf(path);
     // The path appears to have no baton (`isCold`). But a path with an unpacked record must have one, so the baton may
     // have been lost. Probe again, and pass the record's operation as evidence that a baton should exist.
-    if (walk?.baton.isCold) {
+    if (walk.baton.isCold) {
       this.walks.set(path, this.begin(path, operation));
       walk = await this.walkOf(path);
     }
-    if (!walk) return undefined;
     if (!walk.baton.isCold && walk.baton.epoch < (isFinished(walk.baton) ? epoch : epoch + 1)) return undefined;
     while (walk.at && walk.at.baseRevision >= revision && !walk.committed.has(operation)) {
       this.signal?.throwIfAborted();
@@ -164,21 +163,15 @@ export class CommitStatus {
   }
 
   /** The memoized walk of `path`, so that its baton is read once. Calls may overlap. */
-  private walkOf(path: FilePath): Promise<Walk | undefined> {
+  private walkOf(path: FilePath): Promise<Walk> {
     const walk = this.walks.get(path) ?? this.begin(path);
     this.walks.set(path, walk);
     return walk;
   }
 
-  private async begin(path: FilePath, recorded?: OperationId): Promise<Walk | undefined> {
+  private async begin(path: FilePath, recorded?: OperationId): Promise<Walk> {
     this.signal?.throwIfAborted();
-    const { batons } = this.dependencies;
-    const { layout } = batons;
-    const baton = (await batons.probe(path, () => recorded)) ?? layout.absent(pathHash(path));
-    // On a volume of format 2 (`!isLasting`), give no answer while an unfinished power-cut recovery owns the baton.
-    // That keeps the path's records unpacked. If they were packed, the upgrade to format 3 would delete the baton
-    // although the recovery still needs it.
-    if (!baton || (!layout.isLasting && isRedo(baton.owner) && !isFinished(baton))) return undefined;
+    const baton = (await this.dependencies.batons.probe(path, () => recorded)) ?? absentBaton(pathHash(path));
     const at = { path, baseOperation: baton.last, baseRevision: Number.POSITIVE_INFINITY };
     return { baton, committed: new Set(), at: baton.last === NO_OPERATION ? undefined : at, reads: 0 };
   }

@@ -9,7 +9,6 @@ import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { allows } from "../../old-formats/capabilities.js";
 import { type HeadEntry, HistoryDamagedError } from "../../storage/journal/packed.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
 import type { Scanned } from "../../storage/journal/scans.js";
@@ -118,7 +117,7 @@ export class Compaction {
     for (const portion of portions) if (!(await this.take(portion, known, batch))) this.targets.delete(portion.target);
     const paths = new Set(batch.committed.flatMap(({ record }) => record.changes.map(({ path }) => path)));
     const heads = await headsOf(this.dependencies.archive.tables, manifest, paths, this.run.throttle);
-    if (allows(manifest, "closedCuts")) await this.close(batch, read, manifest, heads);
+    await this.close(batch, read, manifest, heads);
     const records = batch.committed.map(({ record }) => record);
     for (const incarnation of await withLostBases(this.dependencies, manifest, records, heads))
       await keepUnrecorded(this.dependencies, incarnation);
@@ -194,7 +193,7 @@ export class Compaction {
     const { store, warn } = this.dependencies;
     const { steps, throttle, nowMs } = this.run;
     const damaged: string[] = [];
-    const generation = allows(manifest, "closedCuts") ? manifest.generation + 1 : 0;
+    const generation = manifest.generation + 1;
     const changes = committed.flatMap(({ record }) =>
       record.changes.map((change) => ({ record: { ...record, changes: [change] }, generation })),
     );
@@ -229,7 +228,7 @@ export class Compaction {
         const referenced =
           (await deltas.add(id, content)) ?? (await deltas.addCompared(id, of.record, content, read, throttle));
         if (referenced) return referenced;
-        const object = steps.isTight && (await objectToLeave(this.dependencies, manifest, of.record, content));
+        const object = steps.isTight && (await objectToLeave(this.dependencies, of.record, content));
         if (object) return pack.leave(content, object);
         const added = await pack.addContent(content, read, true);
         if (!(added instanceof Error)) {

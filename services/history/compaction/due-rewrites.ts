@@ -84,7 +84,7 @@ export class DueRewrites {
     const { rewritePolicy } = this;
     if (pack.requestMs > 0 && hasExpired(pack.requestMs, rewritePolicy?.overdueMs ?? nowMs, this.dependencies))
       return true;
-    const maySort = (isEager || !rewritePolicy) && this.dependencies.archive.allows("pathOrder");
+    const maySort = isEager || !rewritePolicy;
     if (maySort && needsPathOrder(pack) && pack.sizeBytes <= (await steps.mergeBytesMax())) return true;
     if (!expired) return false;
     if (rewritePolicy)

@@ -8,7 +8,6 @@ import { memory } from "../../memory/budget.js";
 import type { Items } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { leavesNothing } from "../../model/record.js";
-import { hasColdPaths } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { isFull } from "../../volume/reserve/reserve-use.js";
 import { Spill } from "../../volume/spill/spill.js";
@@ -108,7 +107,7 @@ export class Erasing {
     const { run } = this;
     const failures: unknown[] = [];
     const queue = heads.toSorted((left, right) => left.timeMs - right.timeMs).map(({ path }) => path);
-    while (queue.length > 0 && hasColdPaths(await run.manifest()))
+    while (queue.length > 0)
       await run.withRetries(() =>
         run.steps.run(async () => {
           const reserved = queue.slice(0, run.steps.isTight ? RESERVED_TIGHT_MAX : RESERVED_MAX);

@@ -8,7 +8,6 @@
 import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import { allows } from "../../old-formats/capabilities.js";
 import { gapAt, type HeadEntry } from "../../storage/journal/packed.js";
 import { shardsAmong } from "../../storage/protocol/baton.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
@@ -21,15 +20,12 @@ import type { Manifest } from "../manifest/manifest.js";
  * because `hasLostEnd` follows only the references of unpacked records.
  */
 export async function withLostBases(
-  { archive, journals }: HistoryDependencies,
+  { archive }: HistoryDependencies,
   manifest: Manifest,
   records: readonly OperationRecord[],
   heads: ReadonlyMap<FilePath, HeadEntry>,
 ): Promise<Set<IncarnationId>> {
   const own = new Set(records.map(({ operation }) => operation));
-  // Where to look for a base that is not among `records`. The format feature `closedCuts` guarantees that no change is
-  // packed before its base (H12), so the packs suffice. Without it, the journals must be searched too.
-  const holder = allows(manifest, "closedCuts") ? archive : journals;
   const found = new Set<IncarnationId>();
   for (const { changes } of records)
     for (const { path, baseOperation: base, baseRevision } of changes) {
@@ -37,7 +33,8 @@ export async function withLostBases(
       if (manifest.heads ? (heads.get(path)?.revision ?? 0) >= baseRevision : archive.mayHave(base)) continue;
       const { incarnation } = partsOf(base);
       if (found.has(incarnation) || manifest.journals[incarnation]?.isOver) continue;
-      if (!(await holder.find(base).catch(ignoreDamage))) found.add(incarnation);
+      // No change is packed before its base (H12), so only the packs can have it.
+      if (!(await archive.find(base).catch(ignoreDamage))) found.add(incarnation);
     }
   return found;
 }
@@ -49,9 +46,8 @@ export async function hasLostEnd(dependencies: HistoryDependencies, incarnation:
     operation.startsWith(incarnation) && !(await archive.find(operation).catch(ignoreDamage));
   // Read the batons before the journals. A concurrent change moves the reference from the baton into a new journal
   // record, so the opposite order could miss it in both places.
-  const { layout } = batons;
   for (const shard of shardsAmong("batons", await namesIn(volume, "batons")))
-    for await (const { last } of layout.below(shard)) if (await isLost(last)) return true;
+    for await (const { last } of batons.below(shard)) if (await isLost(last)) return true;
   const isBuiltOn = async (other: IncarnationId): Promise<boolean> => {
     // An aborted record may name an old base that retention has removed since. That is no loss, so a missing base
     // counts only if it is not among the path's removed revisions (`gapsOf`).

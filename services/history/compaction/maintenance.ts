@@ -1,6 +1,5 @@
 import { OverloadedError } from "../../errors/index.js";
 import { retry } from "../../model/async/waiting.js";
-import { allows } from "../../old-formats/capabilities.js";
 import { giveWay, pausably, waitInTask } from "../../scheduler/waits.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { DoubtError } from "../../storage/protocol/found.js";
@@ -141,7 +140,7 @@ export class Maintenance {
     const { dependencies } = this;
     const manifest = await this.manifest();
     const [damage] = dependencies.archive.tables.damageIn(manifest);
-    if (this.hasBuilt || !allows(manifest, "headTables") || (manifest.heads && !damage)) return;
+    if (this.hasBuilt || (manifest.heads && !damage)) return;
     this.hasBuilt = true;
     if (damage)
       dependencies.warn(

@@ -8,7 +8,6 @@
  * - A pack was replaced.
  * - A new pack has a delta against a revision that the rewrite drops.
  * - Retention has changed its estimate of the expired data in a source pack.
- * - The format was upgraded.
  * - The generation has changed between the check of these conditions and the commit.
  *
  * The sweep (garbage collection) removes a draft once its writer has ended. It also does so after an "erasure", in
@@ -106,5 +105,5 @@ async function stillFits({ archive }: HistoryDependencies, origin: DraftOrigin, 
     if (!added.delete(name)) return false;
   }
   const deltas = await deltasOn(archive.packs, { ...now, packs: [...added.values()] }, going);
-  return now.format === manifest.format && deltas.length === 0;
+  return deltas.length === 0;
 }

@@ -43,9 +43,6 @@ export class BarrierHeldError extends VolumeUnavailableError {
   }
 }
 
-export const endPause = (manifests: Manifests, barrier: number): Promise<boolean> =>
-  manifests.update(({ paused, ...rest }) => (paused === barrier ? rest : undefined));
-
 /**
  * A volume-wide flush: waits until every change that any replica has begun so far is packed.
  *
@@ -55,7 +52,7 @@ export const endPause = (manifests: Manifests, barrier: number): Promise<boolean
  * 3. The barrier has passed when the journals are packed up to those checkpoints, and those of closed incarnations are
  *    fully packed.
  *
- * Writers never wait for a barrier, except during the upgrade to format 3 (docs/internals/cold-paths.md).
+ * Writers never wait for a barrier (docs/internals/cold-paths.md).
  */
 export class Barrier {
   private readonly notes = new Serial();

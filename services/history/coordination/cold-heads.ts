@@ -4,14 +4,11 @@
  * change (the "head") here.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { SingleFlight } from "../../model/async/serial.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { allows, formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
-import { openFormat } from "../../storage/protocol/format.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { threadVolumes } from "../../volume/thread/thread.js";
 import type { Volume } from "../../volume/volume.js";
@@ -21,12 +18,7 @@ import type { Manifest } from "../manifest/manifest.js";
 import { batonOfManifest } from "../manifest/manifests.js";
 import { claimAt, isClaimed } from "../manifest/tree-claim.js";
 import type { Archive } from "../store/archive.js";
-import { endPause } from "./barrier.js";
 import { cancelReservation, hasReservation } from "./reservation.js";
-
-/** The longest time for which the upgrade to format 3 may pause writes, even if the upgrading replica dies. */
-export const PAUSE_MS_MAX = 10_000;
-const PAUSE_POLL_MS = 25;
 
 /** Looks up the newest revision of cold paths (those without a baton) in the manifest's head tables. */
 export class ColdHeads implements ColdPaths {
@@ -39,7 +31,6 @@ export class ColdHeads implements ColdPaths {
    */
   private hasJoined = false;
   private readonly wait = new SingleFlight();
-  private pause: { readonly barrier: number; readonly sinceMs: number } | undefined;
 
   constructor(
     private readonly volume: Volume,
@@ -53,14 +44,6 @@ export class ColdHeads implements ColdPaths {
     return this.archive.manifests.known.manifest;
   }
 
-  get isOn(): boolean {
-    return hasColdPaths(this.known);
-  }
-
-  get isLean(): boolean {
-    return allows(this.known, "leanCommits");
-  }
-
   get barrier(): number {
     return this.known.barrier ?? 0;
   }
@@ -69,9 +52,6 @@ export class ColdHeads implements ColdPaths {
   async join(): Promise<void> {
     await this.incarnation.enter();
     await beginHistory(this.volume, this.archive.manifests);
-    // If an upgrade has paused writes, end the pause: the upgrading replica may have died in a power cut. If that
-    // replica is alive, it retries the upgrade.
-    if (this.known.paused !== undefined) await endPause(this.archive.manifests, this.known.paused);
     this.hasJoined = true;
   }
 
@@ -80,25 +60,11 @@ export class ColdHeads implements ColdPaths {
    * as evidence that the manifest is lost.
    */
   async beforeJournal(): Promise<void> {
-    if (
-      !this.hasJoined &&
-      !this.archive.manifests.known.name &&
-      formatAllows(await openFormat(this.volume), "manifestFirst")
-    )
-      await this.join();
+    if (!this.hasJoined && !this.archive.manifests.known.name) await this.join();
   }
 
   waiting(): Promise<void> | undefined {
-    if (this.hasJoined && this.known.paused === undefined) return undefined;
-    return this.wait.run(() => (this.hasJoined ? this.sitOut() : this.join()));
-  }
-
-  private async sitOut(): Promise<void> {
-    const barrier = this.known.paused as number;
-    if (this.pause?.barrier !== barrier) this.pause = { barrier, sinceMs: performance.now() };
-    if (performance.now() - this.pause.sinceMs > PAUSE_MS_MAX) await endPause(this.archive.manifests, barrier);
-    else await sleep(PAUSE_POLL_MS);
-    await this.refresh();
+    return this.hasJoined ? undefined : this.wait.run(() => this.join());
   }
 
   refresh(): Promise<unknown> {
@@ -143,7 +109,7 @@ export class ColdHeads implements ColdPaths {
     if (witness === undefined) return undefined;
     // Ignore a failure. The caller falls back to `headForWriter`, which reports it.
     const head = await this.headOf(path).catch(() => undefined);
-    return head && manifests.known.name === name ? { ...head, witness, isLean: this.isLean } : undefined;
+    return head && manifests.known.name === name ? { ...head, witness } : undefined;
   }
 
   /**

@@ -7,8 +7,6 @@
 import { eachOf } from "../../model/async/each.js";
 import { isRedo, NO_OPERATION, partsOf } from "../../model/operation.js";
 import type { PathHash } from "../../model/paths/path.js";
-import { hasColdPaths } from "../../old-formats/capabilities.js";
-import { removeOldBatons } from "../../old-formats/old-batons.js";
 import { waitForReplica } from "../../scheduler/waits.js";
 import {
   type Baton,
@@ -169,8 +167,7 @@ export class Retirement {
   }
 
   private async begin(signal?: AbortSignal): Promise<Round | undefined> {
-    const { volume, archive } = this.dependencies;
-    if (!hasColdPaths((await archive.manifests.current()).manifest)) return undefined;
+    const { volume } = this.dependencies;
     const all = shardsAmong("batons", await namesIn(volume, "batons")).sort();
     const noted: Noted[] = [];
     const shards: string[] = [];
@@ -180,7 +177,6 @@ export class Retirement {
       const shard = all[this.nextShard++ % all.length] as string;
       shards.push(shard);
       const names = await this.list(shard);
-      await removeOldBatons(this.dependencies, shard, names, signal);
       highest = Math.max(highest, await this.note(names.filter(isPathHash), noted));
     }
     if (noted.length === 0) return void (await this.removeShards(shards));

@@ -7,7 +7,6 @@
 import { type Content, sameBytes } from "../../model/content.js";
 import { type Delta, inPlace, isFromBase, keyOf, lengthOf, type RevisionId } from "../../model/delta.js";
 import { changeOf, contentAt, type OperationRecord } from "../../model/record.js";
-import { allows } from "../../old-formats/capabilities.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
 import { isPackDamage } from "../packs/failures.js";
@@ -92,7 +91,7 @@ export class NewDeltas {
    * the order of the revisions of a path. `read` checks the digest.
    */
   async addCompared(id: RevisionId, record: OperationRecord, content: Content, read: Bytes, throttle: Throttle) {
-    if (this.isTight || content.sizeBytes <= WHOLE_BYTES_MAX || !allows(this.layouts.manifest, "loans"))
+    if (this.isTight || content.sizeBytes <= WHOLE_BYTES_MAX)
       return undefined;
     const last = this.last?.id.path === id.path ? this.last : undefined;
     if (last?.isWhole && content.sizeBytes <= CHUNKED_BYTES_MAX) return undefined;

@@ -11,7 +11,6 @@ import {
   type Run,
 } from "../../model/delta.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { allows } from "../../old-formats/capabilities.js";
 import { ignorePackDamage, isPackDamage } from "../packs/failures.js";
 import { type DeltaBody, isDelta, type PackedBody } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
@@ -100,7 +99,7 @@ export class DeltaRebaser {
   private async addAppended(id: RevisionId, content: Content): Promise<AddedBody | undefined> {
     const { before, options } = this;
     if (before?.id.path !== id.path || !this.sound.has(keyOf(before.id))) return undefined;
-    if (before.content.sizeBytes < DELTA_CONTENT_BYTES_MIN || !allows(this.layouts.manifest, "loans")) return undefined;
+    if (before.content.sizeBytes < DELTA_CONTENT_BYTES_MIN) return undefined;
     const copy = await options.copyOf?.(content, id.path);
     const own = copy && (await this.appended.of(before.content, content, copy));
     if (!own) return undefined;
@@ -129,7 +128,7 @@ export class DeltaRebaser {
 
   private async addPartialContent(id: RevisionId, content: Content, body: Exclude<PackedBody, "lost">) {
     const { layouts } = this;
-    if (!this.options.copyOf || !allows(layouts.manifest, "loans")) return "lost";
+    if (!this.options.copyOf) return "lost";
     const runs = await partialContentOf((await layouts.of(body, content)).runs, this.verifier);
     return (runs && (await this.addDelta(id, content, { deltaBase: lostPartOf(id), runs }))) ?? "lost";
   }

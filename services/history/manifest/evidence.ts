@@ -1,6 +1,4 @@
 /** Detects a lost or rolled-back manifest from the other files of the volume (I19). */
-import { formatAllows } from "../../old-formats/capabilities.js";
-import { openFormat } from "../../storage/protocol/format.js";
 import type { Volume } from "../../volume/volume.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { HISTORY, MANIFESTS, type Manifests, numberOf } from "./manifests.js";
@@ -32,7 +30,8 @@ export async function assertCurrent(volume: Volume, manifests: Manifests): Promi
   // Collect the evidence before reading the manifest. In the opposite order, an update by another replica in between
   // would make the manifest look out of date.
   const least = await leastOf(volume);
-  const wasServed = !manifests.known.name && (await hadManifest(volume));
+  // The first manifest comes before the first journal.
+  const wasServed = !manifests.known.name && (await list(volume, "journal")).length > 0;
   const { name, manifest } = await manifests.current();
   if (!name) {
     if (least.epoch > 0 || wasServed) throw new ManifestLostError(`${HISTORY}/ is missing`);
@@ -42,8 +41,4 @@ export async function assertCurrent(volume: Volume, manifests: Manifests): Promi
   if (manifest.generation < least.generation)
     manifests.refuse(epoch, `it has generation ${manifest.generation}, and a pack has ${least.generation}`);
   if (epoch < least.epoch) manifests.refuse(epoch, `it is number ${epoch}, and number ${least.epoch} has counted`);
-}
-
-async function hadManifest(volume: Volume): Promise<boolean> {
-  return formatAllows(await openFormat(volume), "manifestFirst") && (await list(volume, "journal")).length > 0;
 }

@@ -10,6 +10,7 @@ import { checkedText, withChecksum } from "../../model/checksummed.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import { withExpandedLists, withSharedLists } from "../../model/patterns/long-excludes.js";
 import type { Snapshot } from "../../model/snapshot.js";
+import { FORMAT_VERSION } from "../../storage/protocol/format.js";
 import { Policy } from "./policy.js";
 import { TreeClaim } from "./tree-claim.js";
 
@@ -59,16 +60,16 @@ const ListedPack = z.object({
   receipts: whole,
   /** The time of its newest receipt that still has its request id (idempotency key); 0 for none. */
   requestMs: z.number(),
-  /** As `requestMs`, for the receipts of large transactions; undefined if it has none. Only in format 3. */
+  /** As `requestMs`, for the receipts of large transactions; undefined if it has none. */
   largeMs: z.number().optional(),
   hasGaps: z.boolean(),
-  /** The total size of the contents that are stored outside the pack, in object files (loose.ts). Only in format 3. */
+  /** The total size of the contents that are stored outside the pack, in object files (loose.ts). */
   looseBytes: whole.optional(),
-  /** Whether the pack has deltas. If false, retention need not open its delta table. Only in format 3. */
+  /** Whether the pack has deltas. If false, retention need not open its delta table. */
   hasLoans: z.boolean().optional(),
-  /** Lets usage reports avoid opening the pack. Only in format 3. */
+  /** Lets usage reports avoid opening the pack. */
   counts: PackCounts.optional(),
-  /** The time range of its receipts, by which the log of a tree can skip the pack. Only in format 3. */
+  /** The time range of its receipts, by which the log of a tree can skip the pack. */
   times: Times.optional(),
   /**
    * Set if the pack is sorted by path, not by path hash. Copied from its header, so that maintenance need not open it.
@@ -157,18 +158,6 @@ const StoredCaptures = z.strictObject({
 /** The schema rejects unknown fields. A replica that ignored one would write the next manifest without it. */
 const Manifest = z.strictObject({
   /**
-   * Set once no version from before format 3 can run. Those versions refuse this field, and all other optional ones.
-   */
-  format: z.literal(3).optional(),
-  /** Set once the volume has the feature `exact-trees`, and no version without it can run. */
-  exactTrees: z.literal(true).optional(),
-  /** Likewise for the feature `path-order`. Without it, all packs are in hash order. */
-  pathOrder: z.literal(true).optional(),
-  /** Likewise for the feature `lean-commits`. */
-  leanCommits: z.literal(true).optional(),
-  /** Likewise for the feature `external-deltas`. */
-  externalDeltas: z.literal(true).optional(),
-  /**
    * Grows whenever packs, tables or marks change. A pack can be committed only on top of the generation with which its
    * name begins.
    */
@@ -189,16 +178,14 @@ const Manifest = z.strictObject({
   keptForRepair: z.array(z.string()),
   /** The number of the newest barrier, a request to all replicas to flush their journals (coordination/barrier.ts). */
   barrier: whole.optional(),
-  /** Set while the upgrade to format 3 pauses all writes to change the layout of batons: the number of its barrier. */
-  paused: whole.optional(),
   /**
-   * An upper bound on the epochs (fencing tokens) of all deleted batons. New batons start above it. Undefined until the
-   * upgrade to format 3 is complete.
+   * An upper bound on the epochs (fencing tokens) of all deleted batons. New batons start above it. Undefined while the
+   * batons of formats 1 and 2 count, until their migration.
    */
   epochFloor: whole.optional(),
   /** The optimistic reservation of cold paths, as prefixes of their hashes (coordination/reservation.ts). */
   offer: z.object({ id: z.string(), paths: z.array(z.string()) }).optional(),
-  /** The large transactions under way. Only in format 3. */
+  /** The large transactions under way. */
   claims: z.array(TreeClaim).optional(),
   /**
    * Counts the manifest updates that have purged revisions, or "forgotten" paths by removing their whole history. A
@@ -215,9 +202,9 @@ const Manifest = z.strictObject({
   instant: z
     .object({ id: whole, incarnation: z.string(), struck: whole.optional(), spoiled: whole.optional() })
     .optional(),
-  /** Oldest first. Only in format 3. */
+  /** Oldest first. */
   snapshots: z.array(StoredSnapshot).optional(),
-  /** The complete captures. Only with the feature `exact-trees`. */
+  /** The complete captures. */
   captures: z.array(StoredCaptures).optional(),
   policies: z.array(Policy).readonly(),
   /** Unpacked moves whose policies were already copied to their targets (retention/policy-moves.ts). */
@@ -262,18 +249,20 @@ export function encodeManifest(name: string, manifest: Manifest): Buffer {
   const fields = { ...manifest, packs: packs.map(inHex), ...(heads && { heads: heads.map(inHex) }) };
   // Validate before writing: an unparsable manifest would make the whole history unreadable.
   Manifest.parse(fields);
-  // Snapshots with the same long list of exclude patterns can share one stored copy of it. Version 0.4.0 could remove
-  // the snapshot that holds that copy. So lists are shared only with `pathOrder`, a feature that keeps that version off
-  // the volume.
-  const stored = manifest.pathOrder ? withSharedLists(fields) : fields;
-  const json = `${JSON.stringify({ name, ...stored })}\n`;
+  const json = `${JSON.stringify({ name, format: FORMAT_VERSION, ...withSharedLists(fields) })}\n`;
   return Buffer.from(withChecksum(json));
 }
 
+/** The fields by which replicas of format 3 agreed on what they may write. */
+const FORMER_FIELDS = ["exactTrees", "pathOrder", "leanCommits", "externalDeltas", "paused"];
+
 /** Undefined for bytes that are not the manifest of that name. */
 export function decodeManifest(name: string, bytes: Buffer): Manifest | undefined {
-  const { name: own, ...fields } = JSON.parse(checkedText(bytes) ?? "{}");
-  return own === name ? withExpandedLists(Manifest.parse(fields)) : undefined;
+  const { name: own, format, ...fields } = JSON.parse(checkedText(bytes) ?? "{}");
+  if (own !== name) return undefined;
+  z.number().max(FORMAT_VERSION).optional().parse(format);
+  for (const field of FORMER_FIELDS) delete fields[field];
+  return withExpandedLists(Manifest.parse(fields));
 }
 
 /** The packs that may hold something of `operation`. */

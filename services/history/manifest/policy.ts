@@ -27,7 +27,7 @@ export const Policy = z.object({
    */
   bytesMax: count,
   /**
-   * This long after a path was deleted, its whole history is removed, whatever the other rules keep. Only in format 3.
+   * This long after a path was deleted, its whole history is removed, whatever the other rules keep.
    */
   deletedMs: count.optional(),
   /** For a policy created by a move: the path of the policy that it was copied from. */

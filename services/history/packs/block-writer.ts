@@ -51,7 +51,7 @@ export interface BlockOptions {
   readonly operation: OperationId;
   /** The zstd compression level. */
   readonly level: number;
-  /** Adds parity for the blocks of revisions. Only format 3 does. */
+  /** Adds parity for the blocks of revisions. */
   readonly hasParity?: boolean;
   /** The sort order of the revision table. The default is by path hash. */
   readonly order?: KeyOrder | undefined;

@@ -30,7 +30,7 @@ export const BY_HASH: KeyOrder = {
 };
 
 /**
- * Path order, which needs the format feature `path-order`. The prefix is the path and a zero byte, which no path
+ * Path order. The prefix is the path and a zero byte, which no path
  * contains. A path that is too long is truncated, and its hash is appended to keep the prefix unique.
  */
 export const BY_PATH: KeyOrder = {

@@ -206,7 +206,7 @@ export class Purge implements AsyncDisposable {
 
   private async heads(): Promise<SpillList<PurgeHead>> {
     const heads = await this.spill.listOf(targetHeadsOf(this.dependencies, this.target));
-    if (heads.length > 0 || !this.dependencies.batons.cold.isOn) return heads;
+    if (heads.length > 0) return heads;
     const { path } = this.target;
     // Retention or another purge may have forgotten the path since the call began.
     if (!(await unless(["ENOENT", "ENOTDIR"], this.dependencies.volume.peek(path))))
@@ -255,8 +255,6 @@ export class Purge implements AsyncDisposable {
     if (unsearched > 0)
       warnings.push(`Check the later revisions: ${unsearched} were too large or too damaged to be searched.`);
     if (isDoubtful) warnings.push("A damaged pack may have more revisions. Run `safefile verify`, then purge again.");
-    if (!dependencies.batons.cold.isOn)
-      warnings.push("A purge gives this volume format 3. This list lacks the latest changes of other replicas.");
     return {
       removed,
       ...(await remaining.list()),

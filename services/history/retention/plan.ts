@@ -5,7 +5,6 @@
  */
 
 import { type FilePath, isWithin } from "../../model/paths/path.js";
-import { allows } from "../../old-formats/capabilities.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { forgetMsOf, tombstoneExpiryOf } from "../manifest/deleted.js";
@@ -86,10 +85,7 @@ export class RetentionPlan {
     this.hasTombstoneExpired = tombstoneExpiryOf(manifest, nowMs);
   }
 
-  /**
-   * Evaluates every path of the tree, and fills `tallies`. It normally iterates over the heads. For a whole volume
-   * whose packs are sorted by path hash, it scans the packs instead, which avoids random reads.
-   */
+  /** Evaluates every path of the tree, and fills `tallies`. */
   async survey(onExpired?: (change: ExpiredChange) => void): Promise<void> {
     const { dependencies, manifest, tree, throttle } = this;
     const count = ({ expired, revisions }: Verdict): void => {
@@ -99,7 +95,6 @@ export class RetentionPlan {
         onExpired?.(change);
       }
     };
-    if (allows(manifest, "pathOrder") || (manifest.heads && tree !== "")) {
       const isCounted = tree === "" && manifest.packs.every(({ counts }) => counts);
       // `revisionsSeen` needs the number of revisions. If the manifest has totals (`isCounted`), those are used.
       // Otherwise a path's packs are read to count, unless its head is revision 1 or 2. Retention always keeps two
@@ -107,9 +102,6 @@ export class RetentionPlan {
       for await (const head of dependencies.archive.tables.within(manifest, tree, "", { throttle }))
         count(await this.judge(head, !isCounted && head.revision > 2));
       if (isCounted) this.revisionsSeen = manifest.packs.reduce((sum, { counts }) => sum + counts!.revisions, 0);
-    } else
-      for await (const { path, ranges } of packedPaths(dependencies, manifest, throttle))
-        if (isWithin(path, tree)) count(await this.verdictOf(manifest, path, ranges));
     this.isSurveyed = true;
   }
 

@@ -7,7 +7,6 @@ import { movesIn } from "../../model/move.js";
 import type { LinkRights } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import { allows } from "../../old-formats/capabilities.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { Manifests } from "../manifest/manifests.js";
 import { carriedPolicies, hasPolicyBelowRoot } from "./carried-policies.js";
@@ -53,7 +52,7 @@ export async function carryPolicies(
     // Record the move as handled. Otherwise compaction would carry its policies again, and could bring back a policy
     // that an administrator has removed meanwhile.
     const carriedMoves = [...(now.carriedMoves ?? []), operation].slice(-NOTED_MAX);
-    return { ...now, policies: carried, ...(allows(now, "carriedMoves") && { carriedMoves }) };
+    return { ...now, policies: carried, carriedMoves };
   });
 }
 

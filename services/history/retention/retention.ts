@@ -3,12 +3,10 @@
  * revision, or two if it also records an earlier write by an external program.
  */
 
-import assert from "node:assert/strict";
 import { isBaseAtAnySize } from "../../model/delta.js";
 import { isOperationId } from "../../model/operation.js";
-import { type FilePath, isWithin, pathHash } from "../../model/paths/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
-import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -28,11 +26,6 @@ export interface RevisionRange
   /** The pack that has the change; undefined for removed ones. */
   readonly pack: string | undefined;
   readonly sizeBytes: number;
-  /**
-   * Whether no earlier revision of the path can still be waiting in a journal. True for removed ranges, and for changes
-   * that were packed in format 3, which packs the changes of a path in order.
-   */
-  readonly isClosed: boolean;
   /** The generation in which its first revision was packed. */
   readonly generation: number;
   /** If an external program made the first revision: when the service detected that. */
@@ -93,21 +86,10 @@ export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[])
   ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
 
 /**
- * The changes of a path that retention may evaluate, with their lifetimes, newest first.
- *
- * A revision that is missing from `ranges` may still be in a journal. All later changes are then omitted, and so are
- * kept, because crash recovery follows the chain from the newest change back to that record (H11). But if the next
- * range has `isClosed`, the missing revision cannot be in a journal. It is lost, and the later changes are evaluated as
- * usual (I18).
+ * The changes of a path that retention may evaluate, with their lifetimes, newest first. No change is packed before its
+ * predecessor (H11). So a revision that is missing from `ranges` is lost, and the later ones count as usual (I18).
  */
 export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly RevisionRange[]): ExpiredChange[] {
-  // Once the upgrade to format 3 is complete, no packed change has an unpacked predecessor.
-  const isAllClosed = hasColdPaths(manifest);
-  let packedLast = 0;
-  for (const { first, last, isClosed } of ranges.toSorted((left, right) => left.first - right.first)) {
-    if (first > packedLast + 1 && !isClosed && !isAllClosed) break;
-    packedLast = last;
-  }
   const lifetimes: ExpiredChange[] = [];
   let untilMs = LAST_MS;
   let untilGeneration = Number.POSITIVE_INFINITY;
@@ -116,7 +98,6 @@ export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly
   for (const { first, last, firstTimeMs, pack, sizeBytes, generation, foundMs, mayBeDeltaBase } of ranges.toSorted(
     (left, right) => right.first - left.first,
   )) {
-    if (last > packedLast) continue;
     // After a clock error, the next revision may be dated before this one. `untilMs` then takes the later of both
     // dates, so that this revision does not expire early.
     if (pack)
@@ -142,49 +123,19 @@ export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly
 
 const LAST_MS = Date.UTC(9999, 0);
 
-/**
- * Merges the packs by path, yielding each path once with all its revision ranges. Damage is reported and skipped. If
- * there are several packs, they must be in hash order.
- */
-export async function* packedPaths(dependencies: HistoryDependencies, manifest: Manifest, throttle: Throttle) {
-  const readers = [];
-  for (const pack of manifest.packs) {
-    const paths = pathsOf(dependencies, pack, throttle);
-    readers.push({ paths, at: (await paths.next()).value });
-  }
-  for (;;) {
-    let least: PathOfPack | undefined;
-    for (const { at } of readers) if (at && (!least || at.hash < least.hash)) least = at;
-    if (!least) return;
-    const found: RevisionRange[][] = [];
-    for (const reader of readers) {
-      if (reader.at?.hash !== least.hash) continue;
-      found.push(reader.at.ranges);
-      reader.at = (await reader.paths.next()).value;
-      assert(readers.length === 1 || !reader.at || reader.at.hash > least.hash, "joined packs are in hash order");
-    }
-    yield { path: least.path, ranges: found.flat() };
-  }
-}
-
-interface PathOfPack {
-  readonly path: FilePath;
-  readonly hash: string;
-  readonly ranges: RevisionRange[];
-}
-
-async function* pathsOf(
+/** Yields each path of a pack with its revision ranges. Damage is reported and skipped. */
+export async function* pathsOf(
   dependencies: HistoryDependencies,
   pack: ListedPack,
   throttle: Throttle,
-): AsyncGenerator<PathOfPack, undefined> {
+): AsyncGenerator<{ path: FilePath; ranges: RevisionRange[] }> {
   let damage: Error | undefined;
   const onDamage = (error: Error): void => {
     damage ??= error;
   };
   try {
     for await (const held of dependencies.archive.packs.paths(pack, { throttle, onDamage }))
-      yield { path: held.path, hash: pathHash(held.path), ranges: revisionRangesOf(held, pack) };
+      yield { path: held.path, ranges: revisionRangesOf(held, pack) };
     if (damage) throw damage;
   } catch (error) {
     await passOver(dependencies, pack, error);
@@ -239,7 +190,6 @@ const revisionRangesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack)
     ...revisionRangeOf(record),
     pack: name,
     sizeBytes: recordSizeOf(record),
-    isClosed: Boolean(generation),
     foundMs: foundMsOf(record),
     movedFrom: record.changes[0]?.movedFrom,
     movedTo: record.changes[0]?.movedTo,
@@ -249,7 +199,7 @@ const revisionRangesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack)
   })),
   ...ranges
     .filter(({ isRemoved }) => isRemoved)
-    .map((gap) => ({ ...gap, pack: undefined, sizeBytes: 0, isClosed: true, generation: gap.firstGeneration ?? 0 })),
+    .map((gap) => ({ ...gap, pack: undefined, sizeBytes: 0, generation: gap.firstGeneration ?? 0 })),
 ];
 
 /** Reports a damaged pack. Throws any other error, and OvertakenError for a pack that is no longer in the manifest. */

@@ -1,6 +1,5 @@
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import { allows } from "../../old-formats/capabilities.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { policyOf } from "../manifest/policy.js";
 import { changeIn } from "../packs/packed-change.js";
@@ -29,7 +28,7 @@ export function expiredUnpacked<Each extends Change>(
   { tree, nowMs }: { readonly tree: string; readonly nowMs: number },
 ): Map<Each, ExpiredChange> {
   const found = new Map<Each, ExpiredChange>();
-  if (!allows(manifest, "closedCuts") || manifest.sharing.length > 0) return found;
+  if (manifest.sharing.length > 0) return found;
   // Drop nothing if any of the changes is a delta. Its base may be a change of any path, and only a rewrite of packs
   // can remove a base without breaking the delta.
   if ([...paths.values()].some((changes) => changes.some(hasDelta))) return found;

@@ -1,5 +1,4 @@
 import { DELTA_CONTENT_BYTES_MIN } from "../../model/delta.js";
-import { allows } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
@@ -46,7 +45,7 @@ export class UnreadableDeltas {
     const known = this.hiding.get(manifest);
     if (known) return known;
     const packs = [];
-    for (const pack of allows(manifest, "loans") ? manifest.packs : [])
+    for (const pack of manifest.packs)
       if (pack.hasLoans !== false && (await this.hides(pack))) packs.push(pack);
     this.hiding.set(manifest, packs);
     return packs;

@@ -3,7 +3,6 @@ import { type Permit, Shares } from "../../access/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
 import { bytesWithoutLongLists } from "../../model/patterns/long-excludes.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import { allows } from "../../old-formats/capabilities.js";
 import { beatMs } from "../../storage/journal/members.js";
 import type { Barrier } from "../coordination/barrier.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -25,12 +24,6 @@ type OwnSnapshot = Omit<Snapshot, "id" | "generation" | "timeMs" | "identity" | 
 /** Takes all snapshots of the volume, oldest first, and returns the new list. */
 type Change = (all: readonly Snapshot[]) => readonly Snapshot[];
 
-/** The steps of the history that a snapshot needs. */
-interface MaintenanceSteps {
-  upgrade(signal: AbortSignal | undefined): Promise<void>;
-  compact(signal: AbortSignal | undefined): Promise<void>;
-}
-
 /** Adds snapshots to the manifest, and removes them. */
 export class Snapshots {
   readonly cuts: ConsistentCuts;
@@ -40,7 +33,7 @@ export class Snapshots {
   constructor(
     private readonly dependencies: HistoryDependencies,
     barrier: Barrier,
-    private readonly maintenance: MaintenanceSteps,
+    private readonly compact: (signal: AbortSignal | undefined) => Promise<void>,
   ) {
     this.cuts = new ConsistentCuts(dependencies, barrier);
   }
@@ -100,15 +93,13 @@ export class Snapshots {
     added: (manifest: Manifest, instant: Pick<Snapshot, "id" | "generation" | "timeMs" | "hasAllNames">) => Manifest,
   ): Promise<Snapshot> {
     const { volume, incarnation, time } = this.dependencies;
-    await this.maintenance.upgrade(signal);
     // Date the snapshot by the later of the host's and the volume's clocks. Expiry uses the earlier of the two, so a
     // difference between them never makes the snapshot expire early.
     const volumeMs = await beatMs(volume, incarnation.id);
     let made: Snapshot | undefined;
     const use = async (now: Manifest, id: number): Promise<Manifest> => {
       const instant = { id, generation: now.generation, timeMs: Math.max(Date.now(), volumeMs) };
-      const names = allows(now, "exactTrees") ? { hasAllNames: true as const } : undefined;
-      const next = added(withoutExpired(now, time.nowMs), { ...instant, ...names });
+      const next = added(withoutExpired(now, time.nowMs), { ...instant, hasAllNames: true });
       const found = next.snapshots?.find((each) => each.name === name);
       // Add the paths that the manifest lists as `uncaptured` (not stored) for the newest capture. The caller's own
       // list may be outdated: a purge since that capture may have removed the history of files that still exist.
@@ -116,7 +107,7 @@ export class Snapshots {
       made = state ? await lackingAlso(found, state.uncaptured) : found;
       return withSnapshots(next, (all) => all.map((each) => (each === found ? (made as Snapshot) : each)));
     };
-    await this.cuts.take({ compact: () => this.maintenance.compact(signal), use, signal });
+    await this.cuts.take({ compact: () => this.compact(signal), use, signal });
     return made as Snapshot;
   }
 

@@ -6,7 +6,6 @@ import type { RevisionId } from "../../model/delta.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import { allows, type Capability } from "../../old-formats/capabilities.js";
 import {
   type Gap,
   gapAt,
@@ -56,10 +55,6 @@ export class Archive implements Packed, PackedContents {
 
   private get known(): Manifest {
     return this.manifests.known.manifest;
-  }
-
-  allows(capability: Capability): boolean {
-    return allows(this.known, capability);
   }
 
   get isCutPending(): boolean {

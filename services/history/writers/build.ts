@@ -5,7 +5,6 @@
 
 import assert from "node:assert/strict";
 import { OverloadedError } from "../../errors/index.js";
-import { allows } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { linkOnce } from "../../volume/network/repeats.js";
 import { type HeadRow, laterOf } from "../heads/entry.js";
@@ -36,7 +35,7 @@ export interface BuildOptions {
 
 /**
  * Rebuilds the head tables from the packs and the readable parts of the old tables, so a head whose pack is lost
- * survives. The manifest must have format 3.
+ * survives.
  *
  * A table can be committed only in the manifest generation that its name gives, and compaction keeps advancing the
  * generation meanwhile. So the build writes "drafts", whose names have no generation. It then catches up with the packs
@@ -49,7 +48,6 @@ export async function buildHeads(dependencies: TableDependencies, options: Build
   await using build = new Build(dependencies, throttle, options);
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const { manifest } = await dependencies.archive.manifests.current();
-    assert(allows(manifest, "headTables"), "older versions know no head tables");
     try {
       await build.catchUp(manifest);
       return await build.swapIn(manifest);

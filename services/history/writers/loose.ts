@@ -6,7 +6,6 @@
 
 import type { Content } from "../../model/content.js";
 import type { OperationRecord } from "../../model/record.js";
-import { allows } from "../../old-formats/capabilities.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
@@ -27,12 +26,11 @@ export const hasObjects = ({ changes }: OperationRecord): boolean =>
 /** The object in which a content of a journal's record can stay; undefined if it has to be copied. */
 export async function objectToLeave(
   { store }: HistoryDependencies,
-  manifest: Manifest,
   { operation }: OperationRecord,
   content: Content,
 ): Promise<string | undefined> {
   const { body } = content;
-  if (!allows(manifest, "looseContents") || !("object" in body) || body.packed || content.sizeBytes === 0)
+  if (!("object" in body) || body.packed || content.sizeBytes === 0)
     return undefined;
   return ownerOf(body.object)?.operation === operation && (await store.holds(content)) ? body.object : undefined;
 }
@@ -43,7 +41,7 @@ export async function objectToLeave(
  */
 export async function isLoose({ archive }: HistoryDependencies, manifest: Manifest, object: string): Promise<boolean> {
   const owner = ownerOf(object);
-  if (!owner || !allows(manifest, "looseContents")) return false;
+  if (!owner) return false;
   const packs = packsOf(manifest, owner.operation);
   try {
     const change = (await archive.receipt(manifest, owner.operation))?.changes[owner.part];

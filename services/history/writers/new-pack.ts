@@ -20,7 +20,7 @@ import {
   widened,
 } from "../manifest/manifest.js";
 import { isPackDamage } from "../packs/failures.js";
-import { BY_HASH, BY_PATH } from "../packs/key-order.js";
+import { BY_PATH } from "../packs/key-order.js";
 import { ContentMismatchError, type CoveredRange, type PackedChange } from "../packs/pack.js";
 import { changeIn, externalOf, joinRanges } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
@@ -122,8 +122,8 @@ export class NewPack implements AsyncDisposable {
       operation,
       level,
       throttle,
-      hasParity: dependencies.archive.allows("parity"),
-      order: dependencies.archive.allows("pathOrder") ? BY_PATH : BY_HASH,
+      hasParity: true,
+      order: BY_PATH,
     };
     return new NewPack(
       dependencies,
@@ -207,7 +207,7 @@ export class NewPack implements AsyncDisposable {
       ...removed.map((each) => ({ ...each, isRemoved: true })),
     ];
     const ranges = joinRanges(all, (left, right) => left.isRemoved === right.isRemoved);
-    const periods = this.dependencies.archive.allows("packSummaries") ? periodsOf(changes) : [];
+    const periods = periodsOf(changes);
     await this.writer.addPath({ path, ranges, periods, changes });
     if (ranges[0]?.first === 1) this.counts.paths += 1;
     for (const { first, last, isRemoved } of ranges) if (!isRemoved) this.counts.revisions += last - first + 1;
@@ -243,11 +243,9 @@ export class NewPack implements AsyncDisposable {
       ...(this.looseBytes > 0 && { looseBytes: this.looseBytes }),
       ...(this.largeMs !== undefined && { largeMs: this.largeMs }),
       ...(this.expired && { expired: this.expired }),
-      ...(this.dependencies.archive.allows("packSummaries") && {
-        hasLoans: this.hasLoans,
-        counts: this.counts,
-        ...(this.times && { times: this.times }),
-      }),
+      hasLoans: this.hasLoans,
+      counts: this.counts,
+      ...(this.times && { times: this.times }),
       spans: this.spans,
       writtenMs: this.nowMs,
     };

@@ -8,7 +8,7 @@ import { batchesOf } from "../../model/async/each.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Packed } from "../../storage/journal/packed.js";
-import type { IndexedRange, IndexState } from "../redis/bounds.js";
+import type { IndexedRange } from "../redis/bounds.js";
 import type { Index } from "../redis/index.js";
 
 const PAGE = 256;
@@ -55,11 +55,8 @@ export class IndexBudget {
 
   /** Runs one round of background maintenance, which refills or trims as needed. An idle round costs one Redis call. */
   async maintain(signal?: AbortSignal): Promise<void> {
-    const state = await this.index.bounds.state();
-    const { built, sizeBytes, needsRefill } = state;
-    if (built === undefined) return;
-    if (this.isOfOtherFormat(state)) return await this.convert(built);
-    if (sizeBytes === undefined) return;
+    const { built, sizeBytes, needsRefill } = await this.index.bounds.state();
+    if (built === undefined || sizeBytes === undefined) return;
     if (needsRefill) {
       const goesOn = async (tookMs: number): Promise<boolean> => {
         // Sleep as long as the last batch took, so that the refill leaves half of the time to foreground changes.
@@ -73,21 +70,6 @@ export class IndexBudget {
 
   private claim(): Promise<boolean> {
     return this.index.bounds.claim(this.id, CLAIM_MS);
-  }
-
-  private isOfOtherFormat({ sizeBytes }: IndexState): boolean {
-    return (sizeBytes !== undefined) !== this.index.coverage.isBounded;
-  }
-
-  /**
-   * Triggers a rebuild of an index that was built before the volume's format upgrade, and so does not track its size.
-   */
-  private async convert(built: string): Promise<void> {
-    await this.packed.refresh();
-    const state = await this.index.bounds.state();
-    if (state.built !== built || !this.isOfOtherFormat(state) || !(await this.claim())) return;
-    await this.index.invalidate();
-    this.index.missing.emit();
   }
 
   private async trim(signal: AbortSignal | undefined): Promise<void> {

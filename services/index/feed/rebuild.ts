@@ -88,7 +88,7 @@ export class IndexRebuild {
       const joined = await this.rebuilding.run(() => this.claimAndRebuild());
       if (!joined) continue; // it had joined `runIfMissing`, which had nothing to do
       const found = { ...joined, paths: new Map(joined.paths) };
-      if (this.index.coverage.isBounded) await this.budget.refill((batch) => countPacked(found, batch));
+      await this.budget.refill((batch) => countPacked(found, batch));
       return rebuiltOf(found);
     }
   }
@@ -144,8 +144,7 @@ export class IndexRebuild {
     const found: Found = { scanned, paths: new Map(), recorded: new Map(), read: new Map(), records: 0, revisions: 0 };
     // Reads all journals and packs first: if one cannot be read, this fails while the old index still stands.
     await this.readOn(found);
-    const { isBounded } = this.index.coverage;
-    if (await this.index.isReady()) for await (const _ of await this.packedRecords(isBounded));
+    if (await this.index.isReady()) for await (const _ of await this.packedRecords());
     // Clear the old index before the second read of the journals, so that no change is missed. A change that commits
     // before the clearing is found by that read. A later change is sent to the new index by its own replica.
     if (!(await this.index.clear(claim))) return undefined;
@@ -155,9 +154,9 @@ export class IndexRebuild {
     await this.readOn(found);
     for await (const paths of batchesOf(found.paths, BATCH)) await this.indexPaths(paths, found);
     const { packed } = this.journals;
-    const marks = isBounded ? packed.incarnations().map((each) => [each, packed.markOf(each)] as const) : [];
+    const marks = packed.incarnations().map((each) => [each, packed.markOf(each)] as const);
     // Read the packs last, so that records which compaction packed during the journal scan are not missed.
-    for await (const batch of batchesOf(await this.packedRecords(isBounded), BATCH)) {
+    for await (const batch of batchesOf(await this.packedRecords(), BATCH)) {
       countPacked(found, batch);
       await this.index.reapply(batch);
     }
@@ -187,11 +186,8 @@ export class IndexRebuild {
   }
 
   /** The packed records that must be indexed before changes may resume. */
-  private async packedRecords(isBounded: boolean): Promise<AsyncIterable<OperationRecord>> {
-    const { packed } = this.journals;
-    return isBounded
-      ? packed.requests((await this.index.bounds.state()).nowMs - this.requestIdKeepMs)
-      : packed.records();
+  private async packedRecords(): Promise<AsyncIterable<OperationRecord>> {
+    return this.journals.packed.requests((await this.index.bounds.state()).nowMs - this.requestIdKeepMs);
   }
 
   /**
@@ -241,9 +237,7 @@ export class IndexRebuild {
    */
   private async leavesToPacks(path: FilePath, operation: OperationId, found: Found): Promise<boolean> {
     const { packed } = this.journals;
-    // `cold.isOn` is false until the upgrade to format 3 has ended. Before that, a packed revision may follow one that
-    // is still only in a journal, so the walk must continue.
-    if (!this.batons.cold.isOn || operation === NO_OPERATION || !packed.mayHave(operation)) return false;
+    if (operation === NO_OPERATION || !packed.mayHave(operation)) return false;
     const head = await packed.headOf(path).catch(ignoreDamagedPack);
     if (head?.operation !== operation) return false;
     found.paths.set(path, head.revision + 1);

@@ -7,7 +7,7 @@ import { CHUNK } from "./scripts.js";
 export interface IndexState {
   /** Names this build of the index; undefined while it is missing. */
   readonly built: string | undefined;
-  /** The estimated memory use of the index in Redis. Undefined for an index without a budget, which never evicts. */
+  /** The estimated memory use of the index in Redis. Undefined until its first rebuild begins. */
   readonly sizeBytes: number | undefined;
   /** Whether packed revisions (those that compaction has moved into packs) must still be loaded after a rebuild. */
   readonly needsRefill: boolean;

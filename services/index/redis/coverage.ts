@@ -58,14 +58,6 @@ export class IndexCoverage {
     private readonly packed: Packed,
   ) {}
 
-  /**
-   * Whether the volume's format allows evicting packed revisions from Redis, according to the manifest that was read
-   * last.
-   */
-  get isBounded(): boolean {
-    return this.packed.allows("boundedIndex");
-  }
-
   /** Makes Redis cover the manifest, unless the index is missing, and returns its generation. */
   cover(): Promise<number> {
     return this.covering.run(() => this.coverNow());
@@ -119,12 +111,8 @@ export class IndexCoverage {
     throw new IndexUnavailableError();
   }
 
-  /**
-   * The newest packed revision of `path`. A bounded index need not contain that revision or older ones. Returns 0 for
-   * an unbounded index, which must contain all revisions.
-   */
+  /** The newest packed revision of `path`. The index need not contain that revision or older ones. */
   async floorOf(path: FilePath): Promise<number> {
-    if (!this.isBounded) return 0;
     await this.packed.refresh();
     return (await this.floorsOf([path])).floors.get(path) ?? 0;
   }
@@ -152,7 +140,7 @@ export class IndexCoverage {
   ): Promise<{ readonly earlier: OperationId | undefined } | undefined> {
     const { packed } = this;
     if ((known.covered ?? 0) > packed.generation) await packed.refresh();
-    if (!this.isBounded || !packed.mayHave(record.operation)) return undefined;
+    if (!packed.mayHave(record.operation)) return undefined;
     const head = await packed.headOf(change.path).catch(ignoreDamagedPack);
     if (!head || head.revision < change.revision) return undefined;
     const { generation } = packed;
@@ -179,7 +167,6 @@ export class IndexCoverage {
   async packedPaths(tree: string, after: string, count: number): Promise<FilePath[]> {
     await this.packed.refresh();
     const paths: FilePath[] = [];
-    if (!this.isBounded) return paths;
     for await (const { path } of this.packed.headsIn(tree, after))
       if (path !== tree && paths.push(path) >= count) break;
     return paths;

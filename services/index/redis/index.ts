@@ -32,11 +32,6 @@ export interface IndexLimits {
 
 const RECOVERY_POLL_MS = 100;
 const DELETE_BATCH = 1000;
-/**
- * The suffix of each heartbeat value, and of the key `ready`, which marks the index as complete. It is needed for
- * compatibility: version 0.2.0 takes a value without it for a value of version 0.1.0.
- */
-const LAYOUT_MARK = "/2";
 
 /** How far the journal of an incarnation (one run of a replica) is indexed. */
 export interface Watermark {
@@ -62,7 +57,7 @@ const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
  * - a bounded log of changes for watchers;
  * - `ready`, which names this build of the index and the life of the Redis process in which it was completed.
  *
- * On a volume of format 3 it is *bounded*: it may evict revisions that compaction has stored in packs.
+ * It is *bounded*: it may evict revisions that compaction has stored in packs.
  *
  * Only what may be lost without harm has an expiry: Redis may evict such keys when it is full (`volatile-*`).
  *
@@ -276,7 +271,7 @@ export class Index {
     const read = async () =>
       Number((await this.line.ask((redis) => redis.hget(this.line.key("watermarks"), incarnation))) ?? 0);
     const watermark = await read();
-    const mark = this.coverage.isBounded ? (this.journals?.packed.markOf(incarnation)?.at.sequence ?? 0) : 0;
+    const mark = this.journals?.packed.markOf(incarnation)?.at.sequence ?? 0;
     if (watermark >= mark) return watermark;
     return (await this.isReady()) ? await read() : mark;
   }
@@ -354,7 +349,7 @@ export class Index {
       await this.renewRebuild(claim, 0);
       return false;
     }
-    return (await this.line.carryOut(END_REBUILD, claim, `${claim}/${run}${LAYOUT_MARK}`)) === 1;
+    return (await this.line.carryOut(END_REBUILD, claim, `${claim}/${run}`)) === 1;
   }
 
   /**
@@ -364,14 +359,14 @@ export class Index {
   async clear(claim: string): Promise<boolean> {
     this.clearedOver = this.line.connections;
     const forget = async (...keys: string[]): Promise<boolean> =>
-      (await this.line.carryOut(FORGET, claim, Number(this.coverage.isBounded), ...keys)) === 1;
+      (await this.line.carryOut(FORGET, claim, ...keys)) === 1;
     if (!(await forget(...["ready", "paths", "ages", "watermarks", "counts"].map((name) => this.line.key(name)))))
       return false;
-    // Delete the per-path hashes (`f:`), and the request id keys (`r:`) that version 0.1.0 may have left.
+    // Delete the per-path hashes (`f:`).
     let cursor = "0";
     do {
       const [next, keys] = await this.line.ask((redis) =>
-        redis.scan(cursor, "MATCH", `${this.line.prefix.replace(/[[\]{}*?]/g, "\\$&")}[fr]:*`, "COUNT", DELETE_BATCH),
+        redis.scan(cursor, "MATCH", `${this.line.prefix.replace(/[[\]{}*?]/g, "\\$&")}f:*`, "COUNT", DELETE_BATCH),
       );
       if (keys.length > 0 && !(await forget(...keys))) return false;
       cursor = next;
@@ -382,13 +377,13 @@ export class Index {
   /** Writes the heartbeat of `incarnation`, which lasts for `ms`. */
   async beat(incarnation: IncarnationId, count: number, ms: number): Promise<void> {
     await this.line.ask((redis) =>
-      redis.set(this.line.key(`alive:${incarnation}`), `${count}${LAYOUT_MARK}`, "PX", ms),
+      redis.set(this.line.key(`alive:${incarnation}`), count, "PX", ms),
     );
   }
 
   async lastBeat(incarnation: IncarnationId): Promise<string | undefined> {
     const beat = await this.line.ask((redis) => redis.get(this.line.key(`alive:${incarnation}`)));
-    return beat?.split(LAYOUT_MARK)[0];
+    return beat ?? undefined;
   }
 
   close(): void {

@@ -5,7 +5,6 @@ import type { IndexConnection } from "./connection.js";
 export interface Users {
   /**
    * For each incarnation (run of a replica), the boot id, device and inode of the `.safefile` directory that it used.
-   * Replicas of version 0.2.0 have no entry.
    */
   readonly mounts: ReadonlyMap<IncarnationId, string>;
   readonly watermarks: ReadonlyMap<IncarnationId, number>;

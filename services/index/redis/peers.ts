@@ -19,8 +19,6 @@ export interface PeerSummary {
    * no peer does.
    */
   readonly connectedMs: number;
-  /** Whether any peer is older than version 0.5. Such a peer always looks for the index on the first Redis server. */
-  readonly isAnyOld: boolean;
 }
 
 export interface ConnectedPeer {
@@ -53,14 +51,12 @@ export class Peers {
     const names = await this.names();
     // Use this replica's own heartbeat as the current time, so that all compared times come from the volume's clock.
     const sinceMs = (await beatMs(volume, own)) - BEATS_MISSED_MAX * this.heartbeatMs;
-    const summary = { count: 0, connectedMs: 0, isAnyOld: false };
+    const summary = { count: 0, connectedMs: 0 };
     for (const id of await membersOf(volume)) {
       const lastMs = await beatMs(volume, id);
       if (id === own || lastMs < sinceMs) continue;
-      const identity = await identityOf(volume, id);
       summary.count += 1;
       if (names.includes(CONNECTED + id)) summary.connectedMs = Math.max(summary.connectedMs, lastMs);
-      summary.isAnyOld ||= identity !== undefined && !identity.followsIndex;
     }
     return summary;
   }

@@ -42,12 +42,11 @@ export interface PlacementServers {
  *
  * A placement is an *epoch*: a name on the volume (`Peers`) that is also stored in the hash `placement` of one server.
  * So replicas agree on the server however they spell or order their URLs, and a server that returns with old data has
- * only an old epoch. Without an epoch the index is on the first server, as in all versions before 0.5.
+ * only an old epoch. Without an epoch the index is on the first server.
  *
  * A replica begins a new epoch when it has lost the index, reaches a majority of the servers, and no running replica
  * reaches the index. If another replica still reaches the index, this replica is *cut off*, and sends its callers to
- * the others. If two replicas begin an epoch at once, all end up with the higher one. While an older replica runs, the
- * index moves only to the first server.
+ * the others. If two replicas begin an epoch at once, all end up with the higher one.
  *
  * Invariant (I5): a move loses no request id. A replica first stops using the old server, then invalidates the index on
  * the new server, and only then uses it. So however late a replica switches, the new index is rebuilt from the volume
@@ -106,17 +105,14 @@ export class Placement {
       this.isCutOff = false;
       connection.expectsRecovery = isMovable;
       await peers.setConnected(true).catch(ignoreRefusal);
-      const [first = ""] = indexUrls;
-      if (connection.url !== first && answers.has(first) && (await peers.summary()).isAnyOld)
-        await this.moveTo([first]);
       return;
     }
     connection.expectsRecovery &&= hasMajority;
     await peers.setConnected(false);
-    const { connectedMs, isAnyOld } = await peers.summary();
+    const { connectedMs } = await peers.summary();
     this.loss ??= { sinceMs: beganMs, connectedMs };
     const awayMs = beganMs - this.loss.sinceMs;
-    const targets = indexUrls.slice(0, isAnyOld ? 1 : undefined).filter((url) => answers.has(url));
+    const targets = indexUrls.filter((url) => answers.has(url));
     // Count a peer as connected only if it has sent a heartbeat since the loss. A peer that died together with the
     // server is still marked as connected on the volume.
     this.isCutOff = connectedMs > this.loss.connectedMs && awayMs >= CUT_OFF_AFTER_MS;

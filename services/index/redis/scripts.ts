@@ -20,12 +20,9 @@ export const script = (text: string): Script => ({ text, sha1: createHash("sha1"
  * reveals that Redis has lost the key. `indexState` then deletes `ready`, because new entries would soon hide the loss.
  *
  * Request ids are grouped into hashes by their expiry time. The hashes have no TTL, because Redis may evict keys that
- * have one. `requests:<n>` holds the ids that expire in half day `n`. A bounded index, recognized by `counts.bytes`,
- * uses `requests:@<end of the period>` instead, which maps a digest of the id to the packed operation.
+ * have one. `requests:@<end of the period>` maps a digest of the id to the packed operation.
  *
- * An index that version 0.1.0 has written to counts as incomplete, because that version keeps request ids in other
- * keys. One sign is a `ready` that does not end in `/2`. The other is that `counts.older` differs from
- * `counts.complete`: version 0.2.0 has then detected such a writer, and has not caught up with it.
+ * A rebuild begins by setting `counts.bytes`, so an index without it is incomplete, too.
  */
 export const READY_CHECK = `
 local P = KEYS[1]
@@ -40,7 +37,7 @@ local function indexState()
     if isRequests and redis.call('HLEN', P .. name) < count then isLost = true end
     if (name == 'paths' or name == 'ages') and redis.call('ZCARD', P .. name) < count then isLost = true end
   end
-  if ready and (isLost or not counts.paths or string.sub(ready, -2) ~= '/2' or counts.older ~= counts.complete) then
+  if ready and (isLost or not counts.paths or not counts.bytes) then
     redis.call('DEL', P .. 'ready')
     ready = false
   end
@@ -248,19 +245,19 @@ if theirs and tonumber(untilMs) > nowMs then return 0 end
 return keep(ARGV[2])`);
 
 /**
- * Deletes keys of the old index. ARGV is the claim, 1 if the new index is bounded, and the keys. Deleting `counts` also
- * deletes the hashes of request ids that it lists. Returns 0 if the claim was lost.
+ * Deletes keys of the old index. ARGV is the claim and the keys. Deleting `counts` also deletes
+ * the hashes of request ids that it lists. Returns 0 if the claim was lost.
  */
 export const FORGET = script(`${CLAIM}
 if not isOurs then return 0 end
-for at = 3, #ARGV do
+for at = 2, #ARGV do
   if ARGV[at] == P .. 'counts' then
     for _, name in ipairs(redis.call('HKEYS', ARGV[at])) do
       if string.sub(name, 1, 9) == 'requests:' then redis.call('UNLINK', P .. name) end
     end
   end
   redis.call('UNLINK', ARGV[at])
-  if ARGV[at] == P .. 'counts' and ARGV[2] == '1' then redis.call('HSET', ARGV[at], 'bytes', 0, 'refill', 1) end
+  if ARGV[at] == P .. 'counts' then redis.call('HSET', ARGV[at], 'bytes', 0, 'refill', 1) end
 end
 return 1`);
 

@@ -6,8 +6,6 @@
 import { eachOf } from "../../model/async/each.js";
 import { isRedo, partsOf } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/paths/path.js";
-import { remakeOldBaton } from "../../old-formats/baton-repair.js";
-import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { type Baton, batonName, isFinished } from "../../storage/protocol/baton.js";
 import { keepFound } from "../../storage/protocol/found.js";
 import { renameOnce } from "../../volume/network/repeats.js";
@@ -33,10 +31,9 @@ export class BatonRepair {
     private readonly survey: HistorySurvey,
     private readonly closed: ReadonlySet<string>,
   ) {
-    const isCold = hasColdPaths(survey.manifest);
     for (const path of survey.paths) {
       const baton = survey.batons.get(pathHash(path))?.newest;
-      const isNeeded = !isCold || survey.unpackedOf(path).length > 0;
+      const isNeeded = survey.unpackedOf(path).length > 0;
       if (baton ? this.isOutdated(path, baton) : isNeeded) this.paths.set(pathHash(path), path);
     }
   }
@@ -45,35 +42,18 @@ export class BatonRepair {
     return new BatonRepair(volume, survey, new Set(await listed(volume, "closed")));
   }
 
-  /**
-   * Quarantines the unusable batons, and creates new ones. In format 3 they are created by `repairLost`, the routine
-   * with which a running replica recreates missing batons.
-   */
+  /** Quarantines the unusable batons. `repairLost` then recreates them, as a running replica does for missing ones. */
   async run(report: Report, repairLost: () => Promise<unknown>): Promise<void> {
     const { volume, survey, paths } = this;
-    const isCold = hasColdPaths(survey.manifest);
-    // In formats 1 and 2, a `.born` marker says that a path's baton was created. If the baton is lost, the marker keeps
-    // a new baton from being created. So quarantine the marker.
-    const stuck = [...survey.batons].filter(([hash, { newest }]) => !isCold && !newest && !paths.has(hash));
-    if (stuck.length > 0)
-      await report.step(
-        `free ${counted(stuck.length, "path")} without an ownership record and without a revision`,
-        async () => {
-          for (const file of stuck.flatMap(([, { files }]) => files)) await keepFound(volume, file);
-        },
-      );
     if (paths.size === 0) return;
     const some = [...paths.values()].slice(0, NAMED_MAX).map((path) => JSON.stringify(path));
     const named = `${some.join(", ")}${paths.size > NAMED_MAX ? ", ..." : ""}`;
     await report.step(
       `make the lost or outdated ownership records of ${counted(paths.size, "path")} again: ${named}`,
       async () => {
-        for (const [hash, path] of paths) {
-          for (const file of survey.batons.get(hash)?.files ?? [])
-            if (!file.endsWith(".born")) await keepFound(volume, file);
-          if (!isCold) await remakeOldBaton(volume, survey, path, (baton) => this.isClosed(baton));
-        }
-        if (isCold) await repairLost();
+        for (const hash of paths.keys())
+          for (const file of survey.batons.get(hash)?.files ?? []) await keepFound(volume, file);
+        await repairLost();
       },
     );
   }

@@ -8,16 +8,13 @@ import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.j
 import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
-import { formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import { ownerOf } from "../../storage/objects/store.js";
-import { EXACT_TREES, EXTERNAL_DELTAS, type Format, LEAN_COMMITS, PATH_ORDER } from "../../storage/protocol/format.js";
 import { fetchedManifestName, keepFound } from "../../storage/protocol/found.js";
-import { formatKnownTo } from "../../storage/protocol/incarnation.js";
+import { sharingAmong } from "../../history/manifest/sharing.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { shownName, withinRoot } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
-import { batonLayouts } from "./baton-survey.js";
 import { listed } from "./files.js";
 import type { JournalSurvey } from "./journal-survey.js";
 import { lostClaims } from "./lost-claims.js";
@@ -28,7 +25,6 @@ import { counted, type Report } from "./report.js";
 import type { TableSurvey } from "./table-survey.js";
 
 export interface Findings {
-  readonly format: Format;
   readonly manifests: ManifestSurvey;
   readonly packs: PackChoice;
   readonly journals: JournalSurvey;
@@ -71,8 +67,7 @@ export class ManifestRepair {
   }
 
   /**
-   * Carries out the plan. `epochFloor`, the lower bound for future fencing tokens, is stored in a rebuilt manifest of
-   * format 3.
+   * Carries out the plan. `epochFloor`, the lower bound for future fencing tokens, is stored in a rebuilt manifest.
    */
   async run(manifests: Manifests, epochFloor: number, report: Report): Promise<void> {
     const { volume, manifest, findings } = this;
@@ -101,7 +96,7 @@ export class ManifestRepair {
       const older = (await listed(volume, MANIFESTS)).map((name) => `${MANIFESTS}/${name}`);
       await manifests.install(findings.manifests.epoch, {
         ...manifest,
-        ...(manifest.epochFloor === 0 && { epochFloor }),
+        epochFloor,
       });
       for (const file of [...findings.manifests.batons.map(batonOfManifest), ...older]) await keepFound(volume, file);
     });
@@ -175,41 +170,23 @@ export class ManifestRepair {
   }
 }
 
-/**
- * Whether the volume has ever had a manifest. In format 3 the first manifest is written before the first journal, so
- * any journal proves that there was one. In format 2 a journal proves nothing.
- */
-async function hadManifest(volume: Volume, { format, manifests, packs }: Findings): Promise<boolean> {
+/** Whether the volume has ever had a manifest. The first one is written before the first journal. */
+async function hadManifest(volume: Volume, { manifests, packs }: Findings): Promise<boolean> {
   if (manifests.epoch > 0 || packs.adopted.length > 0 || (await listed(volume, ".")).includes(HISTORY)) return true;
-  return (
-    formatAllows(format, "manifestFirst") &&
-    [...(await listed(volume, "journal")), ...(await listed(volume, "closed"))].length > 0
-  );
+  return [...(await listed(volume, "journal")), ...(await listed(volume, "closed"))].length > 0;
 }
 
-async function rebuilt(volume: Volume, { format, manifests, packs, journals, tables }: Findings, isLost: boolean) {
+async function rebuilt(volume: Volume, { manifests, packs, journals, tables }: Findings, isLost: boolean) {
   const {
     heads,
-    paused: _paused,
     instant: _instant,
     ...older
   } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
-  const layouts = await batonLayouts(volume);
-  // Decide whether the new manifest has format 3. If all batons (ownership records) have the layout of format 2, the
-  // upgrade may be unfinished. The manifest then keeps the old format, so that the upgrade runs again.
-  const isCold = hasColdPaths(older) || (format.version >= 3 && (layouts.has(3) || !layouts.has(2)));
   const marks = marksOf(packs.survey, journals, older.journals, await incarnationsWithObjects(volume));
-  const sharing: string[] = [];
-  for (const incarnation of journals.journals.keys())
-    if (!marks[incarnation]?.isOver && (await formatKnownTo(volume, incarnation)) < 2) sharing.push(incarnation);
+  const unpacked = [...journals.journals.keys()].filter((incarnation) => !marks[incarnation]?.isOver);
   const forgotten = packs.forgotten.map(({ name }) => name);
   const manifest: Manifest = {
     ...older,
-    ...(isCold && { format: 3, epochFloor: 0 }),
-    ...(isCold && format.features.includes(EXACT_TREES) && { exactTrees: true }),
-    ...(isCold && format.features.includes(PATH_ORDER) && { pathOrder: true }),
-    ...(isCold && format.features.includes(LEAN_COMMITS) && { leanCommits: true }),
-    ...(isCold && format.features.includes(EXTERNAL_DELTAS) && { externalDeltas: true }),
     generation: Math.max(manifests.generation, ...packs.survey.listed.map(({ name }) => numberOf(name))) + 1,
     packs: packs.survey.listed,
     // Keep the head tables (the index of each path's newest revision) only if they are complete. Otherwise a write
@@ -224,7 +201,7 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
       captures: undefined,
     }),
     journals: marks,
-    sharing,
+    sharing: await sharingAmong(volume, unpacked),
     // If the last manifest is lost, drop the retention policies of the older one. They could remove revisions that the
     // newer policies kept (I19). Outdated entries that only protect revisions from removal, such as pins, are harmless
     // and stay.

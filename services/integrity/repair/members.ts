@@ -3,7 +3,7 @@
  * journal is never removed.
  */
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
-import { MEMBER_DIRECTORIES } from "../../storage/journal/members.js";
+import { MEMBER_DIRECTORIES, memberName } from "../../storage/journal/members.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { listed } from "./files.js";
 import { counted, type Report } from "./report.js";
@@ -22,10 +22,9 @@ export async function repairMembers(volume: Volume, report: Report): Promise<voi
   if (unknown.size === 0) return;
   const text = `register ${counted(unknown.size, "replica")} whose file is missing, so that the next replica ends it`;
   await report.step(`${text}: ${[...unknown].join(", ")}`, async () => {
-    const directory = (await listed(volume, ".")).includes("incarnations") ? "incarnations" : "members";
     // The process details are unknown, so write a blank file. Replicas accept that, as a power cut can leave one too.
     for (const id of unknown)
-      await succeeded(volume.createWith(volume.control(`${directory}/${id}`), "\n", true), ["EEXIST"]);
-    await volume.syncDirectory(volume.control(directory));
+      await succeeded(volume.createWith(volume.control(memberName(id)), "\n", true), ["EEXIST"]);
+    await volume.syncDirectory(volume.control("incarnations"));
   });
 }

@@ -4,9 +4,7 @@ import { EMPTY } from "../../history/manifest/manifest.js";
 import type { Manifests } from "../../history/manifest/manifests.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { LockRecords } from "../../locks/client-locks/records.js";
-import { allows, hasColdPaths } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import type { Format } from "../../storage/protocol/format.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
 import type { Volume } from "../../volume/volume.js";
 import { surveyBatons } from "./baton-survey.js";
@@ -23,7 +21,7 @@ import { surveyTables, tablesLeft } from "./table-survey.js";
 
 /**
  * How far above the highest surviving epoch (fencing token) new epochs start if the manifest is lost. The margin is
- * large because earlier repairs or a long upgrade may have raised the lost `epochFloor` far above all recorded epochs.
+ * large because earlier repairs may have raised the lost `epochFloor` far above all recorded epochs.
  */
 const LOST_FLOOR_MARGIN = 256 * EPOCH_MARGIN;
 
@@ -52,7 +50,6 @@ export interface RepairDependencies {
  */
 export async function repair(
   dependencies: RepairDependencies,
-  format: Format,
   options: PackChoiceOptions,
   report: Report,
 ) {
@@ -63,15 +60,13 @@ export async function repair(
   const heads = left.current ? (left.current.manifest.heads ?? []) : await tablesLeft(packs);
   const tables = await surveyTables(packs, choice.locked.length > 0 ? [] : heads, choice.survey);
   const manifestRepair = await ManifestRepair.plan(volume, {
-    format,
     manifests: left,
     packs: choice,
     journals,
     tables,
   });
   const { manifest = EMPTY, isLost } = manifestRepair;
-  const isCold = hasColdPaths(manifest);
-  const survey = new HistorySurvey(manifest, choice.survey, journals, await surveyBatons(volume, isCold ? 3 : 2));
+  const survey = new HistorySurvey(manifest, choice.survey, journals, await surveyBatons(volume));
   const batonRepair = await BatonRepair.plan(volume, survey);
   const floors = left.sound.map((each) => each.manifest.epochFloor ?? 0);
   const epochFloor = (await highestEpoch(volume, survey, floors)) + (isLost ? LOST_FLOOR_MARGIN : EPOCH_MARGIN);
@@ -79,13 +74,13 @@ export async function repair(
   await new RepairLosses(volume, survey, tables.lost, report).reportAll(options.readsContents);
   await repairMembers(volume, report);
   await manifestRepair.run(manifests, epochFloor, report);
-  if (isCold && !report.dryRun) {
+  if (manifestRepair.manifest && !report.dryRun) {
     // Raise `epochFloor` even if no damage was found. If a path was only locked and never written, no record mentions
     // it, so the loss of its baton cannot be detected.
     await manifests.update((now) => ({ ...now, epochFloor }));
     await batonRepair.raise(epochFloor);
   }
-  if (allows(manifest, "headTables") && (!manifest.heads || tables.damaged.length > 0 || !tables.isComplete)) {
+  if (manifestRepair.manifest && (!manifest.heads || tables.damaged.length > 0 || !tables.isComplete)) {
     const why = tables.damaged.length > 0 ? `: ${tables.damaged.join(", ")} is damaged or missing` : "";
     // The old head tables may list newest revisions (heads) that no pack has any more. Keep those heads in the new
     // tables, so that their revision numbers are not reused. Omit a head if a journal still has that revision or an
@@ -98,12 +93,11 @@ export async function repair(
   await batonRepair.run(report, dependencies.repairLostBatons);
 }
 
-/** The highest epoch among all records, the batons of both layouts, client locks and `floors`. */
+/** The highest epoch among all records, batons, client locks and `floors`. */
 async function highestEpoch(volume: Volume, survey: HistorySurvey, floors: readonly number[]): Promise<number> {
   let highest = Math.max(0, ...floors);
   for (const path of survey.paths) highest = Math.max(highest, survey.epochOf(path));
-  const old = hasColdPaths(survey.manifest) ? (await surveyBatons(volume, 2)).values() : [];
-  for (const { newest } of [...survey.batons.values(), ...old]) highest = Math.max(highest, newest?.epoch ?? 0);
+  for (const { newest } of survey.batons.values()) highest = Math.max(highest, newest?.epoch ?? 0);
   for (const { tokens } of await new LockRecords(volume).all()) highest = Math.max(highest, ...tokens);
   return highest;
 }

@@ -23,12 +23,10 @@ export type VerifyProgress = z.infer<typeof VerifyProgress>;
 const Bookmark = z.object({
   /** When the last verification of the whole store ended. */
   endedMs: z.number(),
-  /** `endedMs` if that verification left no damage, and otherwise 0. Replicas before 0.7.0 do not write it. */
+  /** `endedMs` if that verification left no damage, and otherwise 0. */
   soundMs: z.number().optional(),
   /** The replica that is elected to verify (scheduler/duty.ts). */
   holder: z.custom<IncarnationId>((id) => typeof id === "string" && isIncarnationId(id)).optional(),
-  /** The last heartbeat of `holder`; 0 if no replica is verifying. Kept because replicas before 0.4.0 read it. */
-  beatMs: z.number(),
   unfinished: VerifyProgress.optional(),
 });
 export type Bookmark = z.infer<typeof Bookmark>;
@@ -40,7 +38,7 @@ export async function readBookmark({ volume }: Pick<VerifyDependencies, "volume"
     // Without a checkpoint, act as if a verification ended when the volume was created. The first run is then due one
     // interval later.
     const made = await volume.stat(volume.control("format"));
-    return { endedMs: Number((made?.mtimeNs ?? 0n) / 1_000_000n), beatMs: 0 };
+    return { endedMs: Number((made?.mtimeNs ?? 0n) / 1_000_000n) };
   }
 }
 
@@ -60,7 +58,7 @@ type Writer = Pick<VerifyDependencies, "volume" | "incarnation">;
 /** For a repair that has found a loss: the store no longer counts as sound. */
 export async function noteDamageLeft(writer: Writer): Promise<void> {
   const { endedMs } = await readBookmark(writer);
-  await writeBookmark(writer, { endedMs, soundMs: 0, beatMs: 0 });
+  await writeBookmark(writer, { endedMs, soundMs: 0 });
 }
 
 export async function writeBookmark({ volume, incarnation }: Writer, bookmark: Bookmark): Promise<void> {

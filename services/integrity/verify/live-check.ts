@@ -21,7 +21,7 @@ const PATH_BYTES = 32 * 1024;
 const BATCH_PATHS = 64;
 
 /**
- * Checks the live files of the paths whose batons (ownership records) are in the directory `shard`. In format 3, paths
+ * Checks the live files of the paths whose batons (ownership records) are in the directory `shard`. Paths
  * with revisions in packs are skipped, because `Verification` checks those in a later step. A baton names its path's
  * last operation, so this also detects the loss of that operation's journal record.
  */
@@ -31,11 +31,11 @@ export async function* checkBatons(
   known: ReadonlyMap<PathHash, FilePath>,
 ): AsyncGenerator<Finding> {
   const { volume, batons, journals } = scope;
-  for await (const baton of batons.layout.below(shard)) {
+  for await (const baton of batons.below(shard)) {
     if (baton.last === NO_OPERATION) continue;
     const path = known.get(baton.hash) ?? (await pathOf(scope, baton));
     if (path) {
-      if (!batons.cold.isOn || !(await journals.packed.headOf(path))) yield* checkLive(scope, path);
+      if (!(await journals.packed.headOf(path))) yield* checkLive(scope, path);
     } else if (await volume.isThere(volume.control(batonName(baton)))) {
       const message = `The record of operation ${baton.last} is damaged or missing. It made the newest revision of a file, which was not compared.`;
       yield { problem: "MISSING", message, isSequel: true };

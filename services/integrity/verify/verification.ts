@@ -185,7 +185,7 @@ export class Verification {
       // Extrapolate the total from the finished shards. Paths are sharded by hash, so the shards are of similar size.
       this.expectedBytes = before + ((this.counts.bytes - before) * shards.length) / (at + 1);
     }
-    if (this.scope.batons.cold.isOn) yield* this.checkPackedLive();
+    yield* this.checkPackedLive();
   }
 
   /**

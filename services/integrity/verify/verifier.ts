@@ -115,7 +115,7 @@ export class Verifier {
     };
     // An unreadable incident must not stop the verification, which may be about to salvage it.
     await known.begin().catch(unrecorded);
-    let bookmark: Bookmark = { endedMs, soundMs, beatMs: 0, unfinished: run.progress };
+    let bookmark: Bookmark = { endedMs, soundMs, unfinished: run.progress };
     let savedMs = Number.NEGATIVE_INFINITY;
     for (const finding of from?.findings ?? []) yield { finding: asAccepted(finding) ?? finding };
     try {
@@ -128,7 +128,7 @@ export class Verifier {
         if (finding && !old) await damage?.add(finding).catch(unrecorded);
         yield finding ? { finding: old ?? finding } : { progress: { ...run.counts, bytesTotal: run.bytesTotal } };
       }
-      bookmark = { endedMs: Date.now(), soundMs: run.counts.damaged === 0 ? Date.now() : 0, beatMs: 0 };
+      bookmark = { endedMs: Date.now(), soundMs: run.counts.damaged === 0 ? Date.now() : 0 };
     } finally {
       if (isWhole) await this.save(bookmark);
     }
@@ -143,7 +143,7 @@ export class Verifier {
   }
 
   private held(bookmark: Bookmark): Bookmark {
-    return { ...bookmark, holder: this.dependencies.incarnation.id, beatMs: Date.now() };
+    return { ...bookmark, holder: this.dependencies.incarnation.id };
   }
 
   private save(bookmark: Bookmark): Promise<void> {

@@ -20,7 +20,7 @@ const FLOOR_MARGIN = 256 * EPOCH_MARGIN;
  * of those transactions itself. `newestFloor` is the `epochFloor` of the mirror's newest manifest.
  */
 export function firstManifest(shipped: Manifest, newestFloor: number): Manifest {
-  const { offer, claims, instant, paused, carriedMoves, forgottenPacks, ...kept } = shipped;
+  const { offer, claims, instant, carriedMoves, forgottenPacks, ...kept } = shipped;
   const journals = Object.entries(shipped.journals).map(([incarnation, { at }]) => [
     incarnation,
     { at, isOver: true, foreignAborts: [] },

@@ -2,7 +2,6 @@ import { ulid } from "ulid";
 import { z } from "zod";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { assertUnused } from "../../history/pairing.js";
-import { featuresOf } from "../../old-formats/features.js";
 import {
   checkFormat,
   createFormat,
@@ -12,7 +11,7 @@ import {
   parseFormat,
   REBUILDING,
   REBUILDING_IN_PLACE,
-  SPREAD_STAGING,
+  FORMAT_VERSION,
   wasServed,
   writeFormat,
 } from "../../storage/protocol/format.js";
@@ -133,7 +132,7 @@ export class RebuildDirectory implements AsyncDisposable {
     return RebuildDirectory.take(site, async (volume, lock) => {
       if (volume.roots && !(await formatLeft(volume))) await assertUnused(volume.roots, true);
       else await assertSameRoots(volume);
-      await createFormat(volume, 3, [REBUILDING]);
+      await createFormat(volume, [REBUILDING]);
       // `isRebuilding` is called for its error: it throws if a replica or another rebuild has turned the directory into
       // a volume meanwhile. The check is repeated under the lock.
       await isRebuilding(volume);
@@ -157,12 +156,12 @@ export class RebuildDirectory implements AsyncDisposable {
         for (const name of [NOTE, CLEARING, CLEARED, ...inEachRoot(volume, "reserve")]) await removeTree(volume, name);
         await volume.createWith(volume.control(CLEARING), JSON.stringify(old), true);
         await volume.syncAll();
-        const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), REBUILDING_IN_PLACE];
+        const features = [REBUILDING_IN_PLACE];
         if (volume.roots) {
           await replaceHistoryMark(volume.roots, { volumeId: takeover.volumeId });
           features.push(HISTORY_ROOT);
         }
-        await writeFormat(volume, { volumeId: takeover.volumeId, version: 3, features });
+        await writeFormat(volume, { volumeId: takeover.volumeId, version: FORMAT_VERSION, features });
       }
       const old = await readOldStore(volume, CLEARING);
       await assertSameRoots(volume);
@@ -200,7 +199,7 @@ export class RebuildDirectory implements AsyncDisposable {
       for (const directory of inEachRoot(volume, DIRECTORY))
         for (const name of (await volume.list(volume.control(directory))) ?? [])
           if (name.startsWith("draft.")) await removeTree(volume, `${directory}/${name}`);
-      await makeDirectories(volume, await missingDirectories(volume, await formatOf(volume)));
+      await makeDirectories(volume, await missingDirectories(volume));
       return new RebuildDirectory(volume, lock!);
     } catch (error) {
       await lock?.[Symbol.asyncDispose]();
@@ -241,13 +240,12 @@ export class RebuildDirectory implements AsyncDisposable {
     for (const directory of [DIRECTORY, "."]) await volume.syncDirectory(volume.control(directory));
   }
 
-  /** Makes the directory a servable volume. The current `manifest` determines the features in `format`. */
-  async finish(manifest: Manifest): Promise<void> {
+  /** Makes the directory a servable volume. */
+  async finish(): Promise<void> {
     const { volume } = this;
     await volume.syncAll();
     const format = await formatOf(volume);
     const features = format.features.filter((each) => each !== REBUILDING && each !== REBUILDING_IN_PLACE);
-    features.push(...featuresOf(manifest));
     await writeFormat(volume, { ...format, features });
   }
 

@@ -187,7 +187,7 @@ class FromHistoryRoot extends Rebuild {
     };
     const rebuilt = await this.write(workDir, note);
     report.begin("flush");
-    await workDir.finish(rebuilt.manifest);
+    await workDir.finish();
     return { ...rebuilt, keepsHistory: true };
   }
 }
@@ -214,7 +214,7 @@ class FromMirror extends Rebuild {
     const rebuilt = await this.write(workDir, note);
     await fetching.auditTrail();
     this.report.begin("flush");
-    await workDir.finish(rebuilt.manifest);
+    await workDir.finish();
     return rebuilt;
   }
 

@@ -79,7 +79,7 @@ export class ListedFiles {
     for (const [index, at] of open.entries()) {
       const [info, found, location] = [described[index], surveyed[at], locations[at] as BatonLocation];
       infos[at] = info;
-      if (mayKeep && isRevision(info) && found && found.names.length < 2 && !location.isFormat2)
+      if (mayKeep && isRevision(info) && found && found.names.length < 2)
         this.slots.set(info.path as FilePath, {
           listed: { info: apart(info), stat: found.stat, location, baton: found.names[0] },
         });

@@ -1,11 +1,9 @@
-import assert from "node:assert/strict";
 import type { Config } from "../../config/config.js";
-import { HISTORY, Manifests } from "../../history/manifest/manifests.js";
+import { HISTORY } from "../../history/manifest/manifests.js";
 import { Witness } from "../../history/manifest/witness.js";
 import { assertNotShared, assertUnused } from "../../history/pairing.js";
 import { PACKED_TIME } from "../../mirror/packed-time.js";
 import { sizeText } from "../../mirror/rebuild/report.js";
-import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { beatMs } from "../../storage/journal/members.js";
 import {
   checkFormat,
@@ -25,6 +23,7 @@ import { bytesBelow, closeToOthers, removeAll, StoreCopy } from "../../volume/st
 import { HistoryRootError, type Roots, succeeded, type Volume } from "../../volume/volume.js";
 import { readPackKeys } from "../pack-keys.js";
 import { assertServable } from "../wiring/storage.js";
+import { VolumeMigration } from "./volume-migration.js";
 
 const LOCK = "move.lock";
 /**
@@ -91,6 +90,7 @@ export class HistoryMove {
 
   private async copyAndCommit(volumeId: string, isMoving: boolean): Promise<void> {
     const { source, target, roots } = this;
+    if (!isMoving) await new VolumeMigration(this.isBack ? this.volume : source, this.config).run();
     const beats = await this.heartbeats();
     const other = await livingReplica(roots.tree, this.config.incarnationDeadMs);
     if (other) throw new HistoryRootError(`A replica (${other}) serves it. Stop all replicas first.`);
@@ -115,11 +115,6 @@ export class HistoryMove {
     const present = isBack ? this.volume : source;
     await assertServable(present, { keys: await readPackKeys(config) });
     if (isBack) await assertNotShared(this.roots, config.heartbeatMs);
-    const { manifest } = await new Manifests(present, () => assert.fail("a read changes no manifest")).current();
-    if (!hasColdPaths(manifest))
-      throw new HistoryRootError(
-        "It needs format 3. Start a replica without historyRoot, and run `safefile capture`, which upgrades it.",
-      );
     if (await target.stat(target.control(HISTORY)))
       throw new HistoryRootError("Its .safefile has a directory history, which does not count. Move that away first.");
     let sizeBytes = 0;

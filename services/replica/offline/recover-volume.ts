@@ -10,6 +10,9 @@ import { hasControl } from "../../volume/is-volume.js";
 import type { Volume } from "../../volume/volume.js";
 import { readPackKeys } from "../pack-keys.js";
 import { assertServable } from "../wiring/storage.js";
+import { isMigrated } from "../../migration/migration.js";
+import { livingReplica } from "../../storage/recovery/living-replica.js";
+import { VolumeMigration } from "./volume-migration.js";
 import { OfflineSession } from "./offline-session.js";
 
 /** The state in which the volume was found, or what was done to recover it. */
@@ -33,7 +36,13 @@ export async function recoverVolume(config: Config): Promise<Recovered> {
 }
 
 async function recover(volume: Volume, config: Config): Promise<Recovered> {
-  await remakeDirectories(volume, await openFormat(volume));
+  if (!isMigrated(await openFormat(volume))) {
+    if (volume.kind === "network") return "KEPT";
+    // A replica that runs has recovered the volume, or is doing so.
+    if (await livingReplica(volume, config.incarnationDeadMs)) return "CURRENT";
+    await new VolumeMigration(volume, config).runIfWritable();
+  }
+  await remakeDirectories(volume);
   const standing = await new Generations(volume).bootState();
   if (standing !== "BEHIND") return standing;
   await assertServable(volume, { keys: await readPackKeys(config) });

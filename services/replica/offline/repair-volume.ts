@@ -21,8 +21,8 @@ import { MirrorRepair } from "../../mirror/repair.js";
 import type { MirrorState } from "../../mirror/state.js";
 import { openMirrorStore } from "../../mirror/stores/open-store.js";
 import { type MirrorStore, MirrorStoreError } from "../../mirror/stores/store.js";
+import { beginMigration, hasOldLayout, migrateForRepair } from "../../migration/migration.js";
 import type { OperationId } from "../../model/operation.js";
-import { formatAllows } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { type Format, formatLeft, isUnfinished, wasServed } from "../../storage/protocol/format.js";
 import { HISTORY_MARK, readHistoryMark, replaceHistoryMark } from "../../storage/protocol/history-mark.js";
@@ -73,15 +73,17 @@ export async function repairVolume(config: Config, options: RepairOptions, print
     // Let the repair use the disk space that the service has preallocated for emergencies. Otherwise a volume that is
     // both full and damaged would be stuck: the repair needs space, and freeing space needs a working store (I20).
     await fromReserve(async () => {
-      const format = await repairFormat(volume, await surveyManifests(volume), report, mirrored);
+      const format = await repairFormat(volume, report, mirrored);
       const { roots } = volume;
       if (roots && !(await readHistoryMark(roots)))
         await report.step(`write ${roots.historyPath}/${HISTORY_MARK}, which is damaged or missing`, () =>
           replaceHistoryMark(roots, { volumeId: format.volumeId }),
         );
-      const missing = await missingDirectories(volume, format);
-      if (missing.length > 0)
-        await report.step(`make the missing directories ${missing.join(", ")}`, () => makeDirectories(volume, missing));
+      const makeMissing = async (): Promise<void> => {
+        const missing = await missingDirectories(volume);
+        if (missing.length > 0)
+          await report.step(`make the missing directories ${missing.join(", ")}`, () => makeDirectories(volume, missing));
+      };
       const work = {
         volume,
         badBlocks,
@@ -93,7 +95,16 @@ export async function repairVolume(config: Config, options: RepairOptions, print
         mirrored,
         packs: new Packs(volume, { keys }),
       };
-      await (options.dryRun ? runRepair(work, undefined) : repairAlone(work, members));
+      const manifest = (await surveyManifests(volume)).current?.manifest;
+      if (options.dryRun) {
+        if (await hasOldLayout(volume, format, manifest))
+          throw new RepairRefusedError("a dry run cannot survey it before its migration. Repair a copy, or the volume");
+        await makeMissing();
+        return await runRepair(work, undefined);
+      }
+      await beginMigration(volume, format);
+      await makeMissing();
+      await repairAlone(work, members, (manifests) => migrateForRepair(volume, format, manifests, manifest));
     });
     return report;
   } finally {
@@ -119,7 +130,7 @@ interface Work {
  * Runs the repair while a marker file keeps replicas from starting. `dead` are the replica runs (incarnations) that are
  * still registered on the volume, but known to have ended.
  */
-async function repairAlone(work: Work, dead: readonly string[]): Promise<void> {
+async function repairAlone(work: Work, dead: readonly string[], migrate: (manifests: Manifests) => Promise<void>): Promise<void> {
   const { volume, config } = work;
   const mark = new RepairMark(volume);
   await OfflineSession.run(volume, config, async (session) => {
@@ -127,6 +138,7 @@ async function repairAlone(work: Work, dead: readonly string[]): Promise<void> {
     try {
       const late = (await membersLeft(volume)).filter((id) => id !== session.incarnation.id && !dead.includes(id));
       if (late.length > 0) throw new RepairRefusedError("a replica or another repair has just started. Stop it first");
+      await migrate(new Manifests(volume, () => session.incarnation.nextOperation()));
       await runRepair(work, session);
       await volume.syncAll();
     } catch (error) {
@@ -143,7 +155,7 @@ async function repairAlone(work: Work, dead: readonly string[]): Promise<void> {
 
 /** `session` is undefined in a dry run, which must write nothing. */
 async function runRepair(work: Work, session: OfflineSession | undefined): Promise<void> {
-  const { volume, config, format, options, report, packs } = work;
+  const { volume, config, options, report, packs } = work;
   const writing = (): OfflineSession => {
     if (!session) throw new Error("a dry run has tried to change the volume");
     return session;
@@ -168,7 +180,7 @@ async function runRepair(work: Work, session: OfflineSession | undefined): Promi
   };
   await healAll(work, config.recordBytesMax, report);
   await fetchFromMirror(work, () => writing().incarnation.nextOperation());
-  await repair(dependencies, format, options, report);
+  await repair(dependencies, options, report);
   await salvageAll(work, () => writing().incarnation.nextOperation(), report);
   if (session && report.losses.length > 0) await noteDamageLeft({ volume, incarnation: session.incarnation });
 }
@@ -177,7 +189,7 @@ async function fetchFromMirror(
   { volume, format, options, report, packs, store, mirrored }: Work,
   nextOperation: () => OperationId,
 ) {
-  if (!store || !formatAllows(format, "mirror")) return;
+  if (!store) return;
   const steps = { ...options, nextOperation, step: report.step.bind(report) };
   const mirror = new MirrorRepair(packs, new MirrorReader(store, packs.keys), steps);
   try {
@@ -199,7 +211,7 @@ async function fetchFromMirror(
 async function consultMirror(volume: Volume, config: Config, reader: MirrorReader, report: Report) {
   const format = await unless(["EIO"], formatLeft(volume));
   const { current } = await surveyManifests(volume);
-  if (format && (isUnfinished(format) || !formatAllows(format, "mirror"))) return undefined;
+  if (format && isUnfinished(format)) return undefined;
   const state = await reader.newest().catch((error: unknown) => {
     if (!isMirrorAway(error)) throw error;
     if (!format || !current) throw refusalWithout(error);

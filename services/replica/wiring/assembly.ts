@@ -26,7 +26,7 @@ import { isMeasured } from "../../monitoring/telemetry/register.js";
 import { Endpoint } from "../../monitoring/webhook/endpoint.js";
 import { connectAs } from "../../redis/connecting.js";
 import { Servers } from "../../redis/servers.js";
-import { openFormat } from "../../storage/protocol/format.js";
+import { migrateAtStart } from "../start-migration.js";
 import { isAlone } from "../../storage/protocol/incarnation.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { remakeDirectories } from "../../storage/recovery/directories.js";
@@ -137,11 +137,11 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const newVolume = new NewVolumeGuard(config, indexUrls, connectFor);
   const volume = await openVolume(config, log, newVolume, onDurabilityError);
   log.info({ kind: volume.kind, why: volume.kindReason }, `the volume counts as a ${volume.kind} one`);
-  const format = await openFormat(volume);
+  const migrate = await migrateAtStart(volume, config, log, access.tls);
   // Check this before connecting to Redis. `KeySpace.open` may give the volume a new id, and a replica must not modify
   // a volume that it cannot serve.
   await assertServable(volume, packs);
-  const remade = await remakeDirectories(volume, format);
+  const remade = await remakeDirectories(volume);
   if (remade.length > 0) log.warn({ directories: remade }, "directories of .safefile were missing, and are made again");
   const onRedisError = (error: Error): void => log.warn({ error: error.message }, "redis");
   const indexLimits = { ...config, commandTimeoutMs: config.indexTimeoutMs };
@@ -197,6 +197,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       contentRules,
       packs,
       timeNotes,
+      migrate,
     },
     config,
     {
@@ -220,9 +221,6 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       rebuilt: (rebuilt) => notices.rebuilt(rebuilt),
       batonRepaired: (path) => notices.batonRepaired(path),
       barrierHeld: (error) => notices.barrierHeld(error),
-      upgraded: () => log.info({ format: 3 }, "the volume is upgraded; version 0.2.0 can no longer serve it"),
-      featureBegun: (feature) =>
-        log.info({ feature }, "the volume has a new feature; versions without it refuse the volume"),
       unfinished: () => {
         notices.allResolved = false;
       },

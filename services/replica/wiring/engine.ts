@@ -27,7 +27,6 @@ import {
   type Operation,
 } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { tryFeature } from "../../old-formats/features.js";
 import { ManagedPaths } from "../../past/managed-paths.js";
 import { Files } from "../../read/query/files.js";
 import { FileLineage } from "../../read/query/lineage.js";
@@ -42,11 +41,10 @@ import { Scheduler } from "../../scheduler/scheduler.js";
 import { Attempt } from "../../storage/protocol/attempt.js";
 import { Clock, type ClockReport } from "../../storage/protocol/clock.js";
 import { Fence } from "../../storage/protocol/fence.js";
-import { layoutOf } from "../../storage/protocol/format.js";
 import { DoubtError, OutsideChangeError, SetAsideError } from "../../storage/protocol/found.js";
 import { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Part } from "../../storage/protocol/part.js";
-import { stagedNameIn } from "../../storage/protocol/staging.js";
+import { layoutOf, stagedNameIn } from "../../storage/protocol/staging.js";
 import { Takeover } from "../../storage/protocol/takeover.js";
 import { LostBatons } from "../../storage/recovery/lost-batons.js";
 import { Replay } from "../../storage/recovery/replay.js";
@@ -100,6 +98,8 @@ export interface EngineDependencies {
   readonly packs?: StorageOptions["packs"];
   /** The files in which replicas note the time. A starting replica compares them with its clock to detect a jump. */
   readonly timeNotes?: ExpendableFiles | undefined;
+  /** Migrates a volume that was full or read-only at the start. The engine writes nothing before that succeeds. */
+  readonly migrate?: (() => Promise<void>) | undefined;
 }
 
 /** Receives what the engine has to report outside of any call. */
@@ -128,10 +128,6 @@ export interface EngineListener {
    * compacted into packs. Called with undefined when a barrier completes.
    */
   barrierHeld?(error: Error | undefined): void;
-  /** This replica has completed the upgrade to format 3. */
-  upgraded?(): void;
-  /** This replica has enabled a feature of the format. */
-  featureBegun?(name: string): void;
   /** Receives what is found out about wrong clocks. */
   clock?: ClockReport;
   /** A clock jump postpones every expiry by `heldMs`. Called with 0 when that is over. */
@@ -146,7 +142,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const { volume } = reserve;
   const { host, index, leases, observer, contentRules, lockRecords = new LockRecords(volume) } = dependencies;
   await assertServable(volume, dependencies.packs);
-  const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
+  const incarnation = await Incarnation.begin(volume, host, layoutOf(volume), dependencies.migrate);
   leases.incarnation = incarnation.id;
   // Limit the size of journal segments, so that a few fit into the disk space that is reserved for compaction. On a
   // full volume, a segment can be freed only after all of it has been copied into a pack.
@@ -303,25 +299,18 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       .catch((error: unknown) => listener.warn("the index could not be rebuilt; it is tried again", error));
   });
   const tails = new Tails(index, journals, checkpoints, batons, heads, config.recoverParallel);
-  const survivor = new Survivor(
-    volume,
-    journals,
-    checkpoints,
-    index,
-    batons,
-    tails,
-    resolver,
-    waiting,
-    incarnation,
-    config.incarnationDeadMs,
-    listener.stuck,
-    async (dead) => {
+  const survivor = new Survivor({
+    ...{ ...storage, volume, index, tails },
+    own: incarnation,
+    deadMs: config.incarnationDeadMs,
+    onError: listener.stuck,
+    onDeath: async (dead) => {
       // Notify watchers of the changes that the dead replica had captured but not yet announced. A failure can be
       // ignored, because the next capture sends these notifications, too.
       await captures.notifier.catchUp(dead).catch(() => undefined);
       await listener.died?.(dead);
     },
-  );
+  });
   const resender = new Resender(index, journals, incarnation.id, announcer, tails);
   const replay = new Replay({ ...storage, volume, incarnation }, survivor, config.recoverParallel);
   const reclaimer: Reclaimer = new Reclaimer(
@@ -344,8 +333,6 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     scheduler,
     barrierHeld: (error) => listener.barrierHeld?.(error),
     wake: () => leases.wakeReplicas(),
-    upgraded: () => listener.upgraded?.(),
-    featureBegun: (name) => listener.featureBegun?.(name),
     forget: (path, removed) => index.forget(path, removed),
     drop: (packed) => index.drop(packed),
     warn: listener.warn,

@@ -1,13 +1,15 @@
 /**
  * Each incarnation (one run of a replica process) has a member file, which identifies the process and serves as its
- * heartbeat. It is the first file that the incarnation creates. The upgrade to format 3 moves these files from
- * `incarnations/` to `members/`, so lookups try the directories in that order.
+ * heartbeat. It is the first file that the incarnation creates. A volume that is not migrated yet may have
+ * these files in `members/`, so readers try that directory after `incarnations/`.
  */
 import assert from "node:assert/strict";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { type Name, type Stat, succeeded, type Volume } from "../../volume/volume.js";
 
 export const MEMBER_DIRECTORIES = ["incarnations", "members"] as const;
+
+export const memberName = (incarnation: IncarnationId): string => `incarnations/${incarnation}`;
 
 /**
  * Applies `call` to the member file of `incarnation`. If `call` returns undefined or false, which means not found, the
@@ -38,7 +40,7 @@ export const isMember = (volume: Volume, incarnation: IncarnationId): Promise<bo
 
 /** Updates the heartbeat. Returns false if the member file is gone. */
 export const touchMember = (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
-  atMember(volume, incarnation, (name) => succeeded(volume.touch(name), ["ENOENT"]));
+  succeeded(volume.touch(volume.control(memberName(incarnation))), ["ENOENT"]);
 
 /**
  * The incarnations that still have a member file, oldest first. They are running, or are dead and not yet recovered.

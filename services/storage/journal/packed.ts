@@ -5,7 +5,6 @@
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import type { Capability } from "../../old-formats/capabilities.js";
 import type { Checkpoint } from "./record.js";
 
 /**
@@ -84,8 +83,6 @@ export interface HeadEntry extends PackedHead {
  * `refresh` reloads it. Calls throw HistoryDamagedError.
  */
 export interface Packed {
-  /** Whether the volume's format supports `capability`, as of the last refresh. */
-  allows(capability: Capability): boolean;
   /**
    * Whether the last refresh found that a snapshot is about to choose its consistent cut, the position in each journal
    * up to which it includes changes. The moment of the cut is announced in the manifest. So while this is true, every

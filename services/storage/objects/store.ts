@@ -9,7 +9,6 @@ import { type Content, type ObjectBody, sameBytes } from "../../model/content.js
 import type { RevisionId } from "../../model/delta.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { spend } from "../../model/spent-buffers.js";
-import type { Capability } from "../../old-formats/capabilities.js";
 import { throwIfCancelled } from "../../volume/cancellation.js";
 import { linkOnce } from "../../volume/network/repeats.js";
 import { sparseReader } from "../../volume/sparse-reader.js";
@@ -28,7 +27,6 @@ export { ContentCorruptError };
  * names an object that is now deleted. Such a content is found, too.
  */
 export interface PackedContents {
-  allows(capability: Capability): boolean;
   /** Returns a number that grows when the packs change. */
   refresh(): Promise<number>;
   holds(content: Content): Promise<boolean>;
@@ -65,10 +63,6 @@ export class Store {
     this.chains.clear();
   }
 
-  allows(capability: Capability): boolean {
-    return this.packed.allows(capability);
-  }
-
   /**
    * The length of the content's delta chain; "scattered" if the content is too fragmented or damaged to be a delta
    * base.
@@ -90,7 +84,7 @@ export class Store {
    */
   async sumsOf(file: Handle, sizeBytes: number, paths: number): Promise<Pick<ObjectBody, "sums">> {
     const chunks = readHandle(sparseReader(this.volume, file), 0, sizeBytes);
-    const sums = this.allows("blockSums") && (await blockSumsOf(chunks, sizeBytes, paths));
+    const sums = await blockSumsOf(chunks, sizeBytes, paths);
     return sums ? { sums } : {};
   }
 

@@ -37,7 +37,6 @@ export class AppendPublisher {
   private readonly compared = new LRUCache<OperationId, true>({ max: COMPARED_MAX });
   /** This replica's running appends that it has not tried to publish yet. On a network volume they have no payload. */
   private readonly staged = new Map<OperationId, Payload | undefined>();
-  private members = { canFence: false, untilMs: Number.NEGATIVE_INFINITY };
 
   constructor(
     private readonly volume: Volume,
@@ -119,14 +118,13 @@ export class AppendPublisher {
 
   /** False if another publisher has fenced this attempt. */
   private async attempt(
-    { operation, timeMs }: OperationRecord,
+    { operation }: OperationRecord,
     change: InPlaceChange,
     bytes: Uint8Array,
     isOwn: boolean,
   ) {
     const { volume } = this;
     const directory = committedName(operation);
-    const isExclusive = volume.kind === "network" || (await this.canFence());
     const staged = isOwn ? this.staged.get(operation) : undefined;
     const isFirst = isOwn && this.staged.delete(operation);
     const takesOver = !isFirst && volume.kind === "local";
@@ -135,8 +133,7 @@ export class AppendPublisher {
     const turn = volume.kind === "local" ? undefined : isFirst ? FIRST_TURN : await takeTurn(volume, directory);
     if (!isFirst && !payload && !turn) return false;
     const extension: Extension = {
-      ...{ change, bytes, directory, payload, turn, isExclusive, isFirst },
-      aloneUntilMs: timeMs + OWNER_MS,
+      ...{ change, bytes, directory, payload, turn, isFirst },
       isCompared: this.compared.has(operation),
       report: (error) => this.journals.onDamage(error),
     };
@@ -151,14 +148,6 @@ export class AppendPublisher {
       else this.compared.delete(operation);
       if (payload) await succeeded(volume.unlink(volume.control(`${directory}/${payload.leaf}`)), ["ENOENT"]);
     }
-  }
-
-  /** The answer is kept for as long as a replica that has just started would leave an append to its owner. */
-  private async canFence(): Promise<boolean> {
-    const nowMs = performance.now();
-    if (nowMs >= this.members.untilMs)
-      this.members = { canFence: await canFenceAppends(this.volume), untilMs: nowMs + OWNER_MS };
-    return this.members.canFence;
   }
 
   /** Removes the marker, and fences the publishers that are still at work. */
@@ -177,15 +166,6 @@ export class AppendPublisher {
       }
     }
   }
-}
-
-/** Whether all publishers of a local volume write from payloads. Version 0.6.0 does not. */
-export async function canFenceAppends(volume: Volume): Promise<boolean> {
-  for (const member of await membersOf(volume)) {
-    const identity = await identityOf(volume, member);
-    if (identity?.bootId === volume.bootId && !identity.fencesAppends) return false;
-  }
-  return true;
 }
 
 /** What an append, with the followers of its group, adds to the file. Throws ContentCorruptError. */

@@ -5,19 +5,17 @@
  */
 import { allOf } from "../../model/async/each.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath, PathHash } from "../../model/paths/path.js";
+import type { PathHash } from "../../model/paths/path.js";
 import type { Disk } from "../../volume/disk.js";
 import { succeeded } from "../../volume/volume.js";
 import {
   type Baton,
-  type BatonLocation,
   BLANK,
   batonDirectory,
   batonName,
   type ColdHead,
   coldBaton,
   GONE,
-  type Hint,
   newestBaton,
 } from "./baton.js";
 import { Birth } from "./birth.js";
@@ -26,7 +24,7 @@ import { Birth } from "./birth.js";
  * How often a lookup lists a baton's directory at most. One listing is not enough: a readdir that races with a rename
  * of the baton may return neither its old nor its new name.
  */
-export const LISTINGS_MAX = 4;
+const LISTINGS_MAX = 4;
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
 
 /** The fields to write into a baton when taking it. The new epoch exceeds both the old one and `aboveEpoch`. */
@@ -47,47 +45,11 @@ export interface Warming {
    * the current manifest, and not from an outdated cached one.
    */
   headNow(): Promise<ColdHead | undefined>;
-  /** Whether the volume has `lean-commits` (see `Birth`). After `headNow`, the answer must be as current as that. */
-  isLean(): boolean;
-  /** Called when a competitor has cancelled a lean birth. */
+  /** Called when a competitor has cancelled the birth. */
   onCancelled?(): Promise<void>;
 }
 
-/**
- * The directory layout of batons in one volume format. It also decides what a missing baton means. Formats 2 and 3 have
- * different implementations.
- */
-export interface BatonLayout {
-  /**
-   * False in format 2, because the upgrade to format 3 discards all batons. Callers must then not use a baton as the
-   * only record of something, such as a change that still has to be applied to its file.
-   */
-  readonly isLasting: boolean;
-  locationOf(hash: PathHash): BatonLocation;
-  take(
-    hash: PathHash,
-    maker: () => OperationId,
-    claim: Claiming,
-    path: FilePath,
-    hint?: Hint,
-  ): Promise<Baton | undefined>;
-  probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined>;
-  /**
-   * Finds the baton in a listing of its directory. "none": the path has no history. Undefined: the listing is
-   * inconclusive.
-   */
-  inList(hash: PathHash, names: readonly string[], path: FilePath): Promise<Baton | "none" | undefined>;
-  below(shard: string): AsyncIterable<Baton>;
-  /**
-   * For crash recovery, when a path has journal records but `probe` finds no baton. Returns an in-memory baton from
-   * which recovery can start. Undefined if this layout needs a baton file, which `repair` must then recreate.
-   */
-  absent(hash: PathHash): Baton | undefined;
-  /** Recreates the baton files of a path that a power cut has lost. */
-  repair?(hash: PathHash, seen: Baton | undefined, maker: () => OperationId): Promise<void>;
-}
-
-export function claimed({ isCold: _, ...seen }: Baton, { owner, last, aboveEpoch = 0 }: Claim): Baton {
+function claimed({ isCold: _, ...seen }: Baton, { owner, last, aboveEpoch = 0 }: Claim): Baton {
   return { ...seen, epoch: Math.max(seen.epoch, aboveEpoch) + 1, owner, last };
 }
 
@@ -121,26 +83,12 @@ export class BatonFiles {
       return wanted && (await this.takeSeen(seen, wanted));
     }
     if (!warming) return undefined;
-    const blanks = this.blanksIn(hash, names);
-    // Without the feature, several blanks are left only if a power cut has undone its beginning.
-    if (blanks[0] && blanks.length === 1 && !warming.isLean())
-      return await this.takeBlank(hash, blanks[0], warming, claim);
-    for (const each of blanks) await each.removeBlank();
+    for (const each of this.blanksIn(hash, names)) await each.removeBlank();
     if (names && !(await this.removeIfEmpty(hash))) return undefined;
-    const birth = new Birth(this.disk, hash, warming.blankId(), warming.isLean());
-    if (birth.isLean) return await this.bearLean(hash, birth, warming, claim);
-    return (await birth.place()) ? await this.takeBlank(hash, birth, warming, claim) : undefined;
+    return await this.bear(hash, new Birth(this.disk, hash, warming.blankId()), warming, claim);
   }
 
-  /** Takes any writer's blank, unless the manifest shows that the volume has got `lean-commits` meanwhile. */
-  private async takeBlank(hash: PathHash, birth: Birth, warming: Warming, claim: Claiming) {
-    const head = await warming.headNow();
-    if (warming.isLean()) return void (await birth.removeBlank());
-    const first = await firstBaton(hash, head, claim);
-    return first && (await this.rename(birth.blank, batonName(first))) ? first : undefined;
-  }
-
-  private async bearLean(hash: PathHash, birth: Birth, warming: Warming, claim: Claiming) {
+  private async bear(hash: PathHash, birth: Birth, warming: Warming, claim: Claiming) {
     if (!(await birth.place())) return void (await warming.onCancelled?.());
     let isTaken = false;
     try {
@@ -158,10 +106,10 @@ export class BatonFiles {
     return void (await warming.onCancelled?.());
   }
 
-  /** The births whose blanks are among `names`. Only a lean birth has an intent beside its blank. */
+  /** The births whose blanks are among `names`. */
   private blanksIn(hash: PathHash, names: readonly string[] = []): Birth[] {
     const ids = names.flatMap((name) => (name.startsWith(BLANK) ? name.slice(BLANK.length) : []));
-    return ids.map((id) => new Birth(this.disk, hash, id, true));
+    return ids.map((id) => new Birth(this.disk, hash, id));
   }
 
   /** Takes the baton by renaming it from the state `seen`, and raises its epoch. Undefined if `seen` is outdated. */
@@ -175,17 +123,14 @@ export class BatonFiles {
     return this.rename(batonName(seen), batonName(next));
   }
 
-  /**
-   * The baton of a hot path. Undefined if the path was cold at some moment of the call. `isLeanNow` says whether the
-   * current manifest has `lean-commits`.
-   */
-  async probe(hash: PathHash, isLeanNow: () => Promise<boolean>): Promise<Baton | undefined> {
+  /** The baton of a hot path. Undefined if the path was cold at some moment of the call. */
+  async probe(hash: PathHash): Promise<Baton | undefined> {
     for (let attempt = 1; ; attempt++) {
       const names = await this.list(hash);
       const baton = newestBaton({ hash }, names ?? []);
       if (baton || !names) return baton;
       const [birth] = this.blanksIn(hash, names);
-      if (birth && (!(await isLeanNow()) || (await birth.stands()))) return undefined;
+      if (birth && (await birth.stands())) return undefined;
       if (attempt === 1) continue;
       // A blank without its intent says nothing: the listing may have missed a baton beside it. Nor does a file that
       // NFS has hidden. If such an entry cannot be removed, `LISTINGS_MAX` listings without a baton must do.

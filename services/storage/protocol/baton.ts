@@ -1,11 +1,9 @@
-import type { OperationId } from "../../model/operation.js";
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { PathHash } from "../../model/paths/path.js";
 
 /** Identifies the directory that holds a path's baton, its ownership record (see `Baton`). */
 export interface BatonLocation {
   readonly hash: PathHash;
-  /** The volume has not been upgraded to format 3. */
-  readonly isFormat2?: true;
 }
 
 /**
@@ -60,8 +58,7 @@ export const isWaiting = (baton: Baton): boolean => baton.owner === `${baton.las
 
 /**
  * Returns `taken` in the state "waiting". The state reuses the owner suffix `r`, which otherwise means that crash
- * recovery is rewriting the file. Older versions do not know "waiting", but they conclude from the suffix that the
- * user-visible file is outdated, which is correct here, too.
+ * recovery is rewriting the file. In both states, the user-visible file is outdated.
  */
 export const waitingBaton = (taken: Baton): Baton => ({
   ...taken,
@@ -78,16 +75,10 @@ export const shardsAmong = (directory: string, names: readonly string[] = []): s
 
 export const shardOf = (hash: PathHash): string => `batons/${hash.slice(0, 2)}`;
 
-export const batonDirectory = ({ hash, isFormat2 }: BatonLocation): string =>
-  `${shardOf(hash)}/${isFormat2 ? hash.slice(2, 4) : hash}`;
-
-/**
- * The prefix of a baton's file name. In format 2 many paths share a directory, so the name starts with the path hash.
- */
-const prefixOf = ({ hash, isFormat2 }: BatonLocation): string => (isFormat2 ? `${hash}.` : "");
+export const batonDirectory = ({ hash }: BatonLocation): string => `${shardOf(hash)}/${hash}`;
 
 export const batonName = (baton: Baton): string =>
-  `${batonDirectory(baton)}/${prefixOf(baton)}${baton.epoch}.${baton.owner}.${baton.last}`;
+  `${batonDirectory(baton)}/${baton.epoch}.${baton.owner}.${baton.last}`;
 
 export const coldBaton = (hash: PathHash, { last, epochFloor }: ColdHead): Baton => ({
   hash,
@@ -97,15 +88,15 @@ export const coldBaton = (hash: PathHash, { last, epochFloor }: ColdHead): Baton
   isCold: true,
 });
 
+/** The stand-in for a path that has journal records, but neither a baton nor a packed history. */
+export const absentBaton = (hash: PathHash): Baton => coldBaton(hash, { last: NO_OPERATION, epochFloor: 0 });
+
 /** The batons of a path in a listing, oldest first. A listing that raced with a rename may hold several names. */
-export function batonsIn({ hash, isFormat2 }: BatonLocation, names: readonly string[]): Baton[] {
-  const location: BatonLocation = isFormat2 ? { hash, isFormat2 } : { hash };
-  const prefix = prefixOf(location);
+export function batonsIn({ hash }: BatonLocation, names: readonly string[]): Baton[] {
   const batons: Baton[] = [];
   for (const name of names) {
-    const [, epoch, owner, last] = (name.startsWith(prefix) && BATON.exec(name.slice(prefix.length))) || [];
-    if (epoch)
-      batons.push({ ...location, epoch: Number(epoch), owner: owner as OperationId, last: last as OperationId });
+    const [, epoch, owner, last] = BATON.exec(name) ?? [];
+    if (epoch) batons.push({ hash, epoch: Number(epoch), owner: owner as OperationId, last: last as OperationId });
   }
   return batons.sort((one, other) => one.epoch - other.epoch || Number(isFinished(one)) - Number(isFinished(other)));
 }

@@ -2,10 +2,9 @@ import { Cache } from "../../memory/cache.js";
 import { Emitter } from "../../model/async/emitter.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/paths/path.js";
-import { Format2Batons } from "../../old-formats/format-2-batons.js";
 import type { Volume } from "../../volume/volume.js";
 import { type Baton, type BatonLocation, batonDirectory, batonName, type Hint, isFinished } from "./baton.js";
-import { BatonFiles, type BatonLayout, type Claim, type Claiming } from "./baton-files.js";
+import { BatonFiles, type Claim, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
 import type { Unseen } from "./fast-path/jobs.js";
 import { Gate } from "./gate.js";
@@ -28,7 +27,6 @@ export class Batons {
   private readonly left: Cache<PathHash, Baton>;
   private readonly files: BatonFiles;
   private readonly hot: HotBatons;
-  readonly format2: Format2Batons;
   readonly kept: KeptBatons;
   readonly gate: Gate;
   /**
@@ -46,18 +44,8 @@ export class Batons {
     this.left = new Cache("batons", { limit: leftMax });
     this.files = new BatonFiles(volume);
     this.hot = new HotBatons(volume, cold, (path, operation) => Promise.all(this.seemsLost.emit(path, operation)));
-    this.format2 = new Format2Batons(volume);
     this.kept = new KeptBatons((seen, next) => this.move(seen, next), keepMs, volume.kind);
     this.gate = new Gate(cold);
-  }
-
-  /** The current layout, according to the cached manifest. */
-  get layout(): BatonLayout {
-    return this.cold.isOn ? this.hot : this.format2;
-  }
-
-  private layoutOf({ isFormat2 }: BatonLocation): BatonLayout {
-    return isFormat2 ? this.format2 : this.hot;
   }
 
   /**
@@ -65,9 +53,7 @@ export class Batons {
    * only as the source of a rename, which fails harmlessly if the baton has another name by now.
    */
   guess(hash: PathHash): Baton | undefined {
-    const guessed = this.kept.get(hash) ?? this.left.get(hash);
-    // Ignore a baton of the old layout: its file outlives the format upgrade for a while.
-    return guessed && this.layoutOf(guessed) === this.layout ? guessed : undefined;
+    return this.kept.get(hash) ?? this.left.get(hash);
   }
 
   /** As `guess`, for a caller that is about to rename the baton. */
@@ -108,7 +94,6 @@ export class Batons {
 
   private async unseen(path: FilePath, hint: Hint): Promise<Unseen> {
     const location = this.locationOf(path);
-    if (!this.cold.isOn) return location;
     const hinted = await hint();
     const isHinted = hinted !== undefined && hinted !== NO_OPERATION;
     if (isHinted && !this.cold.mayBePacked(hinted)) return location;
@@ -117,7 +102,12 @@ export class Batons {
   }
 
   locationOf(path: FilePath): BatonLocation {
-    return this.layout.locationOf(pathHash(path));
+    return { hash: pathHash(path) };
+  }
+
+  /** The batons in the directory `shard`. */
+  below(shard: string): AsyncIterable<Baton> {
+    return this.hot.below(shard);
   }
 
   /**
@@ -126,7 +116,7 @@ export class Batons {
    */
   async take(path: FilePath, maker: () => OperationId, claim: Claiming, hint?: Hint): Promise<Baton | undefined> {
     await this.kept.late.at(pathHash(path));
-    const taken = await this.layout.take(pathHash(path), maker, claim, path, hint);
+    const taken = await this.hot.take(pathHash(path), maker, claim, path, hint);
     if (taken) this.note(taken);
     return taken;
   }
@@ -154,15 +144,13 @@ export class Batons {
    * without a history.
    */
   async probe(path: FilePath, hint?: Hint): Promise<Baton | undefined> {
-    const location = this.locationOf(path);
-    const { hash } = location;
+    const hash = pathHash(path);
     // This replica may have deferred the baton's release after a commit (`KeptBatons`). Release it now, or the caller
     // would see an operation in progress and have to find out whether it has committed. Errors are ignored, so that
     // reads work on a read-only volume.
     if (this.kept.get(hash)) await this.kept.passOn(hash).catch(() => undefined);
     await this.kept.late.at(hash);
-    const baton = await this.layoutOf(location).probe(hash, path, hint);
-    return (await this.counts(location)) ? baton : await this.probe(path, hint);
+    return await this.hot.probe(hash, path, hint);
   }
 
   /**
@@ -175,7 +163,7 @@ export class Batons {
     if (this.volume.kind === "network" || this.kept.get(location.hash)) return this.probe(path, hint);
     const guessed = likely ? { ...location, ...likely } : this.guess(location.hash);
     const isThere = guessed && (await this.volume.stat(this.volume.control(batonName(guessed))));
-    const baton = isThere && (await this.counts(location)) ? guessed : await this.probe(path, hint);
+    const baton = isThere ? guessed : await this.probe(path, hint);
     this.remember(location.hash, baton);
     return baton;
   }
@@ -201,10 +189,9 @@ export class Batons {
     lists: readonly (readonly string[] | undefined)[],
   ) {
     await this.cold.refresh();
-    const found = locations.map(async (location, at): Promise<Baton | "none" | undefined> => {
+    const found = locations.map(async ({ hash }, at): Promise<Baton | "none" | undefined> => {
       const names = lists[at];
-      if (!names || this.layoutOf(location) !== this.layout) return undefined;
-      return await this.layout.inList(location.hash, names, paths[at] as FilePath);
+      return names && (await this.hot.inList(hash, names, paths[at] as FilePath));
     });
     return await Promise.all(found);
   }
@@ -220,12 +207,4 @@ export class Batons {
     else this.left.delete(hash);
   }
 
-  /**
-   * Whether a baton just read at `location` is valid. It is not if a format upgrade has replaced its layout meanwhile.
-   */
-  async counts(location: BatonLocation): Promise<boolean> {
-    const layout = this.layoutOf(location);
-    if (!layout.isLasting) await this.cold.refresh();
-    return layout.isLasting || layout === this.layout;
-  }
 }

@@ -12,15 +12,12 @@ export const isBirthShard = (name: string): boolean => /^[0-9a-f]$/.test(name);
  * A path must never have two batons. A successful mkdir does not ensure that, because anybody may remove the empty
  * directory and make it again. So each creator first makes a single-use file, its *intent*, and unlinks those of its
  * competitors. Of two creators, at least one lists the intents after the other has made its own. So **if an intent
- * still exists when its blank is in place, the directory has no baton**. That is proven in one of two ways:
+ * still exists when its blank is in place, the directory has no baton**. `stands` looks for the intent afterwards.
+ * A cancelled birth may put its blank beside a baton, so a blank counts only with its intent. Only its maker takes it,
+ * because a retransmitted create would bring back one that another had taken.
  *
- * - The intent lies in `births/`, and is renamed to the blank. Every blank then counts, and anybody may take it.
- * - With the feature `lean-commits`, the intent lies in a subdirectory, the blank is a new file, and `stands` looks for
- *   the intent afterwards. That avoids a directory that all births lock, and a rename across directories, for which
- *   Linux locks the whole mount. A cancelled birth may now put its blank beside a baton, so a blank counts only with
- *   its intent. Only its maker takes it, because a retransmitted create would bring back one that another had taken.
- *
- * A hard link cannot replace the rename: network file systems link by inode, also after the source name is gone.
+ * Renaming the intent to the blank would need no second look, but Linux locks the whole mount for a rename across
+ * directories. The intents lie in 16 subdirectories, so that no directory is locked by all births.
  * Renaming a whole directory into place would be simpler, but on distributed GlusterFS the loser of that race no longer
  * sees the winner's directory.
  */
@@ -34,10 +31,9 @@ export class Birth {
     private readonly disk: Disk,
     private readonly hash: PathHash,
     id: string,
-    readonly isLean: boolean,
   ) {
     this.blank = `${batonDirectory({ hash })}/${BLANK}${id}`;
-    this.intents = isLean ? `births/${hash[0]}` : "births";
+    this.intents = `births/${hash[0]}`;
     this.intent = `${id}.${hash}`;
   }
 
@@ -50,14 +46,14 @@ export class Birth {
       for (const name of (await disk.list(disk.control(intents))) ?? [])
         if (name !== intent && name.endsWith(hash)) await this.remove(`${intents}/${name}`);
       const isOwn = await this.within(shardOf(hash), () => this.makeDirectory(batonDirectory({ hash })));
-      isPlaced = isOwn && (await succeeded(() => this.makeBlank(), GONE));
+      isPlaced = isOwn && (await succeeded(() => this.create(this.blank), GONE));
       return isPlaced;
     } finally {
       if (!isPlaced) await this.removeIntent();
     }
   }
 
-  /** Whether the intent of a lean birth still exists. This lists, because a stat may be answered from a cache. */
+  /** Whether the intent still exists. This lists, because a stat may be answered from a cache. */
   async stands(): Promise<boolean> {
     return (await this.disk.list(this.disk.control(this.intents)))?.includes(this.intent) ?? false;
   }
@@ -72,20 +68,13 @@ export class Birth {
     await this.remove(this.blank);
   }
 
-  private async makeBlank(): Promise<void> {
-    const { disk } = this;
-    if (this.isLean) await this.create(this.blank);
-    else await disk.rename(disk.control(`${this.intents}/${this.intent}`), disk.control(this.blank));
-  }
-
   /** Runs `make`, and again after making `parent` if that is missing. False if it is removed again meanwhile. */
   private async within(parent: string, make: () => Promise<boolean>): Promise<boolean> {
     for (let isFirst = true; ; isFirst = false) {
       try {
         return await make();
       } catch (error) {
-        // A missing top directory is damage, which only a start may repair.
-        if (!GONE.includes(codeOf(error) ?? "") || !parent.includes("/")) throw error;
+        if (!GONE.includes(codeOf(error) ?? "")) throw error;
         if (!isFirst) return false;
         await this.makeDirectory(parent);
       }

@@ -14,8 +14,6 @@ import type { UnpublishedError } from "./unpublished.js";
  */
 export interface ColdGuess extends ColdHead {
   readonly witness: string;
-  /** Whether that manifest has `lean-commits`. */
-  readonly isLean?: boolean;
 }
 
 /**
@@ -45,19 +43,13 @@ export interface TreeClaims {
  * use the cached manifest unless they say otherwise.
  */
 export interface ColdPaths {
-  /**
-   * Whether the volume has cold paths. False before the upgrade to format 3, when every changed path keeps its baton.
-   */
-  readonly isOn: boolean;
-  /** Whether the volume has the feature `lean-commits`, which changes how a baton is made (see `Birth`). */
-  readonly isLean: boolean;
   readonly claims?: TreeClaims;
   /**
    * The number of the newest barrier, which asks all replicas to finish and checkpoint the work that they have begun.
    */
   readonly barrier: number;
   /**
-   * Returns a promise while a format upgrade pauses all changes. The caller must await it, and then call again.
+   * Returns a promise until this replica has registered on the volume. The caller must await it, and then call again.
    * Undefined if batons may be taken now.
    */
   waiting(): Promise<void> | undefined;

@@ -40,12 +40,8 @@ export interface Extension {
   readonly payload: Payload | undefined;
   /** Set on a network volume (append-turns.ts). */
   readonly turn?: number | undefined;
-  /** Whether no other publisher writes while `payload` is whole, or during `turn`. */
-  readonly isExclusive: boolean;
   /** Whether this is the first attempt of the append's own replica. */
   readonly isFirst: boolean;
-  /** The time since 1970 until which other replicas leave the append to its own. */
-  readonly aloneUntilMs: number;
   report(error: OutsideChangeError): void;
   /** Set once the record's inode was found to have the base, so that a retry does not read that again. */
   isCompared?: boolean;
@@ -83,25 +79,20 @@ function report({ change: { path, revision }, report }: Extension, result: strin
 }
 
 async function extendOnce(volume: Volume, extension: Extension): Promise<Outcome> {
-  const { change, bytes, isFirst, isExclusive } = extension;
+  const { change, bytes, isFirst } = extension;
   const { offset } = change.inPlace;
-  const isUnwritten = isFirst && isExclusive;
   await using live = await unless(["ENOENT"], volume.locate(change.path));
   await using file = live && (await unless(["ENOENT"], volume.openWrite(live)));
   // A fenced write may have copied its bytes, and not yet have set the file's size.
-  if (!isUnwritten && extension.payload) await file?.awaitWrites();
+  if (!isFirst && extension.payload) await file?.awaitWrites();
   const stat = live && file && ((await volume.statOpen?.(live, file)) ?? (await file.stat()));
-  if (!isUnwritten && live && stat?.inode !== change.inode && (await isInRotated(volume, live, extension))) {
-    // A publisher that cannot be fenced may have opened the new file.
-    if (!isExclusive && !isFirst) report(extension, MAY_REPEAT);
-    return "done";
-  }
+  if (!isFirst && live && stat?.inode !== change.inode && (await isInRotated(volume, live, extension))) return "done";
   if (!live || !file || !stat) return await createEmpty(volume, extension);
   if (stat.links === 0) return "changed";
 
   let isOnBase = isUntouched(change, stat);
   let part: WrittenPart | undefined = isOnBase ? { position: offset, sizeBytes: 0 } : undefined;
-  if (!isOnBase && !isUnwritten) {
+  if (!isOnBase && !isFirst) {
     await using reader = await volume.openFollowed(live);
     if ((await reader.stat()).inode !== stat.inode) return "changed";
     const isSame = stat.inode === change.inode && stat.sizeBytes >= offset;
@@ -115,14 +106,11 @@ async function extendOnce(volume: Volume, extension: Extension): Promise<Outcome
   if (!(await isDue(volume, extension))) return "fenced";
   // The followers of a group have no inode, and a power cut may leave one as the head.
   const isAsRecorded = isOnBase && part?.position === offset && [stat.inode, 0n].includes(change.inode);
-  // Publishers that cannot fence each other all write at the record's offset, where a late write changes nothing (I3).
   // Bytes that seem to be there are written again, because a failed flush may have left them only in a cache.
-  const placedBytes = isAsRecorded && !isExclusive && !file.isAppendOnly ? bytes.length : (part?.sizeBytes ?? 0);
-  const placed = { position: part?.position ?? 0, sizeBytes: placedBytes };
+  const placed = { position: part?.position ?? 0, sizeBytes: part?.sizeBytes ?? 0 };
   const outcome = await write(file, live, extension, placed, checkedMs + PERMIT_MS);
   if (outcome !== "done") return outcome;
-  const wasAlone = isUnwritten || (isFirst && Date.now() < extension.aloneUntilMs);
-  if (!wasAlone && !isAsRecorded) report(extension, MAY_REPEAT);
+  if (!isFirst && !isAsRecorded) report(extension, MAY_REPEAT);
   else if (extension.turn && performance.now() > checkedMs + TAKEOVER_MS && !(await isDue(volume, extension))) {
     // This replica was frozen after its write, or the write itself was late. Only the second repeats the bytes.
     if (await isRepeated(volume, live, extension)) report(extension, MAY_REPEAT);

@@ -54,8 +54,7 @@ export class Fence {
    * for any of these paths. The batons ensure that whatever the clock says, and the clock does if the batons went back.
    */
   async raiseTogether(paths: readonly (FilePath | "")[]): Promise<Pick<Raised, "tokens">> {
-    // The upgrade to format 3 estimates how far epochs grow while it runs, so they must not jump before it has ended.
-    const { tokens } = await this.raise(paths, this.batons.cold.isOn ? clockEpoch() : 0);
+    const { tokens } = await this.raise(paths, clockEpoch());
     const highest = Math.max(...tokens);
     const lower = paths.filter((_, at) => tokens[at] !== highest);
     if (lower.length > 0) await this.raise(lower, highest - 1);
@@ -72,9 +71,6 @@ export class Fence {
     const stopped = new Map<OperationId, Resolution>();
     const raised: Baton[] = [];
     for (const path of paths) raised.push(await this.raiseOne(path as FilePath, aboveEpoch, stopped));
-    // Start over if a format upgrade has replaced these batons meanwhile. An upgrade normally waits for this call to
-    // end, but not if this replica was wrongly declared dead.
-    if (raised[0] && !(await this.batons.counts(raised[0]))) return await this.raise(paths, aboveEpoch);
     const directories = new Set<string>();
     for (const baton of raised) {
       if (this.durable.get(baton.hash) !== barrier) directories.add("batons").add(shardOf(baton.hash));
@@ -101,7 +97,7 @@ export class Fence {
    */
   async stop(operation: OperationId, hash: PathHash): Promise<Resolution | undefined> {
     const { volume, resolver, batons } = this;
-    const location = batons.layout.locationOf(hash);
+    const location = { hash };
     const directory = batonDirectory(location);
     // The baton is read first: if the operation owns it, it was staged before, and so the fence cannot come too early.
     const seen = newestBaton(location, (await volume.list(volume.control(directory))) ?? []);

@@ -4,11 +4,10 @@ import { renameOnce } from "../../volume/network/repeats.js";
 import { HistoryRootError, succeeded, type Volume } from "../../volume/volume.js";
 import { createHistoryMark, replaceHistoryMark } from "./history-mark.js";
 import { TOP_DIRECTORIES } from "./names.js";
-import type { StagingLayout } from "./staging.js";
 
 /**
- * The content of `.safefile/format`: the volume's id, format version and feature flags. A Safefile version refuses a
- * volume that has a flag which it does not know.
+ * The content of `.safefile/format`: the volume's id, format version and flags. A Safefile version refuses a volume
+ * that has a flag which it does not know.
  */
 const Format = z.strictObject({
   volumeId: z.string().regex(/^[0-9A-HJKMNP-TV-Z]{26}$/),
@@ -17,38 +16,17 @@ const Format = z.strictObject({
 });
 export type Format = z.infer<typeof Format>;
 
-export const FORMAT_VERSION = 3;
-/** Feature flag: the volume was upgraded from format 1, and therefore starts without a retention policy. */
-export const UPGRADED = "upgraded";
-/**
- * Feature flag: temporary files may be spread over subdirectories (staging.ts). An older version would not find an
- * operation's temporary file there, and would conclude that the operation has committed.
- */
-export const SPREAD_STAGING = "spread-staging";
-/** Feature flag: the history holds data that version 0.3.0 would misread or drop (old-formats/features.ts). */
-export const EXACT_TREES = "exact-trees";
-/** Feature flag: packs may sort their records by path. Version 0.4.0 cannot read those. */
-export const PATH_ORDER = "path-order";
-/**
- * Feature flag: the history is stored in a separate directory, the history root. An older version would look only in
- * `.safefile`, and conclude that the history is lost.
- */
+export const FORMAT_VERSION = 4;
+/** The history is stored in a separate directory, the history root, and not in `.safefile`. */
 export const HISTORY_ROOT = "history-root";
-/** Feature flag: changes may use names and records that save requests. Version 0.5.0 would overlook or misread them. */
-export const LEAN_COMMITS = "lean-commits";
-/** Feature flag: a record may hold an external change as a delta. Version 0.6.0 cannot read such a record. */
-export const EXTERNAL_DELTAS = "external-deltas";
+/** A migration to the current format has begun. Earlier releases refuse the volume, and the next start completes it. */
+export const MIGRATING = "migrating";
+/** The flags that this release accepts. Only formats 1 to 3 have the unnamed ones, and their migration drops those. */
 export const FEATURES = [
-  SPREAD_STAGING,
-  UPGRADED,
-  EXACT_TREES,
-  PATH_ORDER,
   HISTORY_ROOT,
-  LEAN_COMMITS,
-  EXTERNAL_DELTAS,
+  MIGRATING,
+  ...["spread-staging", "upgraded", "exact-trees", "path-order", "lean-commits", "external-deltas"],
 ];
-/** A new volume has these from its start. An older one gets each at its first use (old-formats/features.ts). */
-const FIRST_FEATURES = [EXACT_TREES, PATH_ORDER, LEAN_COMMITS, EXTERNAL_DELTAS];
 /** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
 export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
@@ -96,15 +74,8 @@ export const wasServed = async (volume: Volume): Promise<boolean> =>
  */
 const opened = new WeakSet<Volume>();
 
-/**
- * Reads the format, or creates it on a new volume, with `version` and `features`. Throws FormatError if this version
- * cannot serve the volume.
- */
-export async function openFormat(
-  volume: Volume,
-  version = FORMAT_VERSION,
-  features: readonly string[] = version === FORMAT_VERSION ? FIRST_FEATURES : [],
-): Promise<Format> {
+/** Reads the format, or creates it on a new volume. Throws FormatError if this version cannot open the volume. */
+export async function openFormat(volume: Volume): Promise<Format> {
   const name = volume.control("format");
   const existing = await volume.readSmall(name);
   if (existing !== undefined) {
@@ -120,7 +91,7 @@ export async function openFormat(
     return checkFormat(made);
   }
   for (const directory of TOP_DIRECTORIES) await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
-  await createFormat(volume, version, features);
+  await createFormat(volume);
   opened.add(volume);
   return checkFormat((await volume.readSmall(name)) ?? "");
 }
@@ -134,10 +105,10 @@ export async function readVolumeId(volume: Volume): Promise<string> {
 }
 
 /** Gives the volume a format with a new id, durably, unless it has one. */
-export async function createFormat(volume: Volume, version: number, more: readonly string[] = []): Promise<void> {
+export async function createFormat(volume: Volume, marks: readonly string[] = []): Promise<void> {
   const name = volume.control("format");
-  const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...more];
-  const format: Format = { volumeId: ulid(), version, features };
+  const features = [...marks];
+  const format: Format = { volumeId: ulid(), version: FORMAT_VERSION, features };
   if (volume.roots) {
     // Write the history root's marker file before `format`. A replica that finds `format` but no marker concludes that
     // the history root is not mounted, so a crash must not leave that state.
@@ -186,11 +157,6 @@ export async function writeFormat(volume: Volume, format: Format): Promise<void>
   await volume.syncDirectory(volume.control("."));
 }
 
-/** Chooses the directory layout for the temporary files of a starting replica. */
-export async function layoutOf(volume: Volume): Promise<StagingLayout> {
-  return volume.kind === "network" && (await openFormat(volume)).features.includes(SPREAD_STAGING) ? "spread" : "flat";
-}
-
 /** Parses the text of the file `format`. Throws FormatDamagedError. */
 export function parseFormat(text: string): Format {
   try {
@@ -223,7 +189,7 @@ export function checkFormat(text: string, of: "volume" | "mirror" = "volume"): F
   if (isUnfinished(format)) throw new UnfinishedRebuildError();
   if (format.version > FORMAT_VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
     throw new FormatError(
-      `the ${of} has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${FORMAT_VERSION} with [${FEATURES}]; start a newer version`,
+      `the ${of} has format ${format.version} with features [${format.features}], and this version of Safefile knows formats up to ${FORMAT_VERSION}; start a newer version`,
     );
   return format;
 }

@@ -8,7 +8,7 @@ interface Cohort {
 
 /**
  * Tracks the in-flight changes and lock acquisitions that may take batons (per-path ownership records). Compaction uses
- * the gate to wait until earlier work has ended. A format upgrade uses it to pause new work.
+ * the gate to wait until earlier work has ended.
  */
 export class Gate {
   private cohort: Cohort = { size: 0 };
@@ -17,8 +17,8 @@ export class Gate {
   constructor(private readonly cold: Pick<ColdPaths, "waiting">) {}
 
   /**
-   * Registers one piece of work; waits while an upgrade pauses changes. The caller disposes of the result when the work
-   * ends.
+   * Registers one piece of work; waits until this replica has joined the volume. The caller disposes of the result when
+   * the work ends.
    */
   enter(signal?: Pick<AbortSignal, "throwIfAborted">): Disposable | Promise<Disposable> {
     signal?.throwIfAborted();

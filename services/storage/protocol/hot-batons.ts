@@ -5,8 +5,8 @@ import { entriesAtMost } from "../../model/cache-limit.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/paths/path.js";
 import { unless, type Volume } from "../../volume/volume.js";
-import { type Baton, type BatonLocation, coldBaton, type Hint, isPathHash, newestBaton } from "./baton.js";
-import { BatonFiles, type BatonLayout, type Claiming } from "./baton-files.js";
+import { type Baton, coldBaton, type Hint, isPathHash, newestBaton } from "./baton.js";
+import { BatonFiles, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
 
 /** The bounds of the random pause after a cancelled birth. It doubles each time, until one competitor gets through. */
@@ -15,12 +15,11 @@ const BACKOFF_MS_MAX = 1_000;
 const CONTENDED_MAX = 1_000;
 
 /**
- * The layout of batons (per-path ownership records) in format 3. Only a hot (recently changed) path has a baton, in a
+ * The layout of batons (per-path ownership records). Only a hot (recently changed) path has a baton, in a
  * directory of its own. A cold path's state is read from the packs of compacted history, which the manifest lists. A
  * writer turns a cold path hot by creating a placeholder file and renaming it to a baton.
  */
-export class HotBatons implements BatonLayout {
-  readonly isLasting = true;
+export class HotBatons {
   private readonly files: BatonFiles;
   /** Reloads the manifest for a reader. On a network volume, the many probes of a listing share that request. */
   private readonly refresh: () => Promise<unknown>;
@@ -38,10 +37,6 @@ export class HotBatons implements BatonLayout {
     this.refresh = volume.kind === "network" ? coalesced(refresh) : refresh;
   }
 
-  locationOf(hash: PathHash): BatonLocation {
-    return { hash };
-  }
-
   async take(hash: PathHash, maker: () => OperationId, claim: Claiming, path: FilePath, hint?: Hint) {
     const warming = {
       // The placeholder's unique id. The counter starts at 1, because fast-path/enter.ts uses 0.
@@ -53,7 +48,6 @@ export class HotBatons implements BatonLayout {
         await this.repairIfLost(path, head.last, hint);
         return head;
       },
-      isLean: () => this.cold.isLean,
       onCancelled: () => this.backOff(hash),
     };
     const taken = await this.files.take(hash, warming, claim);
@@ -69,7 +63,7 @@ export class HotBatons implements BatonLayout {
   }
 
   async probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined> {
-    const baton = await this.files.probe(hash, () => this.refresh().then(() => this.cold.isLean));
+    const baton = await this.files.probe(hash);
     if (baton) return baton;
     // The path has no baton, so reload the manifest. Compaction adds a path's newest revision to the manifest before it
     // removes the baton. So a manifest that is read now has that revision, while the cached one may not.
@@ -89,10 +83,6 @@ export class HotBatons implements BatonLayout {
       const baton = newestBaton({ hash }, await list(`${shard}/${hash}`));
       if (baton) yield baton;
     }
-  }
-
-  absent(hash: PathHash): Baton {
-    return coldBaton(hash, { last: NO_OPERATION, epochFloor: 0 });
   }
 
   private async coldOf(hash: PathHash, path: FilePath): Promise<Baton | undefined> {

@@ -9,9 +9,9 @@ import { type IncarnationId, type OperationId, operationId, redoId } from "../..
 import type { Host } from "../../volume/process.js";
 import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { codeOf, ignoreRefusal, type Name, type Roots, succeeded, type Volume } from "../../volume/volume.js";
-import { atMember, MEMBER_DIRECTORIES, membersOf, touchMember } from "../journal/members.js";
+import { atMember, memberName, membersOf, touchMember } from "../journal/members.js";
 import { toClientError } from "./client-error.js";
-import { FEATURES, FORMAT_VERSION } from "./format.js";
+import { FORMAT_VERSION } from "./format.js";
 import { closedName, historyBeatName, probeName, stagingOf } from "./names.js";
 import { innerDirectories, type StagingLayout } from "./staging.js";
 
@@ -21,21 +21,12 @@ const Identity = z.object({
   pidNamespace: z.string(),
   pid: z.number(),
   startTicks: z.string(),
-  /** The newest volume format that the process supports. If absent, format 1. */
+  /** The format that the process writes. If absent, format 1. */
   format: z.number().optional(),
-  /** The format features that the process supports. Versions up to 0.3.0 omit this field. */
-  features: z.array(z.string()).optional(),
-  /**
-   * Whether the process can switch over when the index moves to another Redis server. Versions up to 0.4.0 omit this
-   * field.
-   */
+  /** Whether the process leaves a tombstone when it removes a schedule. Only records of format 3 have this field. */
   followsIndex: z.boolean().optional(),
   /** Whether the history is stored outside `.safefile/`. A repair needs this if the file `format` is lost. */
   hasHistoryRoot: z.boolean().optional(),
-  /** Whether it keeps `systemXattrs` in records; missing up to version 0.4.0. */
-  keepsSystemXattrs: z.boolean().optional(),
-  /** Whether it appends in place from payloads, and fences those of others; missing up to version 0.6.0. */
-  fencesAppends: z.boolean().optional(),
 });
 
 /**
@@ -61,14 +52,15 @@ export class Incarnation {
     readonly id: IncarnationId,
     readonly host: Host,
     readonly layout: StagingLayout,
+    private readonly beforeEntry: (() => Promise<void>) | undefined,
   ) {}
 
   /**
    * Starts an incarnation, and tries to register it. On a full or read-only volume, the replica serves only reads until
-   * a later `enter` succeeds.
+   * a later `enter` succeeds. Each attempt to enter first calls `beforeEntry`, and fails with it.
    */
-  static async begin(volume: Volume, host: Host, layout: StagingLayout = "flat"): Promise<Incarnation> {
-    const incarnation = new Incarnation(volume, ulid() as IncarnationId, host, layout);
+  static async begin(volume: Volume, host: Host, layout: StagingLayout = "flat", beforeEntry?: () => Promise<void>): Promise<Incarnation> {
+    const incarnation = new Incarnation(volume, ulid() as IncarnationId, host, layout, beforeEntry);
     await incarnation.enter().catch(ignoreRefusal);
     return incarnation;
   }
@@ -100,10 +92,10 @@ export class Incarnation {
    * in the member file to tell a starting incarnation's files from leftovers of a power cut.
    */
   private async makeNames(): Promise<void> {
-    this.isIdentified ||= await atMember(this.volume, this.id, (name) => this.identify(name));
+    await this.beforeEntry?.();
+    this.isIdentified ||= await this.identify(this.volume.control(memberName(this.id)));
     if (!this.isIdentified) throw new Error(".safefile/incarnations is missing, so the volume is damaged");
-    for (const each of MEMBER_DIRECTORIES)
-      if (await succeeded(this.volume.syncDirectory(this.volume.control(each)), ["ENOENT"])) break;
+    await this.volume.syncDirectory(this.volume.control("incarnations"));
     // Never recreate the staging directory. Other replicas remove it to fence an incarnation that they declare dead.
     if (!this.hasStaging) await this.volume.makeDirectory(this.volume.control(stagingOf(this.id)));
     this.hasStaging = true;
@@ -116,11 +108,7 @@ export class Incarnation {
     const identity = JSON.stringify({
       ...this.host.identity,
       format: FORMAT_VERSION,
-      features: FEATURES,
-      followsIndex: true,
       ...(this.volume.roots && { hasHistoryRoot: true }),
-      keepsSystemXattrs: true,
-      fencesAppends: true,
     });
     try {
       return await succeeded(this.volume.createWith(name, identity, true), ["ENOENT"]);
@@ -225,7 +213,3 @@ export async function identityOf(
     return undefined; // torn by a power cut: only its silence can show that it is dead
   }
 }
-
-/** The newest format that `incarnation` certainly knows. */
-export const formatKnownTo = async (volume: Volume, incarnation: IncarnationId): Promise<number> =>
-  (await identityOf(volume, incarnation))?.format ?? 1;

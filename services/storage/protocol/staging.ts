@@ -14,6 +14,8 @@ import { fencePayloads } from "./payloads.js";
 
 export type StagingLayout = "flat" | "spread";
 
+export const layoutOf = ({ kind }: Volume): StagingLayout => (kind === "network" ? "spread" : "flat");
+
 /** The number of subdirectories in the layout "spread". It is part of the storage format, and must not change. */
 const SPREAD = 16;
 const LAYOUTS: readonly StagingLayout[] = ["flat", "spread"];

@@ -28,19 +28,14 @@ export class WaitingOperations {
     private readonly resolver: Resolver,
   ) {}
 
-  /**
-   * Marks the batons of the unpublished paths as waiting. Returns false and does nothing on a volume with an old
-   * format, because the upgrade would discard its batons and lose that state.
-   */
-  async begin({ record: { operation }, paths }: UnpublishedError): Promise<boolean> {
-    if (!this.batons.layout.isLasting) return false;
+  /** Marks the batons of the unpublished paths as waiting. */
+  async begin({ record: { operation }, paths }: UnpublishedError): Promise<void> {
     await eachOf(paths, PARALLEL, async (path) => {
       const baton = await this.batons.probe(path);
       // A lost race for the baton can be ignored: another replica has then published the path, or marked it as waiting.
       if (baton?.owner === operation && !isFinished(baton))
         await orFromReserve(() => this.batons.move(baton, waitingBaton(baton)));
     });
-    return true;
   }
 
   /** The batons that wait for `operation`. */

@@ -1,6 +1,6 @@
 import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
-import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
-import { atMember } from "../journal/members.js";
+import { succeeded, unless, type Volume } from "../../volume/volume.js";
+import { memberName } from "../journal/members.js";
 import type { Batons } from "../protocol/batons.js";
 import { isBirthShard } from "../protocol/birth.js";
 import { closedName, namesIn, removeTree, stagingOf } from "../protocol/names.js";
@@ -43,23 +43,19 @@ export class Closing {
     // member file (its identity and heartbeat), so it preserves the boot id. Unlike a copy, a link is atomic and needs
     // no data block on a full volume.
     const closed = this.volume.control(closedName(incarnation));
-    const link = (own: Name) => succeeded(unless(["EEXIST"], this.volume.link(own, closed)), ["ENOENT"]);
-    if (!(await atMember(this.volume, incarnation, link)))
+    const own = this.volume.control(memberName(incarnation));
+    if (!(await succeeded(unless(["EEXIST"], this.volume.link(own, closed)), ["ENOENT"])))
       await succeeded(this.volume.createWith(closed, "", true), ["EEXIST"]);
     await this.volume.syncDirectory(this.volume.control("closed"));
     await this.forget(incarnation);
     // Remove the member file last, so that another replica repeats these steps after a crash.
-    await atMember(this.volume, incarnation, (own) => succeeded(this.volume.unlink(own), ["ENOENT"]));
+    await succeeded(this.volume.unlink(own), ["ENOENT"]);
   }
 
   private async forget(incarnation: IncarnationId): Promise<void> {
-    for (const directory of ["fenced", "uploads", "births"] as const) {
-      for (const name of await namesIn(this.volume, directory)) {
-        if (!name.startsWith(`${incarnation}.`)) continue;
-        if (directory === "births") await this.batons?.format2.helpBirth(name);
-        else await removeTree(this.volume, `${directory}/${name}`);
-      }
-    }
+    for (const directory of ["fenced", "uploads", "births"] as const)
+      for (const name of await namesIn(this.volume, directory))
+        if (name.startsWith(`${incarnation}.`)) await removeTree(this.volume, `${directory}/${name}`);
     for (const shard of (await namesIn(this.volume, "births")).filter(isBirthShard))
       await removeNamesOf(incarnation, this.volume, `births/${shard}`);
     const history = this.volume.roots?.history;

@@ -13,9 +13,6 @@ import { namesIn } from "../protocol/names.js";
  */
 export type BootState = "CURRENT" | "NEW" | "KEPT" | "BEHIND";
 
-/** The directory that holds the markers of `Generations` on a volume that was upgraded from format 1. */
-export const MOVED = "starts";
-
 /** Records the host boots for which a volume was recovered, as `generations/<number>.<boot id>`. */
 export class Generations {
   constructor(private readonly volume: Volume) {}
@@ -29,29 +26,18 @@ export class Generations {
 
   /** Records durably that the volume is recovered for this boot. */
   async record(): Promise<void> {
-    // Retry once: a format upgrade may have moved the directory.
-    if (!(await succeeded(this.recordOnce(), ["ENOENT"]))) await this.recordOnce();
-  }
-
-  private async recordOnce(): Promise<void> {
-    const { directory, newest, isCurrent } = await this.read();
-    const name = this.volume.control(`${directory}/${newest + 1}.${this.volume.bootId}`);
+    const { newest, isCurrent } = await this.read();
+    const name = this.volume.control(`generations/${newest + 1}.${this.volume.bootId}`);
     if (!isCurrent) await succeeded(this.volume.createWith(name, "", true), ["EEXIST"]);
     // Fsync even if the marker existed, because its creator may have died before the fsync. If a power cut lost the
     // only marker, the next boot could take the volume for a new one and skip the replay.
-    await this.volume.syncDirectory(this.volume.control(directory));
+    await this.volume.syncDirectory(this.volume.control("generations"));
   }
 
-  private async read(): Promise<{ directory: string; newest: number; isCurrent: boolean }> {
-    const { volume } = this;
-    // List the old directory first, so that no entry is missed while an upgrade moves them.
-    const first = await volume.list(volume.control("generations"));
-    const moved = await volume.list(volume.control(MOVED));
-    const names = moved ? [...(first ?? []), ...moved] : (first ?? (await namesIn(volume, "generations")));
-    const generations = names.map(parse);
+  private async read(): Promise<{ newest: number; isCurrent: boolean }> {
+    const generations = (await namesIn(this.volume, "generations")).map(parse);
     const newest = generations.reduce((most, each) => Math.max(most, each.number), 0);
     return {
-      directory: moved ? MOVED : "generations",
       newest,
       isCurrent: generations.some(({ number, bootId }) => number === newest && bootId === this.volume.bootId),
     };

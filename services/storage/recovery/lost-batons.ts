@@ -59,13 +59,10 @@ export class LostBatons {
     return lost.sort();
   }
 
-  /**
-   * Whether this repair applies. It does not in formats 1 and 2. Nor does it while crash recovery is pending, because
-   * that recreates the batons itself.
-   */
+  /** Whether this repair applies. It does not while crash recovery is pending, which recreates the batons itself. */
   private async applies(): Promise<boolean> {
     await this.batons.cold.refresh();
-    return this.batons.cold.isOn && (await new Generations(this.volume).bootState()) !== "BEHIND";
+    return (await new Generations(this.volume).bootState()) !== "BEHIND";
   }
 
   /**

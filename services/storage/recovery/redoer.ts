@@ -1,4 +1,5 @@
 import { completedBy, isWhollyRecorded } from "../../model/attributes/file-metadata.js";
+import { absentBaton } from "../protocol/baton.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import { isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
@@ -6,7 +7,7 @@ import type { Left } from "../../model/record.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
-import { addedBytes, canFenceAppends } from "../protocol/append-publisher.js";
+import { addedBytes } from "../protocol/append-publisher.js";
 import type { Claim } from "../protocol/baton-files.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../protocol/batons.js";
 import { isUnwritten } from "../protocol/expected.js";
@@ -91,12 +92,8 @@ export class Redoer {
    * anything.
    */
   async run(path: FilePath, known: PathHistory, leftOf: () => Promise<Left | undefined>): Promise<boolean> {
-    const hash = pathHash(path);
     for (let attempt = 0; attempt < REDO_ATTEMPTS_MAX; attempt++) {
       const seen = await this.see(path);
-      if (!seen && this.obstacle) throw this.obstacle;
-      await this.batons.layout.repair?.(hash, seen, () => this.incarnation.nextOperation());
-      if (!seen) continue;
       if (await this.isFromAfterPowerCut(seen)) return false;
       const operation = known.head;
       const left = await leftOf();
@@ -141,8 +138,7 @@ export class Redoer {
     await this.stage(operation, left);
     await using payload = await addPayload(volume, directory, append.bytes);
     const taken = await this.take(path, seen, { owner: operation, last: seen.last, aboveEpoch: known.epoch });
-    const isExclusive = await canFenceAppends(volume);
-    const extension = { ...append, directory, payload, isExclusive, isFirst: false, aloneUntilMs: 0, report };
+    const extension = { ...append, directory, payload, isFirst: false, report };
     const isDone = taken !== undefined && (await extendFile(volume, extension));
     await removeTree(volume, directory);
     return isDone && (await this.batons.move(taken, { ...taken, owner: known.head, last: known.head }));
@@ -315,12 +311,9 @@ export class Redoer {
     return false;
   }
 
-  /**
-   * The path's baton, or a stand-in (`isCold`) if it has no baton file. Undefined if the volume's format requires the
-   * file.
-   */
-  private async see(path: FilePath): Promise<Baton | undefined> {
-    return (await this.batons.see(path)) ?? this.batons.layout.absent(pathHash(path));
+  /** The path's baton, or a stand-in (`isCold`) if it has no baton file. */
+  private async see(path: FilePath): Promise<Baton> {
+    return (await this.batons.see(path)) ?? absentBaton(pathHash(path));
   }
 
   /**

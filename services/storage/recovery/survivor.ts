@@ -24,6 +24,22 @@ interface Watched {
   readonly silentMs: number;
 }
 
+export interface SurvivorDependencies {
+  readonly volume: Volume;
+  readonly journals: Journals;
+  readonly checkpoints: Checkpoints;
+  readonly index: SurvivorIndex;
+  readonly batons: Batons;
+  readonly tails: SurvivorTails;
+  readonly resolver: Resolver;
+  readonly waiting: WaitingOperations;
+  readonly own: Incarnation;
+  readonly deadMs: number;
+  onError(incarnation: IncarnationId, error: unknown): void;
+  /** Called before a dead incarnation is closed. If this process is killed then, the next survivor calls it again. */
+  onDeath(incarnation: IncarnationId): Promise<void>;
+}
+
 const REMOVE_ATTEMPTS_MAX = 100;
 /** The minimum number of polls before a silent incarnation is declared dead. */
 const POLLS_MIN = 3;
@@ -46,22 +62,8 @@ export class Survivor {
   private answeredMs: number | undefined;
   private readonly closing: Closing;
 
-  constructor(
-    private readonly volume: Volume,
-    private readonly journals: Journals,
-    private readonly checkpoints: Checkpoints,
-    private readonly index: SurvivorIndex,
-    private readonly batons: Batons,
-    private readonly tails: SurvivorTails,
-    private readonly resolver: Resolver,
-    private readonly waiting: WaitingOperations,
-    private readonly own: Incarnation,
-    private readonly deadMs: number,
-    private readonly onError: (incarnation: IncarnationId, error: unknown) => void,
-    /** Called before a dead incarnation is closed. If this process is killed then, the next survivor calls it again. */
-    private readonly onDeath: (incarnation: IncarnationId) => Promise<void>,
-  ) {
-    this.closing = new Closing(volume, batons);
+  constructor(private readonly on: SurvivorDependencies) {
+    this.closing = new Closing(on.volume, on.batons);
   }
 
   /** Checks all other incarnations once, and recovers the dead ones. Returns their ids. */
@@ -78,7 +80,7 @@ export class Survivor {
         ended.push(incarnation);
       } catch (error) {
         // One journal that cannot be read must not keep the others from being recovered.
-        this.onError(incarnation, error);
+        this.on.onError(incarnation, error);
       }
     }
     return ended;
@@ -94,50 +96,55 @@ export class Survivor {
     // Read the clock before the probe, so that time in which the volume hangs does not count as silence.
     const nowMs = performance.now();
     this.answeredMs = undefined;
-    if (!(await this.own.reachesVolume())) return undefined;
+    if (!(await this.on.own.reachesVolume())) return undefined;
     this.answeredMs = performance.now();
     // Cap the interval: whatever stalled this process between two polls may have stalled the others, too.
-    return answeredMs === undefined ? 0 : Math.min(nowMs - answeredMs, this.deadMs / POLLS_MIN);
+    return answeredMs === undefined ? 0 : Math.min(nowMs - answeredMs, this.on.deadMs / POLLS_MIN);
   }
 
   /** All other incarnations that have not been closed. */
   async others(): Promise<IncarnationId[]> {
-    return (await membersOf(this.volume)).filter((incarnation) => incarnation !== this.own.id);
+    return (await membersOf(this.on.volume)).filter((incarnation) => incarnation !== this.on.own.id);
   }
 
   private async isDead(incarnation: IncarnationId, heardMs: number | undefined): Promise<boolean> {
-    const identity = await identityOf(this.volume, incarnation);
-    if (identity && this.own.host.isProvenDead(identity)) return true;
-    if (identity && this.own.host.isProvenAlive(identity)) {
+    const identity = await identityOf(this.on.volume, incarnation);
+    if (identity && this.on.own.host.isProvenDead(identity)) return true;
+    if (identity && this.on.own.host.isProvenAlive(identity)) {
       this.watched.delete(incarnation);
       return false;
     }
     if (heardMs === undefined) return false;
-    const stats = await statMember(this.volume, incarnation);
+    const stats = await statMember(this.on.volume, incarnation);
     // A Redis error can be ignored: an incarnation counts as silent only if its heartbeat on the volume has stopped,
     // too.
-    const beat = await this.index.lastBeat(incarnation).catch(() => undefined);
+    const beat = await this.on.index.lastBeat(incarnation).catch(() => undefined);
     const sign = `${stats?.mtimeNs} ${beat}`;
     const watched = this.watched.get(incarnation);
     const isSilent = watched?.sign === sign;
     const silentMs = isSilent ? watched.silentMs + heardMs : 0;
     this.watched.set(incarnation, { sign, silentMs });
-    return isSilent && silentMs >= this.deadMs;
+    return isSilent && silentMs >= this.on.deadMs;
   }
 
   /** Resolves everything that a dead incarnation left, and closes it. */
   async end(incarnation: IncarnationId): Promise<void> {
-    await this.emptyStaging(stagingOf(incarnation));
-    await this.batons.cold.claims?.stopAllOf(incarnation);
+    await this.fence(incarnation);
+    await this.on.batons.cold.claims?.stopAllOf(incarnation);
     await this.finishCommitted(incarnation);
     const final = await this.resolveJournaled(incarnation);
-    await this.onDeath(incarnation);
+    await this.on.onDeath(incarnation);
     // Write the final checkpoint before closing the incarnation. If this process dies in between, the incarnation is
     // still registered, and another replica repeats the recovery.
-    await this.checkpoints.syncNames();
-    await this.checkpoints.syncJournal(incarnation, final.at);
-    await this.checkpoints.write(incarnation, final);
+    await this.on.checkpoints.syncNames();
+    await this.on.checkpoints.syncJournal(incarnation, final.at);
+    await this.on.checkpoints.write(incarnation, final);
     await this.close(incarnation);
+  }
+
+  /** Ensures that an incarnation commits nothing more. If it still runs, it exits at its next heartbeat. */
+  fence(incarnation: IncarnationId): Promise<void> {
+    return this.emptyStaging(stagingOf(incarnation));
   }
 
   /** As `Closing.close`. */
@@ -147,7 +154,7 @@ export class Survivor {
 
   /** As `Closing.closeOwn`. */
   closeOwn(): Promise<boolean> {
-    return this.closing.closeOwn(this.own.id, async (operation) => (await this.waiting.batonsOf(operation)).size > 0);
+    return this.closing.closeOwn(this.on.own.id, async (operation) => (await this.on.waiting.batonsOf(operation)).size > 0);
   }
 
   /**
@@ -158,21 +165,21 @@ export class Survivor {
     for (let attempt = 0; attempt < REMOVE_ATTEMPTS_MAX; attempt++) {
       // Sort the names, so that the subdirectory `0` is removed first. `Incarnation.beat` checks that subdirectory, so
       // a replica that was wrongly declared dead notices as early as possible.
-      for (const name of (await this.volume.list(this.volume.control(staging)))?.sort() ?? [])
-        if (isOperationId(name)) await this.resolver.fence(name);
+      for (const name of (await this.on.volume.list(this.on.volume.control(staging)))?.sort() ?? [])
+        if (isOperationId(name)) await this.on.resolver.fence(name);
         else if (isInnerDirectory(name)) await this.emptyStaging(`${staging}/${name}`);
-        else await succeeded(this.volume.unlink(this.volume.control(`${staging}/${name}`)), ["ENOENT"]);
-      const removing = unless(["ENOENT"], this.volume.removeDirectory(this.volume.control(staging)));
+        else await succeeded(this.on.volume.unlink(this.on.volume.control(`${staging}/${name}`)), ["ENOENT"]);
+      const removing = unless(["ENOENT"], this.on.volume.removeDirectory(this.on.volume.control(staging)));
       if (await succeeded(removing, ["ENOTEMPTY", "EEXIST"])) return;
     }
     throw new Error(`${staging} does not become empty`);
   }
 
   private async finishCommitted(incarnation: IncarnationId): Promise<void> {
-    for (const name of await namesIn(this.volume, "committed")) {
+    for (const name of await namesIn(this.on.volume, "committed")) {
       if (!isOperationId(name) || partsOf(name).incarnation !== incarnation) continue;
-      const left = await this.resolver.publishAll(name);
-      if (left && !(await this.waiting.begin(left))) throw left;
+      const left = await this.on.resolver.publishAll(name);
+      if (left) await this.on.waiting.begin(left);
     }
   }
 
@@ -182,9 +189,9 @@ export class Survivor {
    * the journal is already indexed. Returns the final checkpoint, which the caller writes once all this is durable.
    */
   private async resolveJournaled(incarnation: IncarnationId): Promise<Checkpoint> {
-    const { connection } = this.index;
-    const indexed = await this.index.watermark(incarnation).catch(() => 0);
-    const last = await this.checkpoints.read(incarnation);
+    const { connection } = this.on.index;
+    const indexed = await this.on.index.watermark(incarnation).catch(() => 0);
+    const last = await this.on.checkpoints.read(incarnation);
     // Start at the last checkpoint only if Redis has indexed the journal that far. Otherwise read the earlier records,
     // too: they need no recovery, but must still be indexed.
     const from = last && last.at.sequence <= indexed ? last : undefined;
@@ -196,7 +203,7 @@ export class Survivor {
      */
     const journaled = new Map<OperationId, OperationId>();
     const paths = new Map<FilePath, { readonly recorded: OperationId; readonly isOpen: boolean }>();
-    for await (const scanned of this.journals.scan(incarnation, from)) {
+    for await (const scanned of this.on.journals.scan(incarnation, from)) {
       // Never move the checkpoint backwards. Damage may end the scan early, and a final checkpoint before the damaged
       // record would let compaction remove that record unnoticed.
       if (scanned.sequence > at.sequence) at = scanned.next;
@@ -215,28 +222,28 @@ export class Survivor {
     const decided = Map.groupBy(journaled.keys(), (operation) => journaled.get(operation));
     for (const operation of await this.fencedOf(incarnation)) {
       const followers = decided.get(operation)?.filter((each) => each !== operation);
-      if (followers && (await this.resolver.fence(operation)) === "STOPPED")
-        await this.journals.abort(operation, "its replica died", followers);
+      if (followers && (await this.on.resolver.fence(operation)) === "STOPPED")
+        await this.on.journals.abort(operation, "its replica died", followers);
     }
     for (const [path, { recorded, isOpen }] of paths) {
       await this.passOn(path, recorded);
-      if (isOpen) await this.tails.indexPath(path);
+      if (isOpen) await this.on.tails.indexPath(path);
     }
-    await this.tails.indexRecords(this.journals.packed.since(incarnation, indexed), indexed);
-    if (at.sequence > indexed) await this.index.account(incarnation, at.sequence, connection);
-    return { at, isFinal: true, foreignAborts: await this.checkpoints.stillNeeded([...foreignAborts]) };
+    await this.on.tails.indexRecords(this.on.journals.packed.since(incarnation, indexed), indexed);
+    if (at.sequence > indexed) await this.on.index.account(incarnation, at.sequence, connection);
+    return { at, isFinal: true, foreignAborts: await this.on.checkpoints.stillNeeded([...foreignAborts]) };
   }
 
   private async fencedOf(incarnation: IncarnationId): Promise<OperationId[]> {
-    const names = await namesIn(this.volume, "fenced");
+    const names = await namesIn(this.on.volume, "fenced");
     return names.filter(isOperationId).filter((operation) => partsOf(operation).incarnation === incarnation);
   }
 
   private async passOn(path: FilePath, recorded: OperationId): Promise<void> {
-    const baton = await this.batons.probe(path, () => recorded);
+    const baton = await this.on.batons.probe(path, () => recorded);
     if (!baton || isFinished(baton) || isRedo(baton.owner)) return;
     if (partsOf(baton.owner).incarnation !== partsOf(recorded).incarnation) return;
-    const last = await this.resolver.lastAfter(baton, path);
-    await this.batons.move(baton, { ...baton, owner: last, last });
+    const last = await this.on.resolver.lastAfter(baton, path);
+    await this.on.batons.move(baton, { ...baton, owner: last, last });
   }
 }

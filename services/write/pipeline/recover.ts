@@ -99,7 +99,7 @@ export class Recover {
       this.onPublished(locked.attempt.operation);
       return undefined;
     } catch (error) {
-      if (error instanceof UnpublishedError && (await this.waiting.begin(error).catch(this.onError))) {
+      if (error instanceof UnpublishedError && (await this.waiting.begin(error).then(() => true, this.onError))) {
         // `waiting.begin` has recorded on the volume which paths still have to be published, so any replica can do that
         // later. Report the operation as finished, so that it no longer holds back the journal's checkpoint.
         locked.announcement?.finished();

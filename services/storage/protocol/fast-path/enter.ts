@@ -6,7 +6,6 @@
 import { hasEntries } from "../../../model/attributes/acl.js";
 import type { OperationId } from "../../../model/operation.js";
 import { type FilePath, parentOf } from "../../../model/paths/path.js";
-import { Format2Batons } from "../../../old-formats/format-2-batons.js";
 import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
 import { type Baton, isFinished } from "../baton.js";
 import { BatonFiles, type Warming } from "../baton-files.js";
@@ -84,12 +83,10 @@ async function take(disk: Disk, owner: OperationId, known: Baton | Unseen): Prom
   const guessed = "owner" in known && (await batons.takeSeen(known, { owner, last: known.owner }));
   if (guessed) return guessed;
   const claim = (seen: Baton) => (isFinished(seen) ? { owner, last: seen.last } : undefined);
-  if (known.isFormat2) return await new Format2Batons(disk).take(known.hash, () => owner, claim);
   const cold = "cold" in known ? known.cold : undefined;
   const warming: Warming | undefined = cold && {
     blankId: () => `${owner}.0`,
     headNow: async () => ((await disk.stat(disk.control(cold.witness))) ? cold : undefined),
-    isLean: () => cold.isLean === true,
   };
   return await batons.take(known.hash, warming, claim);
 }

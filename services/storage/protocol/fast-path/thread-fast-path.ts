@@ -45,8 +45,8 @@ export class ThreadFastPath implements FastPath {
         fd === undefined ? undefined : new PosixHandle(thread, fd, this.volume.onDurabilityError, false),
       ),
       batons: batons.map(([epoch, last], at) => {
-        const { hash, isFormat2 } = job.batons[at] as BatonLocation;
-        return { hash, ...(isFormat2 && { isFormat2 }), epoch, owner: job.operation, last };
+        const { hash } = job.batons[at] as BatonLocation;
+        return { hash, epoch, owner: job.operation, last };
       }),
       probes: probes.map(([directory, stat, isChangeable, inheritsNothing, filled], at) => ({
         live: directory === undefined ? undefined : new HeldName(parts[at]?.[1] as FilePath, thread, directory),

@@ -1,0 +1,58 @@
+import type { Logger } from "pino";
+import { WaitingServer } from "../api/grpc/waiting-server.js";
+import type { Config } from "../config/config.js";
+import { VolumeUnavailableError } from "../errors/index.js";
+import { isMigrated } from "../migration/migration.js";
+import { openFormat } from "../storage/protocol/format.js";
+import type { Volume } from "../volume/volume.js";
+import { type MigrationListener, VolumeMigration } from "./offline/volume-migration.js";
+
+/** How often the log repeats what the migration is doing. */
+const REPORT_MS = 5_000;
+
+const MIGRATES = new VolumeUnavailableError(undefined, "This replica migrates the volume to its format.", {}, undefined, 200);
+const WAITS = new VolumeUnavailableError(
+  undefined,
+  "This replica waits until all replicas of the earlier release have stopped, and then migrates the volume.",
+  {},
+  "stop those replicas, then try again",
+  200,
+);
+
+/**
+ * Migrates the volume of an earlier release. Meanwhile the replica's ports are open, and say why it does not serve.
+ * If the volume is full or read-only, this returns a function that must succeed before the replica writes.
+ */
+export async function migrateAtStart(
+  volume: Volume,
+  config: Config,
+  log: Logger,
+  tls: Parameters<typeof WaitingServer.listen>[1],
+): Promise<(() => Promise<void>) | undefined> {
+  if (isMigrated(await openFormat(volume))) return undefined;
+  await using server = await WaitingServer.listen(config, tls, MIGRATES);
+  let last: { facts: object; what: string } | undefined;
+  const report = (facts: object, what: string): void => {
+    if (what !== last?.what) log.info(facts, what);
+    last = { facts, what };
+  };
+  using _reports = setInterval(() => last && log.info(last.facts, last.what), REPORT_MS);
+  const listener: MigrationListener = {
+    waiting: (replicas) => {
+      server.refusal = WAITS;
+      report({ replicas }, "waiting until the replicas of the earlier release have stopped");
+    },
+    progress: (step, parts) => {
+      server.refusal = MIGRATES;
+      report({ ...parts }, `migration: ${step}`);
+    },
+    warn: (what, error) => log.warn({ error: String(error) }, what),
+  };
+  const migration = new VolumeMigration(volume, config);
+  if (await migration.runIfWritable(listener)) return undefined;
+  log.warn("the volume is full or read-only, so it is not migrated yet; the replica serves reads and tries again");
+  const waiting = (): never => {
+    throw WAITS;
+  };
+  return () => migration.run({ ...listener, waiting });
+}
