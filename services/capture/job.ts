@@ -42,7 +42,6 @@ export type JobProgress = typeof NO_COUNTS & {
   counting: boolean;
   room?: CaptureRoom;
   entriesUnsteady?: number;
-  isLimited?: boolean;
 };
 
 export interface CaptureStatus extends jobs.JobStatus {

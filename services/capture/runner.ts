@@ -108,9 +108,9 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
       onItem,
     });
     onProgress(summary);
-    const { unsteady, isLimited, left } = summary;
+    const { unsteady, left } = summary;
     this.unsteadyPaths = unsteady.first;
-    Object.assign(recorder.progress, { entriesUnsteady: unsteady.count, isLimited });
+    recorder.progress.entriesUnsteady = unsteady.count;
     // Raise the progress to 100 %. The totals were an estimate, and may include entries that turned out to be unchanged
     // and so were never counted as done.
     this.raise({ entriesDone: recorder.progress.entriesTotal, bytesDone: recorder.progress.bytesTotal });

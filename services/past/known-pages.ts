@@ -46,7 +46,7 @@ export async function managedPager({ archive, managed }: PastParts, tree: FilePa
     const indexed = { paths, isLast: paths.length < count };
     // Read the tables after Redis: a path is packed before it leaves Redis, so none is missed.
     await archive.refresh();
-    return archive.allows("headTables") ? union(indexed, await packedPage(archive, tree, after, count)) : indexed;
+    return union(indexed, await packedPage(archive, tree, after, count));
   };
 }
 

@@ -46,8 +46,7 @@ export class PackedHeads {
    */
   async prepare(points: readonly (Point | undefined)[]): Promise<void> {
     // A snapshot contains only packed changes, so the journals do not matter for it.
-    if (!points.every((point) => point?.snapshot) && this.parts.archive.allows("headTables"))
-      await this.unpackedPaths();
+    if (!points.every((point) => point?.snapshot)) await this.unpackedPaths();
   }
 
   /**
@@ -57,8 +56,7 @@ export class PackedHeads {
   async validAt(nodes: readonly Node[], points: readonly (Point | undefined)[]): Promise<Map<Node, HeadEntry>> {
     const unpacked = await this.unpacked;
     const heads = new Map<Node, HeadEntry>();
-    // `prepare` did not scan the journals, because the volume had no head tables then. Any head entry may be outdated,
-    // so return none.
+    // Without a scan of the journals, any head entry may be outdated.
     if (!unpacked && !points.every((point) => point?.snapshot)) return heads;
     await forEachInSlices(nodes, (node) => {
       const entry = node.row && fromRow(node.row);
@@ -93,7 +91,7 @@ export class PackedHeads {
    */
   private async entryOf(path: FilePath | ""): Promise<HeadEntry | undefined> {
     const { archive } = this.parts;
-    if (path === "" || !archive.allows("headTables")) return undefined;
+    if (path === "") return undefined;
     return (await this.unpackedPaths()).has(path) ? undefined : await archive.headOf(path).catch(ignoreDamage);
   }
 
@@ -117,7 +115,7 @@ export class PackedHeads {
   async heldNothingBelow({ path, live }: Node, point: Point, signal: AbortSignal): Promise<boolean> {
     const { archive, journals } = this.parts;
     // A live directory may contain files without a history. The head tables lack those, so they cannot prove it empty.
-    if (live || !archive.allows("headTables")) return false;
+    if (live) return false;
     const untilMs = performance.now() + PASS_MS_MAX;
     const generation = await archive.refresh();
     const isEmpty = async (): Promise<boolean> => {

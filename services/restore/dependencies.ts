@@ -40,11 +40,10 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Re
    * `hold` keeps retention from pruning the revisions that a job will restore, until `release` is called. It protects
    * either all states of `path` since a given time, or the state of `path` in a given snapshot.
    */
-  readonly history: Pick<History, "compact" | "dropping" | "rebuiltMs" | "upgrade"> & {
+  readonly history: Pick<History, "compact" | "dropping" | "rebuiltMs"> & {
     hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void>;
     release(id: string): Promise<void>;
     captures(): Promise<readonly CapturedTree[]>;
-    tryExactTrees(signal: AbortSignal): Promise<boolean>;
   };
   readonly limits: Readonly<
     Record<"restoresMax" | "restoreParallel" | "restoreGroupMin" | "operationsMax" | "lockWaitMs", number>
@@ -53,8 +52,6 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Re
   readonly aborting: AbortSignal;
   readonly submit: Submit;
   readonly large: {
-    /** Whether the volume has the format for large transactions. */
-    isReady(): Promise<boolean>;
     /** Looks a request id up: returns the record of the large transaction that has already committed it, if any. */
     earlier(request: RequestName & { readonly isRepeatable: boolean }): Promise<OperationRecord | undefined>;
   };

@@ -6,7 +6,6 @@ import { rightsOf } from "../past/stored-rights.js";
 import { isGroupLost } from "../volume/capabilities.js";
 import { volumeUser } from "../volume/user.js";
 import type { Volume } from "../volume/volume.js";
-import type { RestoreDependencies } from "./dependencies.js";
 import type { StepChange } from "./step.js";
 
 /**
@@ -28,15 +27,4 @@ export async function hasRights(
     if (allowed.mode === live.mode && hasDirectoryRights(now, allowed)) return true;
   }
   return mode === live.mode && hasDirectoryRights(now, volumeUser().uid === 0 ? then : { ...then, owner: now.owner });
-}
-
-/**
- * Why the rights of an existing directory cannot be restored; undefined if they can. Recording such a change needs
- * storage format 3. On an older format the restore skips the change and does not upgrade, because the upgrade is
- * irreversible, and a running older replica could block it.
- */
-export function whyNotInPlace({ journals }: Pick<RestoreDependencies, "journals">, mode = 0): string | undefined {
-  if (journals.packed.allows("directoryRights")) return undefined;
-  const bits = mode.toString(8).padStart(4, "0");
-  return `It had other rights then, with mode ${bits}. Set them by hand: only a volume of format 3 restores them.`;
 }

@@ -217,8 +217,7 @@ export class Bases {
         const { sizeBytes } = await handle.stat();
         return { sha256: await digestOf(handle, sizeBytes, this.signal), sizeBytes, body: NO_BODY };
       };
-      const isExact = this.dependencies.archive.allows("exactTrees");
-      return await readAnyway(volume, live, base.stat, { inlineBytesMax: BUFFERED_BYTES_MAX, isExact, large });
+      return await readAnyway(volume, live, base.stat, { inlineBytesMax: BUFFERED_BYTES_MAX, large });
     };
     const content = (await unless(["ENOENT"], read()))?.content;
     if (!content || typeOfContent(content) !== base.stat?.type) throw new ChangedMeanwhileError({ path });

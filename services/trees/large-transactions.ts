@@ -30,7 +30,6 @@ import { acrossMove } from "../redis/moves.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { copiedForOldName, warnOfCopies } from "../storage/protocol/moved-files.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
-import { admitNames } from "../write/pipeline/new-names.js";
 import { type Finished, observedStages, type Stage } from "../write/pipeline/pipeline.js";
 import { notPublished } from "../write/pipeline/published.js";
 import { type Submit, toOperation } from "../write/pipeline/submit.js";
@@ -69,15 +68,6 @@ export class LargeTransactions {
 
   get size(): number {
     return this.running.size;
-  }
-
-  /**
-   * Whether the volume's format supports large transactions. If not, the first large transaction upgrades the volume.
-   */
-  async isReady(): Promise<boolean> {
-    const { cold } = this.dependencies.batons;
-    await cold.waiting();
-    return cold.isOn;
   }
 
   /**
@@ -141,7 +131,6 @@ export class LargeTransactions {
       warnings = new Warnings();
       const intents = await expand(volume, change, load, warnings, operation.signal);
       annotateStage({ "safefile.paths": intents.all.length });
-      if (!operation.validateOnly) await admitNames(this.dependencies.history, intents.all, operation.signal);
       return intents;
     };
     if (operation.validateOnly)
@@ -200,10 +189,10 @@ export class LargeTransactions {
 
   /** Runs the checks that need no lease. If the request has already committed, returns its original receipt. */
   private async validate(operation: Operation, change: LargeChange): Promise<Receipt | undefined> {
-    const { history, archive, contents } = this.dependencies;
+    const { history, archive, batons, contents } = this.dependencies;
     const { signal } = operation;
     if (operation.validateOnly) return undefined;
-    if (!(await this.isReady())) await history.upgrade(signal);
+    await batons.cold.waiting();
     const earlier = await this.earlier(operation);
     if (earlier) return await this.replay(operation, earlier);
     await eachOf(contents ? change.intents : [], RULES_PARALLEL, async ({ path, source }) => {

@@ -269,7 +269,7 @@ export class Staging {
     const content: Content = {
       ...{ sha256: expected, sizeBytes, ...metadata, body: NO_BODY },
       ...unsteadyIn(given.attributes, expected),
-      ...(intent.hardLink && this.dependencies.archive.allows("exactTrees") && { hardLink: inode }),
+      ...(intent.hardLink && { hardLink: inode }),
     };
     return { content, inode, mtimeNs, ctimeNs: file.keepsCtime ? stat.ctimeNs : undefined, deltaBase, chunkList, read };
   }

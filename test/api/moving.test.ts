@@ -67,7 +67,7 @@ async function start(t: TestContext, interfere: (root: string) => Promise<void>)
     mutations: mutations as unknown as Mutations,
     trees: new Trees(volume, ENTRIES_MAX),
     outcomes: {} as Outcomes,
-    large: { isReady: async () => true } as LargeTransactions,
+    large: {} as LargeTransactions,
   };
   const ask = async (call: () => Promise<unknown>) => {
     await assert.rejects(async () => await call(), Asked);

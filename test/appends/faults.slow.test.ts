@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { globSync, readFileSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
+import { readFileSync, truncateSync, utimesSync } from "node:fs";
 import { test } from "node:test";
 import { snap, textIn } from "../history/snapshots/fixture.js";
 import { findingsOf } from "../integrity/verify/store.js";
@@ -68,16 +68,6 @@ test("I3: a capture that has read a log before an append was published does not 
   assert.equal(hook.write, undefined);
   assert.equal(await textIn(core, await snap(core, "s"), LOG), `${START}one\ntwo\n`);
   assert.equal((await historyOf(core)).length, 3);
-});
-
-test("beside an older replica, an append replaces the file", async (t) => {
-  const { world, core } = await withLog(t, { features: [] });
-  const older = await world.core();
-  const [member] = globSync(`${world.root}/.safefile/{members,incarnations}/${older.incarnation.id}`);
-  writeFileSync(member!, readFileSync(member!, "utf8").replace("lean-commits", "other"));
-  const receipt = await append(core, "line\n");
-  assert.equal(receipt.inPlace, false);
-  assert.match(receipt.warnings?.sentences.join() ?? "", /version 0\.5\.0/);
 });
 
 test("content rules hold for appends in place, and a rollback undoes one", async (t) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { appendFileSync, chmodSync, globSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, globSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { findingsOf } from "../integrity/verify/store.js";
 import { historyOf, LOG, toAppend } from "../write/pipeline/queued.js";
@@ -9,8 +9,7 @@ import { append, inPlace, withLog } from "./fixture.js";
 const OLD_BYTES = 200_000;
 
 async function withLargeLog(t: TestContext) {
-  // As on a volume of 0.6.0, so that the tests also enable the feature.
-  const log = await withLog(t, { features: ["exact-trees", "path-order", "lean-commits"] });
+  const log = await withLog(t);
   await log.core.write(LOG, randomBytes(OLD_BYTES / 2).toString("hex"));
   const stored = (pattern: string) => globSync(`${log.world.root}/.safefile/${pattern}`);
   const expected = await historyOf(log.core);
@@ -63,15 +62,6 @@ test("a log whose stored copy is damaged is stored again, and keeps its inode", 
   assert.deepEqual([wasInPlace, inode(), text() === `${old}ours\n`], [true, before, true]);
   assert.ok(record?.changes[0]?.external, "the live file was not stored again");
   await core.store.check((await core.revisions.find(LOG, 0)).content!);
-});
-
-test("beside a replica of 0.6.0, another program's change is stored whole", async (t) => {
-  const { world, core, file, stored } = await withLargeLog(t);
-  const [member] = stored(`{members,incarnations}/${(await world.core()).incarnation.id}`);
-  writeFileSync(member!, readFileSync(member!, "utf8").replace("external-deltas", "other"));
-  appendFileSync(file, "a\n");
-  assert.equal((await append(core, "ours\n")).inPlace, true);
-  assert.deepEqual([stored("objects/*/*").length, core.store.allows("externalDeltas")], [2, false]);
 });
 
 test("a log that is created again gets its last rights, unless the call names a mode", async (t) => {

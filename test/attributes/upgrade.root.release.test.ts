@@ -57,8 +57,6 @@ test("the first capture after 0.4.0 adds attributes without contents, and older 
   assert.deepEqual(await all(), before);
 
   await succeeds(replica, "capture t");
-  await replica.stop();
-  const again = await startReplica({ ...options, main });
-  await succeeds(again, "verify");
-  assert.equal((await connect(cleanup, again).client.stat("t/large")).externallyChanged, false);
+  await succeeds(replica, "verify");
+  assert.equal((await client.stat("t/large")).externallyChanged, false);
 });

@@ -209,7 +209,7 @@ test("an accident after a calm capture has its own alarm and good state", async 
   assert.doesNotMatch(await run(0, "close-incident", alarms[3]!.incidentId), /damage/);
   await run(0, "close-incident", alarms[4]!.incidentId);
   const unmarked = await runHere(["close-incident", alarms[1]!.incidentId, "--json"], env);
-  assert.equal(JSON.parse(unmarked.stdout).suspectSnapshots, undefined, "an older replica may have closed it");
+  assert.equal(JSON.parse(unmarked.stdout).suspectSnapshots, undefined, "an earlier version may have closed it");
   const { note } = JSON.parse(unmarked.stderr).doubt;
   assert.ok(note.includes(`after ${new Date(seenMs).toISOString()} may hold the damage`), note);
   assert.deepEqual(await client.snapshots.list("again"), []);

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type AdoptFileResponse, FileOpsService, isReason, type SafefileClient } from "@safefile/client";
 import { contentOf } from "../crash/content.js";
-import { olderVolume } from "../formats/older-volume.js";
 import { Cleanup } from "../support/cleanup.js";
+import { longDirectory } from "../support/long-directory.js";
 import { tempVolume } from "../support/volume.js";
 import { Site, type Victim } from "./site.js";
 
@@ -46,19 +46,19 @@ test("I1/I2/I5: a replica killed at any step of AdoptFile leaves the whole file,
   timeout: 900_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);
-  // With the feature exact-trees, an adoption is an ordinary move.
-  const site = await Site.start(cleanup, await olderVolume(await tempVolume(cleanup)));
+  const site = await Site.start(cleanup, await tempVolume(cleanup));
   const start = async (): Promise<Victim> => {
     const victim = await site.victim();
     cleanup.defer(() => victim.end());
     return victim;
   };
   const put = async (directory: string): Promise<void> => {
-    await mkdir(path.join(site.volume, directory));
+    await mkdir(path.join(site.volume, directory), { recursive: true });
     await writeFile(path.join(site.volume, directory, OLD), CONTENT);
   };
   for (const [index, { step, when }] of POINTS.entries()) {
-    const directory = `p${index + 1}`;
+    // The old name makes too long a path here. Elsewhere an adoption is an ordinary move.
+    const directory = longDirectory(`p${index + 1}`, NEW);
     await put(directory);
     const victim = await start();
     // Only its own names: it may clean up after an earlier victim meanwhile.

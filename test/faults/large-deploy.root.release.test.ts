@@ -74,7 +74,7 @@ for (const fileSystem of FILE_SYSTEMS) {
       const stop = watched.filter(({ isStop }) => isStop(line))[0]?.stop;
       if (stop || IS_EACH_CALL) cuts.push({ name: line, ...stop, cut: disk.cut() });
     });
-    const core = await startCore(root, redis.url, { tamper, format: 3 });
+    const core = await startCore(root, redis.url, { tamper });
     try {
       await prepare(core);
       isArmed = true;

@@ -197,7 +197,7 @@ test("the log does not name a purged path", async () => {
   );
 });
 
-test("a network volume of format 2 tells its past, too", async (t) => {
+test("a network volume that began with format 2 tells its past, too", async (t) => {
   const own = Cleanup.of(t);
   const volume = await tempVolume(own);
   execFileSync("tar", ["-xpzf", `${import.meta.dirname}/../../../test/formats/2.tar.gz`, "-C", volume]);
@@ -218,5 +218,4 @@ test("a network volume of format 2 tells its past, too", async (t) => {
     ["deleted.txt"],
   );
   assert.equal((await client.history.usage("")).usages[0]?.revisions, BigInt(logged.length));
-  assert.equal(JSON.parse(readFileSync(`${volume}/.safefile/format`, "utf8")).version, 2);
 });

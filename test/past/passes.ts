@@ -20,7 +20,6 @@ export const READER: Reader = {
 };
 
 export async function snapshotOf(world: World, core: Core, name: string): Promise<Point> {
-  await core.history.tryExactTrees();
   await settle(world.root);
   await capture(core, TREE);
   const snapshot = await snap(core, name);

@@ -84,7 +84,6 @@ test("from the mirror, whose volume gets the feature of the format", async () =>
   await mirrored(client);
   const { root, losses } = await origin.rebuild();
   assert.deepEqual([described(`${root}/t`), losses], [good, []]);
-  assert.match(fs.readFileSync(`${root}/.safefile/format`, "utf8"), /exact-trees/);
 });
 
 test("by a restore to another place, by an export, and by its import", async () => {

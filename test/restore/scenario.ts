@@ -68,7 +68,7 @@ export const STREAMED_STOPS: typeof STOPS = [
 
 /** One life of a replica. It begins with the recovery of the volume. */
 export async function startLife(root: string, redisUrl: string, options: CoreOptions) {
-  const core = await startCore(root, redisUrl, { ...options, format: 3, hasThread: true });
+  const core = await startCore(root, redisUrl, { ...options, hasThread: true });
   await core.replay.runIfNeeded();
   await core.survivor.poll();
   await core.large.resolveAbandoned(() => undefined);

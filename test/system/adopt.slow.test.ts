@@ -5,18 +5,16 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type AdoptFileRequestSchema, type AdoptFileResponse, FileOpsService, RevisionKind } from "@safefile/client";
-import { olderVolume } from "../formats/older-volume.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
+import { longDirectory } from "../support/long-directory.js";
 import { type Answer, ask } from "../support/raw.js";
-import { tempVolume } from "../support/volume.js";
 import { startWorld, stateOf, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;
 before(async () => {
-  // With the feature exact-trees, most adoptions are ordinary moves. names.slow.test.ts has such a one.
-  world = await startWorld(cleanup, {}, await olderVolume(await tempVolume(cleanup)));
+  world = await startWorld(cleanup);
 });
 after(() => cleanup.end());
 
@@ -46,27 +44,31 @@ async function put(directory: string, name: Uint8Array, content: string): Promis
 
 const NFD = Buffer.from("cafe\u0301.txt");
 const NFC = "caf\u00e9.txt";
+/** A directory in which NFD makes too long a path. Elsewhere an adoption is an ordinary move. */
+const long = (top: string): string => longDirectory(top, NFC);
 
 test("adopting a file with an NFD name gives it the NFC name, keeps its bytes, mode and time, and makes its first revision", async () => {
-  await put("mac", NFD, "from a Mac");
-  await utimes(at("mac", NFD), 1_000_000, 1_234_567.25);
-  const result = await adopted({ directory: "mac", name: NFD, options: { labels: { why: "names" } } });
-  assert.equal(result.file?.path, `mac/${NFC}`);
+  const directory = long("mac");
+  await put(directory, NFD, "from a Mac");
+  await utimes(at(directory, NFD), 1_000_000, 1_234_567.25);
+  const result = await adopted({ directory, name: NFD, options: { labels: { why: "names" } } });
+  assert.equal(result.file?.path, `${directory}/${NFC}`);
   assert.deepEqual([result.revision?.revision, result.revision?.kind], [1n, RevisionKind.COPY]);
   assert.deepEqual(result.revision?.labels, { why: "names" });
-  assert.deepEqual(await namesIn("mac"), [latin(NFC)]);
-  const stats = await lstat(path.join(world.volume, "mac", NFC));
+  assert.deepEqual(await namesIn(directory), [latin(NFC)]);
+  const stats = await lstat(path.join(world.volume, directory, NFC));
   assert.deepEqual([stats.mode & 0o777, stats.mtimeMs], [0o640, 1_234_567_250]);
-  const { bytes, file } = await world.client.read(`mac/${NFC}`);
+  const { bytes, file } = await world.client.read(`${directory}/${NFC}`);
   assert.deepEqual([Buffer.from(bytes).toString(), file.revision], ["from a Mac", 1n]);
 });
 
 test("a large file is adopted completely", async () => {
   const content = "0123456789abcdef".repeat(100_000);
-  await put("large", NFD, content);
-  await adopted({ directory: "large", name: NFD });
-  assert.deepEqual(await namesIn("large"), [latin(NFC)]);
-  assert.equal(await readFile(path.join(world.volume, "large", NFC), "utf8"), content);
+  const directory = long("large");
+  await put(directory, NFD, content);
+  await adopted({ directory, name: NFD });
+  assert.deepEqual(await namesIn(directory), [latin(NFC)]);
+  assert.equal(await readFile(path.join(world.volume, directory, NFC), "utf8"), content);
 });
 
 test("a name that is not UTF-8 needs a new name, and names that differ in one byte are different files", async () => {
@@ -105,37 +107,40 @@ test("a name that is longer than 255 bytes in NFC needs a shorter one", async ()
   assert.deepEqual(await namesIn("long"), ["short"]);
 });
 
-test("a directory is adopted with everything in it", async () => {
-  const name = Buffer.from("o\u0308l");
-  await mkdir(Buffer.concat([at("tree", name), Buffer.from("/deep")]), { recursive: true });
-  await writeFile(Buffer.concat([at("tree", name), Buffer.from("/deep/file")]), "below");
-  const result = await adopted({ directory: "tree", name });
-  assert.equal(result.file?.path, "tree/\u00f6l");
-  assert.deepEqual(await namesIn("tree"), [latin("\u00f6l")]);
-  assert.equal(Buffer.from((await world.client.read("tree/\u00f6l/deep/file")).bytes).toString(), "below");
-});
+for (const directory of ["tree", longDirectory("long-tree", "\u00f6l")])
+  test(`a directory is adopted with everything in it, at a path of ${directory.length} bytes`, async () => {
+    const name = Buffer.from("o\u0308l");
+    await mkdir(Buffer.concat([at(directory, name), Buffer.from("/deep")]), { recursive: true });
+    await writeFile(Buffer.concat([at(directory, name), Buffer.from("/deep/file")]), "below");
+    const result = await adopted({ directory, name });
+    assert.equal(result.file?.path, `${directory}/\u00f6l`);
+    assert.deepEqual(await namesIn(directory), [latin("\u00f6l")]);
+    assert.equal(await readFile(`${world.volume}/${directory}/\u00f6l/deep/file`, "utf8"), "below");
+  });
 
 test("adopting a file never overwrites another one", async () => {
-  await put("taken", NFD, "adopt me");
-  await put("taken", Buffer.from(NFC), "mine");
-  const { code, info } = await send({ directory: "taken", name: NFD });
+  const directory = long("taken");
+  await put(directory, NFD, "adopt me");
+  await put(directory, Buffer.from(NFC), "mine");
+  const { code, info } = await send({ directory, name: NFD });
   assert.deepEqual([code, info?.metadata.outcome], ["ALREADY_EXISTS", "NOT_COMMITTED"]);
-  assert.equal(await readFile(path.join(world.volume, "taken", NFC), "utf8"), "mine");
-  assert.equal(await readFile(at("taken", NFD), "utf8"), "adopt me");
-  await adopted({ directory: "taken", name: NFD, targetName: "other.txt" });
-  assert.equal(await readFile(path.join(world.volume, "taken/other.txt"), "utf8"), "adopt me");
+  assert.equal(await readFile(path.join(world.volume, directory, NFC), "utf8"), "mine");
+  assert.equal(await readFile(at(directory, NFD), "utf8"), "adopt me");
+  await adopted({ directory, name: NFD, targetName: "other.txt" });
+  assert.equal(await readFile(path.join(world.volume, directory, "other.txt"), "utf8"), "adopt me");
 });
 
 test("I5: a repeated request id gives the first outcome, and leaves a newer file alone", async () => {
-  await put("again", NFD, "first");
-  const request = { directory: "again", name: NFD, options: { requestId: "adopt-again" } };
+  const directory = long("again");
+  await put(directory, NFD, "first");
+  const request = { directory, name: NFD, options: { requestId: "adopt-again" } };
   const first = await adopted(request);
   const second = await adopted(request);
   assert.deepEqual([second.operationId, second.replayed], [first.operationId, true]);
-  await put("again", NFD, "later");
+  await put(directory, NFD, "later");
   const { code, info } = await send(request);
   assert.deepEqual([code, info?.metadata.outcome], ["ABORTED", "COMMITTED"]);
-  assert.equal(await readFile(at("again", NFD), "utf8"), "later");
+  assert.equal(await readFile(at(directory, NFD), "utf8"), "later");
   const other = await send({ ...request, targetName: "elsewhere" });
   assert.equal(other.info?.reason, "REQUEST_ID_REUSED");
   assert.equal((await send({ ...request, options: {} })).code, "ALREADY_EXISTS");
@@ -143,7 +148,7 @@ test("I5: a repeated request id gives the first outcome, and leaves a newer file
 
 for (const requestId of ["adopt-begun", ""])
   test(`a file that a dead replica left under both names is cleaned up by ${requestId ? "a repeated call" : "another call"}`, async () => {
-    const directory = requestId ? "begun" : "begun-otherwise";
+    const directory = long(requestId ? "begun" : "begun-otherwise");
     const write = async () => {
       await put(directory, NFD, "whole");
       await utimes(at(directory, NFD), 1_000_000, 1_234_567.25);

@@ -3,16 +3,13 @@ import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { RevisionKind, SafefileError } from "@safefile/client";
-import { EXACT_TREES } from "../../services/storage/protocol/format.js";
-import { olderVolume } from "../formats/older-volume.js";
 import { Cleanup } from "../support/cleanup.js";
-import { tempVolume } from "../support/volume.js";
 import { startWorld, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;
 before(async () => {
-  world = await startWorld(cleanup, {}, await olderVolume(await tempVolume(cleanup)));
+  world = await startWorld(cleanup);
 });
 after(() => cleanup.end());
 
@@ -36,19 +33,13 @@ test("I13: files whose names have joiners in valid places can be written, listed
   }
 });
 
-const featuresOf = async (): Promise<string[]> =>
-  JSON.parse(await readFile(`${world.volume}/.safefile/format`, "utf8")).features;
-
-test("I13: a name of any bytes has one path, whose first change begins the feature that shuts older replicas out", async () => {
+test("I13: a name of any bytes has one path", async () => {
   const { client } = world;
   await mkdir(`${world.volume}/odd`);
   await writeFile(at("odd", Buffer.from("caf\xe9.txt", "latin1")), "outside");
   const path = "odd/caf�E9�.txt";
   assert.equal((await client.read(path)).bytes.toString(), "outside");
-  await client.write(path, "tried", { validateOnly: true });
-  assert.ok(!(await featuresOf()).includes(EXACT_TREES));
   await client.write(path, "inside");
-  assert.ok((await featuresOf()).includes(EXACT_TREES));
   assert.equal(await readFile(at("odd", Buffer.from("caf\xe9.txt", "latin1")), "utf8"), "inside");
   await assert.rejects(client.write("odd/cafe\u0301", ""), /exactly these bytes is called odd\/cafe�CC81�/);
   const adopted = await client.adopt(

@@ -59,7 +59,7 @@ const keptIn = (root: string): string[] =>
 
 test("a claim that yields stops no other transaction", async (t) => {
   const core = await (await World.start(t)).core();
-  await core.history.upgrade();
+  await core.batons.cold.waiting();
   const claims = core.batons.cold.claims as Claims;
   const make = (tree: string, yields: boolean) => claims.make(core.incarnation.nextOperation(), [tree], yields);
   assert.deepEqual([await make("a/b", true), await make("a", true), await make("c", true)], [true, false, true]);

@@ -46,7 +46,7 @@ test("the writes of a transaction read back from their slabs as they were given"
 
 test("I14: head entries wait in files, come back in order with the time of the commit, and leave no file", async (t) => {
   const world = await World.start(t);
-  const core = await world.core({ format: 3 });
+  const core = await world.core();
   const drafts = () =>
     readdirSync(path.join(world.root, ".safefile/history/packs")).filter((name) => /^draft/.test(name));
   const entryAt = (at: number, timeMs: number): HeadEntry => ({
@@ -74,7 +74,6 @@ test("a transaction stages few paths at once beside other changes, and many when
   let staging = 0;
   let most = 0;
   const core = await (await World.start(t)).core({
-    format: 3,
     tamper: {
       create: async (real, name, mode) => {
         if (name.at.includes("/trees/")) most = Math.max(most, ++staging);
@@ -102,7 +101,7 @@ test("a transaction stages few paths at once beside other changes, and many when
 });
 
 test("a transaction that finds many head tables waits for the merge of small packs, and not of large ones", async (t) => {
-  const core = await (await World.start(t)).core({ format: 3 });
+  const core = await (await World.start(t)).core();
   const put = async (name: string, bytes: Buffer): Promise<void> => {
     const content = { offset: 0, sizeBytes: bytes.length, sha256: hash("sha256", bytes, "buffer") };
     const fields = { ...content, path: name as FilePath, precondition: ANYTHING, mode: undefined, mtimeNs: undefined };
@@ -127,7 +126,7 @@ test("a transaction that finds many head tables waits for the merge of small pac
 
 test("the walk before a move finds each path of a tree, and gives up above its limit", async (t) => {
   const world = await World.start(t);
-  const { volume } = await world.core({ format: 3 });
+  const { volume } = await world.core();
   const tops = Array.from({ length: 20 }, (_, at) => `tree/${at}`);
   await plant(world.root, Object.fromEntries(tops.map((top) => [`${top}/deep/file`, ""])));
   const paths = ["tree", ...tops.flatMap((top) => [top, `${top}/deep`, `${top}/deep/file`])];

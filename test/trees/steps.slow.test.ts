@@ -5,7 +5,6 @@ import { FakeRedis } from "../sim/fake-redis.js";
 import { checkRetry, checkWhole, deploy, prepare } from "./scenario.js";
 
 const DEPLOY: Work = {
-  format: 3,
   // A publication relies on renames that survive whole or not at all (docs/internals/large-transactions.md).
   isJournaling: true,
   prepare,

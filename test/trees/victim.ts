@@ -11,7 +11,7 @@ const isStop = killAt ? watchFor(stopOf(killAt)) : () => false;
 // A recovery has calls like those that lead to a commit, so it is stopped only if it is to publish.
 let isArmed = tasks.length === 0;
 const tamper = counting((line) => isArmed && isStop(line) && process.kill(process.pid, "SIGKILL"));
-const options = { tamper, format: 3, config: { volumeKind } };
+const options = { tamper, config: { volumeKind } };
 const core = { ...(await startCore(root, redisUrl, options)), root };
 await core.replay.runIfNeeded();
 await core.survivor.poll();

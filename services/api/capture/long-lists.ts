@@ -4,19 +4,13 @@ import type { ApiDependencies } from "../dependencies.js";
 
 /**
  * Checks the *long lists* (.gitignore files over 16 KiB) among excludes that are about to be stored. Throws if the long
- * lists of all snapshots and schedules together would exceed their size limit. Also throws while a replica of version
- * 0.4.0 runs, because that version cannot read long lists.
+ * lists of all snapshots and schedules together would exceed their size limit.
  */
-export async function admitLongLists(
-  on: ApiDependencies,
-  asked: { readonly exclude: readonly string[] },
-  signal: AbortSignal,
-) {
+export async function admitLongLists(on: ApiDependencies, asked: { readonly exclude: readonly string[] }) {
   if (longListBytesOf([asked]) === 0) return;
   const scheduled = (await on.schedules.all()).flatMap(({ schedule }) => schedule?.request ?? []);
   const stored = [...(await on.history.snapshots()), ...scheduled];
-  if (longListBytesOf([...stored, asked]) <= Math.max(LONG_LISTS_BYTES_MAX, longListBytesOf(stored)))
-    return await on.history.requirePathOrder("An exclude file of over 16 KiB", signal);
+  if (longListBytesOf([...stored, asked]) <= Math.max(LONG_LISTS_BYTES_MAX, longListBytesOf(stored))) return;
   throw new LimitExceededError({
     field: "exclude",
     limit: `${LONG_LISTS_BYTES_MAX} compressed bytes for the different exclude files of all snapshots and schedules`,

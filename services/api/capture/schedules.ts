@@ -1,11 +1,9 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { ulid } from "ulid";
 import type { RestorePoints } from "#gen/capture_service_pb.js";
-import { isPlainGlob } from "../../model/patterns/exclude.js";
 import { withoutLongLists } from "../../model/patterns/long-excludes.js";
 import { KEEP_RULES, type Keep, pointsMaxOf } from "../../model/restore-points.js";
 import { deploymentOf } from "../../read/query/link-above.js";
-import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
@@ -37,12 +35,7 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
     const keep = readKeep(sent.keep);
     const excludeWarnings = await on.excludeCheck.warningsOfText(path, tree.exclude);
     on.mutations.enter();
-    await admitLongLists(on, tree, signal);
-    await admitNames(on.history, [tree.path], signal);
-    // These features need support from every replica. An older replica would not create the restore points (the
-    // snapshots that `keep` asks for), and would reject .gitignore patterns.
-    if (keep || !tree.exclude.every(isPlainGlob))
-      await on.history.requireExactTrees("A schedule with restore points or a .gitignore", signal);
+    await admitLongLists(on, tree);
     signal.throwIfAborted();
     const request = {
       ...tree,

@@ -1,4 +1,3 @@
-import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { inServedRelease } from "../deployed/resolution.js";
 import { canonicalDirectory, checkLabels, checkRequestId } from "../grpc/fields.js";
@@ -17,8 +16,7 @@ export const startCapture =
     const exclude = await on.schedules.withStored(asked.path, asked.exclude);
     const excludeWarnings = await on.excludeCheck.warningsOfText(asked.path, asked.exclude);
     on.mutations.enter();
-    await admitLongLists(on, asked, signal);
-    await admitNames(on.history, [asked.path], signal);
+    await admitLongLists(on, asked);
     // If the volume hung during the steps above, the server has already answered this call with an error that says
     // "nothing was changed", and has aborted `signal`. The job must not start after that answer.
     signal.throwIfAborted();

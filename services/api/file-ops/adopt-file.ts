@@ -10,7 +10,6 @@ import { sameTarget } from "../../model/link.js";
 import { type Intent, isConditional, type Lease, type Source } from "../../model/operation-request.js";
 import { type FilePath, isReserved, problemOfPath } from "../../model/paths/path.js";
 import { NAME_BYTES_MAX, spelled } from "../../model/paths/spelling.js";
-import { allows } from "../../old-formats/capabilities.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { digestOf } from "../../storage/objects/store.js";
 import type { UnnamedEntry } from "../../volume/unnamed-entry.js";
@@ -36,20 +35,18 @@ interface Adoption {
 }
 
 /**
- * Renames an entry whose name needs escaping (such as invalid UTF-8), or whose path is too long. If the volume's format
- * can record the old name, this is an ordinary move.
+ * Renames an entry whose name needs escaping (such as invalid UTF-8), or whose path is too long. If the escaped path is
+ * valid, this is an ordinary move.
  *
- * Otherwise the old name must stay out of the journal, because older replicas could not read it. An operation then
- * creates the file or directory at the new path, which must not exist. The old name is removed only after the commit,
- * so the data is always reachable. After a crash in between, both names exist, and the next call for the entry removes
- * the old name.
+ * Otherwise no record can hold the old name. An operation then creates the file or directory at the new path, which
+ * must not exist. The old name is removed only after the commit, so the data is always reachable. After a crash in
+ * between, both names exist, and the next call for the entry removes the old name.
  */
 export class AdoptFile {
   constructor(
     private readonly mutations: Mutations,
     private readonly revisions: Revisions,
     private readonly move: Handler<"moveFile">,
-    private readonly storesAllNames: () => Promise<boolean>,
   ) {}
 
   async run(request: AdoptFileRequest, context: CallContext) {
@@ -60,7 +57,7 @@ export class AdoptFile {
     if (isConditional(options.precondition))
       refuse("options.precondition", "must be unset: an entry without a path has no etag and no revision");
     const shown = inDirectory(directory, spelled(request.name)) as FilePath;
-    if (problemOfPath(shown) === undefined && (await this.storesAllNames())) {
+    if (problemOfPath(shown) === undefined) {
       const move = { volume: request.volume, path: shown, targetPath: target, options: request.options };
       return { result: (await this.move(create(MoveFileRequestSchema, move), context)).result };
     }
@@ -243,8 +240,7 @@ function targetOf(directory: FilePath | "", { name, targetName }: AdoptFileReque
 }
 
 export const adoptFile = (dependencies: ApiDependencies): Handler<"adoptFile"> => {
-  const { mutations, revisions, history } = dependencies;
-  const storesAllNames = async () => allows((await history.manifests.current()).manifest, "exactTrees");
-  const adoptions = new AdoptFile(mutations, revisions, moveFile(dependencies), storesAllNames);
+  const { mutations, revisions } = dependencies;
+  const adoptions = new AdoptFile(mutations, revisions, moveFile(dependencies));
   return (request, context) => adoptions.run(request, context);
 };

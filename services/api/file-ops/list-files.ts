@@ -46,22 +46,11 @@ export const listFiles =
     };
   };
 
-/**
- * Encodes a page token as `<after>/\0<id>`. `after` is the last listed path, and `id` identifies the listing.
- *
- * The next page may be served by a replica of version 0.2.0, which reads the whole token as a path. That path sorts
- * directly behind `after`, so the listing still resumes at the right entry. But that version rejects the token if its
- * directory part, `after`, is not a valid path. In that case the token is just `<after>`.
- */
-function toListingToken(after: Uint8Array, id: string): string {
-  const isPath = !problemOfPath(Buffer.from(after).toString());
-  return Buffer.concat([after, Buffer.from(isPath ? BEFORE_ID + id : "")]).toString("base64url");
-}
+/** Encodes a page token as `<after>/\0<id>`. `after` is the last listed path, and `id` identifies the listing. */
+const toListingToken = (after: Uint8Array, id: string): string =>
+  Buffer.concat([after, Buffer.from(BEFORE_ID + id)]).toString("base64url");
 
-/**
- * Decodes a page token. `after` is the path after which the page begins. It is returned as bytes, because in a token
- * from an older replica its last component may not be UTF-8.
- */
+/** Decodes a page token. `after` is returned as bytes, because it may end in a name that is left out of the listing. */
 function fromListingToken(token: string, directory: string): { after: Uint8Array; id?: string | undefined } {
   const bytes = Buffer.from(token, "base64url");
   if (bytes.toString("base64url") !== token) refuseToken();

@@ -121,8 +121,6 @@ async function entriesToMove(
   source: FilePath,
   target: FilePath,
 ): Promise<TreeEntry[] | "large"> {
-  // On a volume with an older format, prefer an ordinary move, because a large transaction would upgrade the format.
-  if (!(await large.isReady())) return await trees.all(source);
   const few = await trees.all(source, ORDINARY_ENTRIES_MAX);
   if (few !== "large") return few;
   const paths = await trees.paths(source);

@@ -193,8 +193,7 @@ export async function checkGlobs(globs: readonly string[], field: string): Promi
     if (bytesOf(others) > LINES_BYTES_MAX)
       refuse(field, `must have at most ${LINES_BYTES_MAX} bytes of patterns of a .gitignore`);
   }
-  // Compress the .gitignore patterns only if they exceed `GITIGNORE_BYTES_MAX`. Replicas of version 0.4.0 cannot read
-  // the compressed form, and this way every list within that version's size limit stays readable for them.
+  // Patterns are stored as plain text while they fit into `GITIGNORE_BYTES_MAX`, and compressed otherwise.
   const stored = globs.map(bytesOf(others) > GITIGNORE_BYTES_MAX ? deflatedExclude : plainExclude);
   if (bytesOf(withoutLongLists(stored)) - bytesOf(plain) > GITIGNORE_BYTES_MAX)
     refuse(field, `must have at most ${GITIGNORE_BYTES_MAX} bytes of globs that count from other trees`);

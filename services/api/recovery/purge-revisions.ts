@@ -18,7 +18,6 @@ export const purgeRevisions =
     const revision = checkPosition(request.revision, "revision");
     if (revision > 0 && isRecursive) refuse("revision", "is not allowed with recursive");
     if (revision > 0 && keepsLive) refuse("revision", "is not allowed with keep_live");
-    // Validate before `history.purge`, which may upgrade the volume's format. An invalid request must not cause that.
     if (!(await restores.isKnown(path))) throw new PathNotFoundError({ path });
     const head = revision > 0 ? (await revisions.head(path))?.change : undefined;
     if (revision > (head?.revision ?? 0)) throw new BackupVersionError({ path, revision });

@@ -3,7 +3,6 @@ import { RevisionRangeSchema } from "#gen/recovery_service_pb.js";
 import { PathNotFoundError } from "../../errors/index.js";
 import type { Policy } from "../../history/manifest/policy.js";
 import type { Retained } from "../../history/prune.js";
-import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { policyWarning, releasePathsOf, releasesUnder } from "../deployed/history.js";
 import { fitting } from "../grpc/answer-size.js";
@@ -50,7 +49,6 @@ export const retentionHandlers = (on: ApiDependencies): Services["recovery"] => 
     for (const [at, path] of removed.entries())
       if (!present.has(path)) await refuseGlob(path, `remove_paths[${at}]`, restores);
     if (added.length === 0 && !removed.some((path) => present.has(path))) audit?.changesNothing();
-    await admitNames(history, added);
     const due = await releasesUnder(on, [...paths, ...removed]);
     return await withWarnings(on, await history.setPolicies((now) => changedPolicies(now, added, removed), due));
   },

@@ -10,7 +10,6 @@ import { hasEnded } from "../../restore/job.js";
 import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
 import { RestoreStateError } from "../../restore/state-error.js";
-import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { resolveRestore } from "../deployed/restore.js";
 import type { CallContext } from "../grpc/call.js";
@@ -50,7 +49,7 @@ export const readOverwrite = (policy: OverwritePolicy, field = "overwrite_policy
 export const startRestore =
   (on: ApiDependencies): Handler<"startRestore"> =>
   async (sent, context) => {
-    const { mutations, restores, history } = on;
+    const { mutations, restores } = on;
     const { caller, traceId, rights } = context;
     checkVolume(sent.volume, mutations.volumeName);
     const requestId = checkRequestId(sent.requestId, "request_id");
@@ -66,9 +65,6 @@ export const startRestore =
     const request = { ...read, identity: caller.identity, lockId, fencingLocks };
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
-    // Unusual names, such as invalid UTF-8, may be stored only if no replica of an old version runs. Check this for a
-    // dry run too, because its job is also stored, and any replica may take the job over.
-    await admitNames(history, [request.path, request.target], context.signal);
     // If the volume hung during the steps above, the server has already answered this call with an error that says
     // "nothing was changed", and has aborted `signal`. The job must not start after that answer.
     context.signal.throwIfAborted();

@@ -6,7 +6,6 @@ import type { SnapshotSpec } from "../../history/snapshots/snapshots.js";
 import { waitFor } from "../../model/async/waiting.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { currentTask } from "../../scheduler/task.js";
-import { admitNames } from "../../write/pipeline/new-names.js";
 import { admitLongLists } from "../capture/long-lists.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkGlobs, checkRequestId, checkVolume, readLockId, refuse } from "../grpc/fields.js";
@@ -29,7 +28,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const underLock = readLockId(request.lockId, "lock_id");
     const ofExcludes = await dependencies.excludeCheck.warningsOfText(asked.path, asked.exclude);
     mutations.enter();
-    await admitLongLists(dependencies, asked, context.signal);
+    await admitLongLists(dependencies, asked);
     const permit = context.rights.permit(context.caller);
     const shown = async (made: Snapshot) => ({
       snapshot: toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights)),
@@ -39,7 +38,6 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     if (earlier) context.audit?.repeats();
     if (earlier) return yield { ...(await shown(earlier)), replayed: true };
     await dependencies.clientLocks.assertLasts({ underLock, identity: spec.identity }, spec.path);
-    await admitNames(history, [spec.path], context.signal);
     const run = new SnapshotRun(dependencies, spec, permit);
     const { progress, leftOut } = run;
     const stop = new AbortController();
@@ -53,8 +51,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
         yield { progress: { ...progress, awaitedIncarnation: currentTask()?.obstacle?.incarnation ?? "" } };
       }
       const snapshot = await making;
-      const marks = { unsteadyPaths: run.summary?.unsteady.first, limitedByOlderReplica: run.summary?.isLimited };
-      yield { progress, ...(await shown(snapshot)), leftOut, ...marks };
+      yield { progress, ...(await shown(snapshot)), leftOut, unsteadyPaths: run.summary?.unsteady.first };
     } finally {
       stop.abort(new DrainingError());
     }

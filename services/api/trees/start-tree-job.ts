@@ -1,7 +1,6 @@
 import { type StartTreeJobRequest, TreeJobAction } from "#gen/tree_service_pb.js";
 import { isBelow } from "../../model/paths/path.js";
 import type { TreeWork } from "../../trees/jobs/job.js";
-import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkTarget } from "../file-ops/move-file.js";
 import {
@@ -18,8 +17,8 @@ import type { Handler } from "../grpc/services.js";
 import { toTreeJob } from "./messages.js";
 
 export const startTreeJob =
-  ({ mutations, treeJobs, history }: ApiDependencies): Handler<"startTreeJob"> =>
-  async (sent, { caller, traceId, rights, signal, audit, facts }) => {
+  ({ mutations, treeJobs }: ApiDependencies): Handler<"startTreeJob"> =>
+  async (sent, { caller, traceId, rights, audit, facts }) => {
     checkVolume(sent.volume, mutations.volumeName);
     const requestId = checkRequestId(sent.requestId, "request_id");
     const asked = {
@@ -31,10 +30,6 @@ export const startTreeJob =
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
     const request = { ...asked, identity: caller.identity, lockId, fencingLocks };
     mutations.enter();
-    await admitNames(history, [request.path, request.target], signal);
-    // If the volume hung during the steps above, the server has already answered this call with an error that says
-    // "nothing was changed", and has aborted `signal`. The job must not start after that answer.
-    signal.throwIfAborted();
     const view = await treeJobs.start(
       { request, asked, requestId, traceId, groups: caller.groups },
       rights.permit(caller),

@@ -78,8 +78,8 @@ export class CaptureGuard {
    * nothing to assess.
    */
   async judge(request: CaptureRequest): Promise<AssessmentResult | undefined> {
-    const { captures, history, limits } = this.dependencies;
-    if (limits.alarmPercent === 0 || !(await history.tryExactTrees(request.signal))) return undefined;
+    const { captures, limits } = this.dependencies;
+    if (limits.alarmPercent === 0) return undefined;
     const deployments = new LostDeployments(this.dependencies);
     for (const path of await deployments.above(request.tree)) await this.judgeDeployed(request, path);
     if (await this.hasNothingToLose(request.tree)) return undefined;

@@ -17,7 +17,7 @@ import type { LossTally } from "./tally.js";
 
 /**
  * The maximum number of provisional snapshots per tree. The tree's `LossTally` (its count of recently lost files)
- * normally bounds them, but crashes and older replicas leave snapshots that no tally refers to.
+ * normally bounds them, but crashes leave snapshots that no tally refers to.
  */
 const OF_TREE_MAX = 2 * ROUNDS_MAX;
 /**

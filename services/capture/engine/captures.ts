@@ -42,8 +42,8 @@ export class Captures {
 
   /**
    * Records all changes that other programs made to the tree before this call. Entries that cannot be captured are
-   * reported as "left out". Upgrades the volume to format 3 first. Throws VOLUME_FULL early enough to leave space for
-   * writers. After any failure, the batches that were already committed remain.
+   * reported as "left out". Throws VOLUME_FULL early enough to leave space for writers. After any failure, the
+   * batches that were already committed remain.
    */
   async capture(request: CaptureRequest): Promise<CaptureSummary & CompleteState> {
     const { dependencies, comparison, notifier } = this;
@@ -51,9 +51,7 @@ export class Captures {
     this.running += 1;
     try {
       await dependencies.archive.refresh();
-      await dependencies.history.upgrade(request.signal);
-      await dependencies.history.tryExactTrees(request.signal);
-      await comparison.notePeers();
+      await dependencies.batons.cold.waiting();
       await notifier.catchUp();
       await this.retryClaims(request.tree);
       const state = new WholeState(dependencies, request);
@@ -127,9 +125,8 @@ export class Captures {
     const { dependencies } = this;
     let entries = 0;
     let sizeBytes = 0;
-    // `found` saves the capture a second walk. It is not collected on a volume of an old format, because the capture
-    // first upgrades such a volume, which makes the heads read here stale.
-    let found = dependencies.batons.cold.isOn ? { items: [] as Item[], unchanged: 0 } : undefined;
+    // `found` saves the capture a second walk.
+    let found: { items: Item[]; unchanged: number } | undefined = { items: [], unchanged: 0 };
     for await (const items of this.walk(scope)) {
       if (see) await forEachInSlices(items, see);
       for (const item of items.filter(({ verdict }) => verdict === "open")) {

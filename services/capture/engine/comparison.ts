@@ -3,16 +3,14 @@ import { hotAmong } from "../../history/coordination/reservation.js";
 import { entryOf } from "../../history/heads/entry.js";
 import { claimAt } from "../../history/manifest/tree-claim.js";
 import { BATCH } from "../../model/async/batches.js";
-import { allOf, eachOf } from "../../model/async/each.js";
+import { eachOf } from "../../model/async/each.js";
 import { metadataOf, recordsAllOf, sameDirectoryRights, sameMetadata } from "../../model/attributes/file-metadata.js";
-import { hasAnyXattr } from "../../model/attributes/xattrs.js";
 import { sameBytes } from "../../model/content.js";
 import { hardLinkOf } from "../../model/hard-link.js";
 import { sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { onlyPath, type PathChange } from "../../model/record.js";
-import { membersOf, statMember, touchMember } from "../../storage/journal/members.js";
+import { statMember, touchMember } from "../../storage/journal/members.js";
 import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
-import { identityOf } from "../../storage/protocol/incarnation.js";
 import { scannerOf } from "../../volume/scan/call-scanner.js";
 import { missing, readConsistently } from "../../volume/scan/consistent-read.js";
 import { OldNames } from "../../volume/scan/old-names.js";
@@ -57,6 +55,9 @@ export interface Examining {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Only a comparison that stores looks at hard links and mtimes, and takes a fuzzy read of a file that keeps changing. */
+export const isStoring = ({ bytesMax }: Examining): boolean => bytesMax !== undefined;
+
 /**
  * Compares live entries with their heads (newest revisions), and sets each item's verdict. "open" means undecided.
  *
@@ -69,8 +70,6 @@ export interface Examining {
 export class HeadComparison {
   readonly scanner: Scanner;
   private readonly lostHeads: LostHeads;
-  /** Whether a replica of version 0.4.0 is running. That version drops system xattrs from the records that it packs. */
-  private hasOlderPeer = false;
 
   constructor(private readonly dependencies: CaptureDependencies) {
     this.scanner = scannerOf(dependencies.volume);
@@ -78,16 +77,8 @@ export class HeadComparison {
   }
 
   /** Walks `scope`, and yields its paths with their heads, as `tripsOf` does. */
-  trips(scope: CaptureScope, isForOlder = false): AsyncGenerator<Item[]> {
-    return this.lostHeads.marked(scope, tripsOf(this.dependencies, this.scanner, scope, isForOlder));
-  }
-
-  /** Updates `hasOlderPeer`. Call this before each capture. */
-  async notePeers(): Promise<void> {
-    const { volume, incarnation } = this.dependencies;
-    const peers = (await membersOf(volume)).filter((member) => member !== incarnation.id);
-    const identities = await allOf(peers.map((member) => identityOf(volume, member)));
-    this.hasOlderPeer = identities.some((identity) => identity && !identity.keepsSystemXattrs);
+  trips(scope: CaptureScope): AsyncGenerator<Item[]> {
+    return this.lostHeads.marked(scope, tripsOf(this.dependencies, this.scanner, scope));
   }
 
   /** Decides each undecided item against its `head`, which may be stale by the time this returns. */
@@ -133,12 +124,7 @@ export class HeadComparison {
 
   /** Sets an item's verdict from a newer read of its live entry. */
   async judgeBy(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Promise<void> {
-    if (this.judge(item, probed, settledNs, examining) === "open") await this.compare(item, settledNs, examining);
-  }
-
-  /** Whether this capture also records hard links, mtime-only changes, and fuzzy reads of files that keep changing. */
-  isExact({ bytesMax }: Examining): boolean {
-    return bytesMax !== undefined && this.dependencies.archive.allows("exactTrees");
+    if (judge(item, probed, settledNs, examining) === "open") await this.compare(item, settledNs, examining);
   }
 
   /**
@@ -149,16 +135,6 @@ export class HeadComparison {
     const { volume, incarnation } = this.dependencies;
     await touchMember(volume, incarnation.id);
     return ((await statMember(volume, incarnation.id))?.ctimeNs ?? 0n) - TICK_NS[volume.kind];
-  }
-
-  private judge(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Item["verdict"] {
-    const verdict = judge(item, probed, settledNs, this.isExact(examining));
-    // A replica of version 0.4.0 may drop the system xattrs when it compacts this revision. Clearing `isSettled` keeps
-    // the ctime from being stored. The next capture then cannot skip the entry as unchanged, and notices missing
-    // xattrs.
-    if (this.hasOlderPeer && probed.is === "entry" && hasAnyXattr((probed.rights ?? probed.extended).systemXattrs))
-      item.isSettled = false;
-    return verdict;
   }
 
   /** Returns the items that a large transaction has committed, but whose live files it has failed to update. */
@@ -172,7 +148,7 @@ export class HeadComparison {
 
   /** Those of `items` whose heads have changed since they were read. */
   async outdated(items: readonly Item[]): Promise<Item[]> {
-    const { volume, archive, revisions, batons } = this.dependencies;
+    const { volume, archive, revisions } = this.dependencies;
     const hot = await hotAmong(
       volume,
       items.map(({ path }) => path),
@@ -182,7 +158,7 @@ export class HeadComparison {
     await archive.refresh();
     const changed = new Set<Item>();
     await eachOf(items, PARALLEL, async (item) => {
-      const isCold = batons.cold.isOn && !hot.has(item.path);
+      const isCold = !hot.has(item.path);
       const now = isCold ? await archive.headOf(item.path) : (await revisions.head(item.path))?.record;
       if (now?.operation !== item.head?.operation) changed.add(item);
     });
@@ -210,7 +186,7 @@ export class HeadComparison {
     const doubtful: Item[] = [];
     for (const [at, item] of open.entries()) {
       const isOldName = !item.walked && probed[at]?.is === "entry" && (await oldNames.has(item.path));
-      if (this.judge(item, isOldName ? await missing(volume, item.path) : probed[at]!, settledNs, examining) === "open")
+      if (judge(item, isOldName ? await missing(volume, item.path) : probed[at]!, settledNs, examining) === "open")
         doubtful.push(item);
     }
     await eachOf(doubtful, PARALLEL, (item) => this.compare(item, settledNs, examining));
@@ -246,7 +222,7 @@ export class HeadComparison {
     item.verdict = "differs";
     if (!head || head.change.isLost || !hasAttributesOf(head.change, entry)) return;
     const isCompared = entry.stat.type !== "file" || entry.sha256 !== undefined;
-    if (this.isExact(examining) && !this.hasDetailsOf(head.change, item, entry)) {
+    if (isStoring(examining) && !this.hasDetailsOf(head.change, item, entry)) {
       // The entry needs a revision for its mtime, hard links or system attributes. That revision is "minor" if the
       // bytes are known to be unchanged. A large file has not been hashed yet, so it is classified later, when it is
       // copied.
@@ -275,7 +251,7 @@ export class HeadComparison {
   private hasDetailsOf(change: PathChange, { hardLink }: Item, { stat, rights, extended }: ScannedEntry): boolean {
     const { content, directoryRights, mtimeNs, captured } = change;
     if (!recordsAllOf(content ?? directoryRights, rights ?? extended)) return false;
-    // Versions up to 0.5.0 ignore the mtime that a restore has recorded for a directory, so a capture records it again.
+    // A revision that the service made of a directory may lack the mtime, so a capture records it.
     if (!content && !captured) return false;
     const slackNs = content && !captured && this.dependencies.volume.kind === "network" ? NETWORK_SKEW_NS : 0n;
     if (stat.mtimeNs > mtimeNs + slackNs || stat.mtimeNs < mtimeNs - slackNs) return false;
@@ -313,7 +289,7 @@ function isTrusted({ head, walked, probed }: Item, { bytesMax }: Examining): boo
  * Stores the result of reading the live entry in the item, and compares type, size and digest with the head. Returns
  * "open" if they match but the attributes remain to be compared, which needs the head's full record.
  */
-function judge(item: Item, probed: ProbeResult, settledNs: bigint, isExact: boolean): Item["verdict"] {
+function judge(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Item["verdict"] {
   const { head } = item;
   item.probed = probed;
   item.isMinor = false;
@@ -327,7 +303,7 @@ function judge(item: Item, probed: ProbeResult, settledNs: bigint, isExact: bool
   } else {
     const { stat, sha256 } = probed;
     item.isSettled = stat.ctimeNs < settledNs && !probed.isUnsteady;
-    item.hardLink = isExact ? hardLinkOf(stat)?.hardLink : undefined;
+    item.hardLink = isStoring(examining) ? hardLinkOf(stat)?.hardLink : undefined;
     // If the head was read while the file changed (`wasChanging`), even identical bytes get a new revision. The new
     // revision records that the content is consistent.
     const isAlike =

@@ -10,7 +10,7 @@ import { readConsistently, type Sink } from "../../volume/scan/consistent-read.j
 import type { ScannedEntry } from "../../volume/scan/scanner.js";
 import { DurabilityError } from "../../volume/volume.js";
 import type { CapturedDelta } from "./batch.js";
-import type { Examining, HeadComparison } from "./comparison.js";
+import { type Examining, type HeadComparison, isStoring } from "./comparison.js";
 import { DedupSearch } from "./dedup-search.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { type Item, mayLeaveSparse } from "./item.js";
@@ -175,7 +175,7 @@ export class DeltaBases implements AsyncDisposable {
   private async read(item: Item, sink: Sink | undefined): Promise<void> {
     const { comparison, examining } = this;
     const settledNs = await comparison.settledNs();
-    const allowsFuzzyRead = comparison.isExact(examining);
+    const allowsFuzzyRead = isStoring(examining);
     const leavesSparse = mayLeaveSparse(item, this.request.tree);
     const reading = { reads: () => true, sink, settledNs, refreshes: false, allowsFuzzyRead, signal: examining.signal };
     await comparison.judgeBy(

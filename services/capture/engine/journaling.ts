@@ -17,7 +17,7 @@ import type { LockedOperation } from "../../write/pipeline/locked-operation.js";
 import type { Plan } from "../../write/pipeline/plan.js";
 import { PATH_BYTES } from "./batch.js";
 import { capturedChangeOf, captureRecordOf, contentOf } from "./changes.js";
-import type { Examining, HeadComparison } from "./comparison.js";
+import { type Examining, type HeadComparison, isStoring } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { type Item, leaveOut, leaveUnpublished, mayLeaveSparse } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
@@ -150,7 +150,7 @@ export class Journaling {
   private async copy(item: Item, paths: number, examining: Examining): Promise<void> {
     const { volume, store, incarnation } = this.dependencies;
     const { probed, path, verdict } = item;
-    const allowsFuzzyRead = this.comparison.isExact(examining);
+    const allowsFuzzyRead = isStoring(examining);
     const isLarge = verdict === "differs" && probed?.is === "entry" && probed.stat.type === "file" && !probed.bytes;
     if (!isLarge && !(allowsFuzzyRead && verdict === "left out" && probed?.is === "changing")) return;
     // The temporary file is named after this incarnation, in `fenced/`. So if the replica dies, its recovery finds and

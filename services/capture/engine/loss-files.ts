@@ -40,9 +40,8 @@ export function differenceKeyOf(
 }
 
 /**
- * Stores the loss counts and details of alarms. They are kept outside the manifest, where version 0.4.0 would refuse a
- * new field. A file has a CRC-32C, a line of JSON, and key-value pairs of doubles. A damaged file is treated as
- * missing: no open alarm and no revision depends on it.
+ * Stores the loss counts and details of alarms, outside the manifest. A file has a CRC-32C, a line of JSON, and
+ * key-value pairs of doubles. A damaged file is treated as missing: no open alarm and no revision depends on it.
  */
 export class LossFiles {
   constructor(private readonly volume: Volume) {}

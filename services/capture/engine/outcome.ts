@@ -87,8 +87,6 @@ export interface CompleteState {
 
 export interface CaptureSummary extends CaptureProgress {
   readonly unsteady: UnsteadyFiles;
-  /** Whether the capture has stored only what version 0.3.0 can read, because a replica of that version is running. */
-  readonly isLimited: boolean;
 }
 
 /** The result of walking a tree. A capture that reuses it may miss changes made after that walk began. */

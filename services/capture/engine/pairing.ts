@@ -36,7 +36,6 @@ export async function* tripsOf(
   dependencies: CaptureDependencies,
   scanner: Scanner,
   { tree, exclude = [], after = "", signal }: CaptureScope,
-  isForOlder = false,
 ): AsyncGenerator<Item[]> {
   const globs = new TreeGlobs({ path: tree, tree: true, include: [], exclude });
   await TreeGlobs.check(exclude, "exclude");
@@ -50,7 +49,7 @@ export async function* tripsOf(
       trip.add(item);
   };
   const isRenamed = await new OldNames(dependencies.volume).has(tree);
-  for await (const run of ended(isRenamed ? [] : new Walk(scanner, globs, after, isForOlder).of(tree, top))) {
+  for await (const run of ended(isRenamed ? [] : new Walk(scanner, globs, after).of(tree, top))) {
     for (const each of run) {
       for (; known && known.key < each.key; known = (await heads.next()).value) {
         if (known.isHot || typeOfHead(known.head)) await add(itemOf(known, undefined, known));

@@ -65,7 +65,6 @@ export class CaptureRun {
   async run(): Promise<CaptureSummary> {
     const { dependencies, comparison, request } = this;
     const { archive, reserve } = dependencies;
-    const isLimited = !archive.allows("exactTrees");
     // Each batch becomes one pack. To free space on a full volume, pruning must rewrite a pack using only the disk
     // space set aside for emergencies (`reserve`). So a pack must be small enough to fit there (I20).
     const packBytesMax = packBytesOf(reserve) / 2;
@@ -79,12 +78,9 @@ export class CaptureRun {
       for (const item of items) request.filter?.(item);
       return { items, erasures };
     };
-    const isForOlder = !dependencies.archive.allows("exactTrees");
-    // `request.found` is the result of an earlier walk, and may include paths that a replica of an older version cannot
-    // read. While such a replica is running, walk again without those paths.
-    const found = isForOlder ? undefined : request.found;
+    const { found } = request;
     this.counts.unchanged = found?.unchanged ?? 0;
-    const trips = examined(found ? inTrips(found.items) : comparison.trips(request, isForOlder), examine, probeBytesOf);
+    const trips = examined(found ? inTrips(found.items) : comparison.trips(request), examine, probeBytesOf);
     let batch: CaptureBatch | undefined;
     let committing: Promise<void> = Promise.resolve();
     try {
@@ -110,7 +106,7 @@ export class CaptureRun {
       await committing;
     }
     if (batch) await this.commit(batch, deltaBases);
-    return { ...this.progress(), unsteady: this.unsteady, isLimited };
+    return { ...this.progress(), unsteady: this.unsteady };
   }
 
   private commit(batch: CaptureBatch, deltaBases: DeltaBases): Promise<void> {

@@ -1,5 +1,5 @@
 import { headKeyOf } from "../../history/heads/entry.js";
-import { baseNameOf, type FilePath, isReserved, needsExactTrees, problemOfPath } from "../../model/paths/path.js";
+import { baseNameOf, type FilePath, isReserved, problemOfPath } from "../../model/paths/path.js";
 import type { TreeGlobs } from "../../read/query/tree-globs.js";
 import {
   type ListedDirectory,
@@ -19,8 +19,6 @@ const AHEAD_MAX = 8;
  * entry.
  */
 const RUN_ENTRIES = 256;
-
-const TOO_NEW = "an older replica cannot read: upgrade or stop that replica";
 
 /** An entry of a directory listing. `key` is its sort key: a string with one character for each byte of the path. */
 export interface Walked {
@@ -59,10 +57,6 @@ export class Walk {
     private readonly scanner: Scanner,
     private readonly globs: Pick<TreeGlobs, "selects" | "excludesAllBelow">,
     private readonly afterKey: string,
-    /**
-     * Whether to skip the paths that a replica of an older version cannot read. Set while such a replica is running.
-     */
-    private readonly isForOlder = false,
   ) {}
 
   /** Yields `tree` and all entries below it. `stat` has the attributes of `tree`, if they are known. */
@@ -131,7 +125,7 @@ export class Walk {
       const entries: (Walked | Passed)[] = [];
       for (const [index, name] of names.entries()) {
         const path = (prefix + textOfSpelling(name)) as FilePath;
-        const problem = problemOfPath(path) ?? (this.isForOlder && needsExactTrees(path) ? TOO_NEW : undefined);
+        const problem = problemOfPath(path);
         if (problem === undefined) entries.push({ key: key + name, path, stat: stats[index], parent });
         else if (await this.globs.selects(path)) entries.push(unnamed(key + name, path, problem));
       }
@@ -153,6 +147,6 @@ export class Walk {
 const pendingOf = (entry: Walked): Pending => ({ key: `${entry.key}/`, entry });
 
 function unnamed(key: string, path: FilePath, problem: string): Passed {
-  const reason = problem !== TOO_NEW && isReserved(baseNameOf(path)) ? "reserved" : "name";
+  const reason = isReserved(baseNameOf(path)) ? "reserved" : "name";
   return { key, leftOut: { state: "left out", path, reason, why: `has a path that ${problem}`, position: key } };
 }

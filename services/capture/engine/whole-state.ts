@@ -51,7 +51,7 @@ export class WholeState {
     const timeMs = logged?.timeMs ?? endMs;
     const own: Lacking = { uncaptured: this.uncaptured.paths, leftOut: this.leftOut };
     const whole = { left: own, timeMs, operation: logged?.operation };
-    if (after || timeMs < FIRST_MS || !archive.allows("exactTrees")) return whole;
+    if (after || timeMs < FIRST_MS) return whole;
     const times = { beginMs: Math.min(recorded?.firstMs ?? timeMs, timeMs), timeMs, endMs, lastMs: endMs };
     const state = { ...times, operation: logged?.operation, counts: { added, changed, deleted } };
     await archive.manifests.update((now) => {

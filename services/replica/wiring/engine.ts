@@ -27,7 +27,6 @@ import {
   type Operation,
 } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { tryFeature } from "../../old-formats/features.js";
 import { ManagedPaths } from "../../past/managed-paths.js";
 import { Files } from "../../read/query/files.js";
 import { FileLineage } from "../../read/query/lineage.js";
@@ -73,7 +72,6 @@ import { LogDigests } from "../../write/pipeline/in-place/log-digests.js";
 import { withLinks } from "../../write/pipeline/link-met.js";
 import { Lock } from "../../write/pipeline/lock.js";
 import { withNamedLocks } from "../../write/pipeline/named-locks.js";
-import { withNewNames } from "../../write/pipeline/new-names.js";
 import { type Observer, Pipeline } from "../../write/pipeline/pipeline.js";
 import { Prefills } from "../../write/pipeline/prefills.js";
 import { Prepare } from "../../write/pipeline/prepare.js";
@@ -237,7 +235,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const dependents = new Dependents(lockRecords, stopDependentBy(fence, storage.claims, archive.manifests));
   const clientLocks = new ClientLocks(leases, lockRecords, dependents, fence, config);
   const prefills = new Prefills(volume, batons, heads, config.inlineBytesMax);
-  const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config), outcomes);
+  const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, config), outcomes);
   const prepare = new Prepare(prefills, clientLocks, new HeadReadAhead(batons, journals));
   const backups = new StoredHeads(archive, journals, store, () => lastSoundMs(volume));
   const settling = new SingleFlight();
@@ -245,7 +243,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     // The periodic compaction reports a failure that lasts.
     settling.run(() => history.settle(undefined)).catch(() => undefined);
   });
-  const deltas = new ExternalDeltas(volume, store, digests, config, () => tryFeature(historyParts, "externalDeltas"));
+  const deltas = new ExternalDeltas(volume, store, digests, config);
   const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config, deltas);
   const appending = new Appending(volume, store, digests, config, contents);
   const execute = new Execute(volume, store, config, contents, appending);
@@ -370,14 +368,9 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     backups,
     managedIn: (tree) => managed.within(tree),
   });
-  // Called when a delete finds the volume full, to free space by compaction. A volume without a manifest has storage
-  // format 1, and is skipped. Compaction would upgrade its format, which must not be a side effect of a delete.
-  const compact = async (): Promise<void> => (archive.manifests.known.name ? await history.compact() : undefined);
-  const submit = withFallback(
-    submitTo(pipeline, incarnation, resolver),
-    { isOn: () => store.allows("leanCommits"), enable: () => tryFeature(historyParts, "leanCommits") },
-    contents,
-  );
+  // Called when a delete finds the volume full, to free space by compaction.
+  const compact = () => history.compact();
+  const submit = withFallback(submitTo(pipeline, incarnation, resolver), contents);
   const withLocks = withNamedLocks(large.beside(submit), clientLocks);
   const withSpace = withReclaiming(reclaimer, withReserve(reserve, withLocks, compact));
   return {
@@ -401,7 +394,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     pipeline,
     pauses,
     large,
-    submit: withLinks(withNewNames(withSpace, history), (signal) => history.upgrade(signal)),
+    submit: withLinks(withSpace),
     files,
     listing,
     revisions,

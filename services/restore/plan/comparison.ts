@@ -22,7 +22,7 @@ import { volumeUser } from "../../volume/user.js";
 import { checkExpectedLink } from "../../write/pipeline/link-rule.js";
 import { isUnowned } from "../../write/pipeline/rights.js";
 import type { RestoreDependencies } from "../dependencies.js";
-import { hasRights, whyNotInPlace } from "../directory.js";
+import { hasRights } from "../directory.js";
 import type { RestoreIntents } from "../intents.js";
 import type { RestoreJob } from "../job.js";
 import { REOPENED, reopens } from "../reopening.js";
@@ -140,8 +140,6 @@ export class RestoreComparison {
     if (await hasRights(this.dependencies.volume, live, { mode, rights }))
       return live.owner && isUnowned(rights.owner, live.owner) ? unowned(idle) : idle;
     if (overwrite !== "always") return { ...idle, action: "KEPT" };
-    const note = whyNotInPlace(this.dependencies, mode);
-    if (note) return { ...idle, action: "KEPT", note };
     const change = {
       kind: "MAKE_DIRECTORY",
       keepsDirectory: true,

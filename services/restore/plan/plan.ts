@@ -86,29 +86,19 @@ export class Planner {
     Object.assign(this.remarks, { room, filesPossibleWork });
     if (dryRun) return { steps: await withoutListingErrors(spill, steps), after, drops, before: [] };
     if (room && !fits(room)) throw noSpaceForRestore(this.job.request, room);
-    const { large, limits, history, volume } = this.dependencies;
-    let hasHardLinks = false;
-    using touched = await spill.setOf(steps, (step) => {
-      hasHardLinks ||= step.change?.hardLink !== undefined;
-      return directoriesOf(step);
-    });
+    const { limits, volume } = this.dependencies;
+    using touched = await spill.setOf(steps, directoriesOf);
     // A directory may get its old time without any step, and an undo must take that back, too.
     const existing = async ({ path }: DirectoryState) =>
       !(await touched.has(path)) && (await isReachable(this.dependencies, path)) ? path : undefined;
     for await (const batch of inBatches(after, existing)) for (const path of batch) await touched.add(path);
-    // Enable the format feature that hard links need. If an older replica blocks it, they are restored as copies, each
-    // with a note.
-    if (hasHardLinks) await history.tryExactTrees(this.stop);
-    // Use transactions only if the volume already has storage format 3. A job must not trigger that irreversible
-    // upgrade.
-    const hasTransactions = !allowWriters && (await large.isReady());
     // Use the largest (bulk) transactions only for a tree restore on a local volume. An undo would need a lease for
     // each path, and an import would hold too many files in memory. On a network volume, progress would stall for
     // minutes.
     const isBulk = tree && !undo && !archive && volume.kind === "local";
     const grouped = repeatable(() => withTransactions(spill, steps, limits.restoreGroupMin, isBulk));
     return {
-      steps: batches ?? (hasTransactions ? grouped : steps),
+      steps: batches ?? (allowWriters ? steps : grouped),
       drops,
       after,
       before: await statesBefore(this.dependencies, spill, this.directories, touched, tree),

@@ -116,7 +116,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     }
     const { filesFailed, filesLeft } = recorder.progress;
     // `filesLeft` counts files that were deliberately not restored, for example because they changed meanwhile. A
-    // restore with such files still ends as SUCCEEDED, because CLI versions up to 0.4.0 list them only in that state.
+    // restore with such files still ends as SUCCEEDED, unless it is an undo.
     return filesFailed > 0 || (job.request.undo && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
   }
 
@@ -258,19 +258,16 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     const { identity } = job.request;
     const firstOpen = (more: number) => this.open.first(UNLOGGED_MAX + PARALLEL_MAX + more);
     const byTransactions = new Map<number, Map<FilePath, number> | undefined>();
-    const find = async (transaction: number, path: FilePath) => {
+    const find = async (transaction: number) => {
       const request = { identity, requestId: transactionIdOf(job, transaction), isRepeatable: true };
-      // Version 0.2.0 ran these groups of steps as ordinary transactions, which `large.earlier` does not find. The
-      // second lookup is for jobs that it began. That lookup takes a path, to find a transaction that is not yet in the
-      // index.
-      const record = (await dependencies.large.earlier(request)) ?? (await dependencies.outcomes.find(request, path));
+      const record = await dependencies.large.earlier(request);
       return record && (await revisionsBy(dependencies, record));
     };
     for await (const [position, step] of inSlices(await firstOpen(BULK.steps)))
       for (const transaction of [step.group, step.part]) {
         if (transaction === undefined || !this.open.has(position)) continue;
         if (!byTransactions.has(transaction))
-          byTransactions.set(transaction, await find(transaction, step.path).catch(unlessPassing));
+          byTransactions.set(transaction, await find(transaction).catch(unlessPassing));
         const revision = byTransactions.get(transaction)?.get(step.path);
         if (revision !== undefined) await this.close(position, step, { ...step, revision });
       }

@@ -23,10 +23,7 @@ import { Samples } from "./samples.js";
 const WINDOW = 1_000;
 
 export interface Fitted {
-  /**
-   * The forecast of needed and free space. Undefined for an import, before storage format 3, or if no disk reports its
-   * capacity.
-   */
+  /** The forecast of needed and free space. Undefined for an import, or if no disk reports its capacity. */
   readonly room?: RestoreSpace;
   /**
    * The steps, reordered and grouped into transactions that fit the free space. Undefined if space is so ample that the
@@ -54,9 +51,8 @@ export class Fitting {
   async run(steps: Items<Step>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<Fitted> {
     const { dependencies, job, spill, stop } = this;
     const { archive, makeRoom, dryRun, snapshot, path } = job.request;
-    if (makeRoom && !dryRun) await dependencies.history.upgrade(stop);
     const disksNow = () => TargetDisk.all(dependencies, spill.fileBytes);
-    const disks = archive || !(await dependencies.large.isReady()) ? [] : await disksNow();
+    const disks = archive ? [] : await disksNow();
     if (disks.length === 0) return {};
     const rough = this.inWindows(steps, (some) => this.costsOf(some));
     const first = await Forecast.of(disks, spill, rough);

@@ -1,4 +1,3 @@
-import type { History } from "../../history/history.js";
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -7,7 +6,6 @@ import { isMember } from "../../storage/journal/members.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { Spill } from "../../volume/spill/spill.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
-import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ArchiveEntry, Archives } from "../archives.js";
 import { hasEnded } from "../job.js";
 import type { RestoreRequest } from "../request.js";
@@ -24,7 +22,7 @@ export class Imports implements Archives {
   private readonly volume: Volume;
 
   constructor(
-    private readonly parts: { readonly volume: Volume; readonly incarnation: Incarnation; readonly history: History },
+    private readonly parts: { readonly volume: Volume; readonly incarnation: Incarnation },
     private readonly limits: { readonly inlineBytesMax: number; readonly uploadBytesMax: number },
   ) {
     this.volume = parts.volume;
@@ -47,7 +45,6 @@ export class Imports implements Archives {
       await using spill = new Spill(volume, request.onSize);
       const reception = new Reception(request, spool, this.limits.uploadBytesMax, spill);
       await reception.receive(chunks, signal);
-      await admitNames(this.parts.history, [reception.newName], signal);
       for (const directory of [DIRECTORY, ""]) await volume.syncDirectory(volume.control(directory));
       return { name, warnings: reception.warnings.sentences };
     } catch (error) {

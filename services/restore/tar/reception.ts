@@ -1,6 +1,6 @@
 import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
 import { hasContent, LINK_MODE, problemOfTarget } from "../../model/link.js";
-import { ancestorsOf, type FilePath, needsExactTrees, problemOfPath } from "../../model/paths/path.js";
+import { ancestorsOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { Warnings } from "../../model/warnings.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import { XATTR_BYTES_MAX } from "../../volume/volume.js";
@@ -31,11 +31,6 @@ interface Taken {
 /** Checks one archive as it arrives, and keeps its entries in a spool. */
 export class Reception {
   readonly warnings = new Warnings();
-  /**
-   * One of the imported paths that version 0.3.0 cannot handle, if there are any. If it is set, the caller must enable
-   * the storage format feature for such names before the import starts.
-   */
-  newName: FilePath | undefined;
   /** The accepted entries by path. If a path occurs several times, as after `tar --append`, the last entry wins. */
   private readonly taken: SpillMap<string, Taken>;
   private unpackedBytes = 0;
@@ -113,7 +108,6 @@ export class Reception {
     if (!spooled) return `is a hard link to ${quoted(entry.linkPath)}, which is not imported`;
     if (entry.hasOtherRights)
       this.warnings.add(`the ACL or the capabilities of ${quoted(entry.path)} are not imported`);
-    if (needsExactTrees(target)) this.newName = target;
     await taken.set(target, { at: await spool.addFrame({ ...spooled, target }), type: spooled.type });
     return undefined;
   }

@@ -16,7 +16,7 @@ import { OldNames } from "../../volume/scan/old-names.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
 import { findRecord } from "../admission.js";
 import type { RestoreDependencies } from "../dependencies.js";
-import { hasRights, whyNotInPlace } from "../directory.js";
+import { hasRights } from "../directory.js";
 import { directoriesOf } from "../directory-states.js";
 import { timesAfter } from "../directory-times.js";
 import { RestoreIntents } from "../intents.js";
@@ -337,8 +337,7 @@ export class Undo {
     if (!change.rights || (await hasRights(volume, live, change))) return undefined;
     if (head.kind === "MAKE_DIRECTORY" && !(await hasRights(volume, live, head)))
       return left({ ...idle(path), type }, "another program changed it afterwards");
-    const why = whyNotInPlace(this.dependencies, mode);
-    return why ? left({ ...idle(path), type }, why) : { ...step, change: { ...change, keepsDirectory: true } };
+    return { ...step, change: { ...change, keepsDirectory: true } };
   }
 
   /** The step that removes a parent directory which the undone restore had created implicitly, without a revision. */

@@ -71,7 +71,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   protected async attempt() {
     const { recorder, job, dependencies } = this;
     this.stop.throwIfAborted();
-    // The batches remove their source unless they copy it, so they must not see an action of a newer version.
+    // The batches remove their source unless they copy it, so they must not see an unknown action.
     const { action } = job.request;
     if (action !== "move" && action !== "copy" && action !== "delete") unknownKind(action);
     const changed = treesOfJob(job.request);

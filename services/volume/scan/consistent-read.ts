@@ -94,10 +94,6 @@ type Bytes = Pick<Content, "sha256" | "sizeBytes" | "body">;
 export interface ReadDestination {
   /** A content up to this size is returned inline. */
   readonly inlineBytesMax: number;
-  /**
-   * Whether the volume's storage format can record fuzzy reads (`isUnsteady`) and hard links. If not, both are omitted.
-   */
-  readonly isExact: boolean;
   /** Reads and stores a content above `inlineBytesMax`. `read` is the number of the attempt. */
   large(read: number): Promise<Bytes>;
   /** Called with the content of each attempt that is discarded as inconsistent. */
@@ -125,14 +121,10 @@ export async function readAnyway(
     }
     const extended = await attributesOf(volume, live);
     const bytes = (await readSmall(volume, live, stat, keeping)) ?? (await keeping.large(read));
-    const content = { ...bytes, ...metadataOf(stat, extended), ...(keeping.isExact && hardLinkOf(stat)) };
+    const content = { ...bytes, ...metadataOf(stat, extended), ...hardLinkOf(stat) };
     const after = await statAnew(volume, live);
     if (isUnchanged(stat, after)) return { content, mtimeNs };
-    if (isLast)
-      return {
-        content: withoutPrivileges<Content>(keeping.isExact ? { ...content, isUnsteady: true } : content),
-        mtimeNs,
-      };
+    if (isLast) return { content: withoutPrivileges<Content>({ ...content, isUnsteady: true }), mtimeNs };
     await keeping.discard?.(content);
   }
   return undefined;

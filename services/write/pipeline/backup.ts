@@ -42,7 +42,6 @@ import type { GroupFollower } from "./group.js";
 import type { ExternalDelta, ExternalDeltas } from "./in-place/external-deltas.js";
 import { lastRightsOf } from "./in-place/last-rights.js";
 import { checkWriters } from "./in-place/writers.js";
-import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { checkCondition, checkPreconditions, foundOf } from "./preconditions.js";
@@ -339,7 +338,6 @@ export class Backup {
       if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);
       // Another program may have replaced the file with a symlink since the stat.
       if (content?.link) checkType(intent, { type: typeOfContent(content) });
-      if (content?.link && !this.journals.packed.allows("links")) throw new LinkMetError(path, "upgrade");
       external = kept
         ? { deleted: false, ...kept, timeMs: seen.stat ? outsideSinceMs(seen.stat, head) : 0 }
         : { deleted: true };

@@ -28,7 +28,6 @@ export async function capture(
   }
   return await readAnyway(volume, live, stat, {
     inlineBytesMax,
-    isExact: store.allows("exactTrees"),
     large: async (read) => {
       const object = await store.put(operation, `${part}x${read}`, live);
       await using kept = await store.open(object);

@@ -57,8 +57,7 @@ export class DeltaPlanner {
     const replaced = replacedBy(source, base, bases);
     const content = replaced ? replaced.content : known?.content;
     const deltaBase = replaced ? idOf(replaced, operation) : known && idOfKnown(known);
-    if (!this.store.allows("loans") || !deltaBase || !content || content.sizeBytes <= this.limits.inlineBytesMax)
-      return undefined;
+    if (!deltaBase || !content || content.sizeBytes <= this.limits.inlineBytesMax) return undefined;
     const edits = editsOf(source, content.sizeBytes);
     const runs = runsOf(edits, content.sizeBytes);
     const own = Buffer.concat(edits.map(({ data }) => data));

@@ -21,7 +21,6 @@ import { type Group, intentOf } from "./group.js";
 import type { Appending } from "./in-place/appending.js";
 import { OtherWayError } from "./in-place/other-way.js";
 import { KeptInodes } from "./kept-inodes.js";
-import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Prefilled } from "./prefilled.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
@@ -136,7 +135,6 @@ export class Execute {
 
   /** Sets the rights of a new directory before it is published. */
   private async makeDirectory({ attempt }: LockedOperation, intent: Intent, part: number): Promise<NewDirectory> {
-    if (intent.keepsDirectory && !this.store.allows("directoryRights")) throw new LinkMetError(intent.path, "upgrade");
     const before = intent.keepsDirectory ? await this.rights.ofExisting(intent.path) : undefined;
     const kept = before && { mode: intent.mode ?? before.mode, rights: intent.rights ?? before.rights };
     const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept });
@@ -174,7 +172,6 @@ export class Execute {
     const found = await this.write(prefill, source, base, bases, inlineBytesMax);
     const mtimeNs = this.mtimeOf(base, bases, timeMs);
     if ("target" in found) {
-      if (!this.store.allows("links")) throw new LinkMetError(intent.path, "upgrade");
       return await stageLink(this.volume, locked, base, part, found, mtimeNs);
     }
     let written = found;
@@ -224,7 +221,7 @@ export class Execute {
     if (isShut) await handle.setAttributes({ ...wanted, xattrs: {} }).then(() => handle.sync());
     const inspected = isShut ? readBack && { ...readBack, stat: await handle.stat() } : readBack;
     const stats = inspected?.stat ?? (await handle.stat());
-    const hardLink = this.store.allows("exactTrees") ? intent.hardLink : undefined;
+    const { hardLink } = intent;
     const name = this.volume.control(locked.attempt.nameAt(part));
     const { metadata, isStripped } = await stagedMetadataOf(this.volume, name, stats, rights);
     const content: Content = {

@@ -44,7 +44,6 @@ export class Grouping {
 
   constructor(
     private readonly leases: Pick<Leases, "waitingFor">,
-    private readonly volume: { allows(capability: "groups"): boolean },
     private readonly limits: GroupLimits,
   ) {}
 
@@ -97,7 +96,7 @@ export class Grouping {
     if (source?.from !== "bytes" && source?.from !== "append") return false;
     const isPlain = (kind === "WRITE" || kind === "APPEND") && !needsOwnFile(intent);
     const isFree = precondition.etag === undefined && precondition.ifRevision === undefined;
-    return isPlain && isFree && source.bytes.length <= this.limits.inlineBytesMax && this.volume.allows("groups");
+    return isPlain && isFree && source.bytes.length <= this.limits.inlineBytesMax;
   }
 
   /**

@@ -120,7 +120,7 @@ export class KeptInodes {
     content: Content,
   ): Promise<Content["body"] | undefined> {
     const isSmall = content.sizeBytes <= inlineBytesOf(this.limits, bases.length);
-    if (!isSmall && (content.sizeBytes <= this.limits.inlineBytesMax || !this.store.allows("loans"))) return undefined;
+    if (!isSmall && content.sizeBytes <= this.limits.inlineBytesMax) return undefined;
     const chunks: Uint8Array[] = [];
     try {
       // A large content is not read. The stage `backup` has found that the store holds it, and that the live file is

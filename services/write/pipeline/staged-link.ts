@@ -25,7 +25,7 @@ export async function stageLink(
 ): Promise<StagedFile> {
   const { intent } = base;
   const name = await attempt.vacate(part);
-  if (!name) throw new LinkMetError(intent.path, "directory");
+  if (!name) throw new LinkMetError(intent.path);
   const made = await new FilePermissions(volume).makeLink(intent, name, target, source, mtimeNs);
   // Fsync the directory, so that the new link survives a power cut (I1). A local volume does not need this, because
   // crash recovery there recreates the entry from the journal.

@@ -18,8 +18,7 @@ export interface KeptName {
 }
 
 /**
- * The generations of a *one-shot* upload, whose source can be read only once, begin above this number. The mark is in
- * the generation because replicas before 0.6 could not resume an upload with another form of name or state.
+ * The generations of a *one-shot* upload, whose source can be read only once, begin above this number.
  */
 export const ONE_SHOT_GENERATION = 500_000_000;
 export const isOneShot = ({ generation }: KeptName): boolean => generation > ONE_SHOT_GENERATION;

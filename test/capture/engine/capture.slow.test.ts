@@ -220,16 +220,3 @@ test("a captured revision counts from its change time, or from the move of its d
   assert.deepEqual(await kinds("t/old/f"), ["EXTERNAL", "EXTERNAL", "EXTERNAL_DELETE"]);
   assert.deepEqual(await kinds("t/new/f"), [undefined, undefined, "EXTERNAL"]);
 });
-
-test("a capture brings a volume of format 2 to format 3, and status does not", async (t) => {
-  const world = await World.start(t);
-  const core = await world.core({ format: 2, isUnwrapped: true });
-  for (const name of ["packed", "same"]) await core.write(name, "1");
-  await core.history.compact();
-  await core.write("recent", "1");
-  plant(world.root, { packed: "2", recent: "2", other: "1" });
-  const expected = ["changed packed", "changed recent", "new other"];
-  assert.deepEqual([(await statusOf(core)).sort(), core.batons.cold.isOn], [expected, false]);
-  assert.deepEqual([await capture(core), core.batons.cold.isOn], [expected, true]);
-  assert.deepEqual(await historyOf(core, "packed"), ["WRITE 1", "EXTERNAL 2"]);
-});

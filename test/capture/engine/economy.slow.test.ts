@@ -52,7 +52,7 @@ test("a short capture does not wait long for a pack that a living replica has le
   const world = await World.start(t);
   const core = await world.core();
   const other = await world.core();
-  await core.history.upgrade();
+  await core.batons.cold.waiting();
   await other.write("own", "1");
   plant(world.root, { fresh: "1" });
   await settle(world.root);

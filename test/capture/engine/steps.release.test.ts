@@ -25,7 +25,6 @@ async function textAt({ volume }: Engine, path: string): Promise<string | undefi
 }
 
 const WORK: Work = {
-  format: 3,
   async prepare(engine) {
     const { volume } = engine;
     await write(engine, "d/cold", "own");

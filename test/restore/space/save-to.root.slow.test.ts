@@ -274,7 +274,7 @@ test("I4: a rescue with --save-to", { skip: whyNoDisk("ext4"), timeout: 900_000 
     fs.rmSync(saveTo, { recursive: true });
   });
 
-  await t.test("takes unsaved paths only in a request that an older replica refuses", async () => {
+  await t.test("takes unsaved paths only with a plan that makes room", async () => {
     const point = { case: "planId", value: "0".repeat(26) } as const;
     for (const [request, message] of [
       [{ point, unsavedPaths: ["a"] }, /only with make_room/],

@@ -83,11 +83,6 @@ test("a group keeps the order of the queue: it ends before a change that does no
   assert.deepEqual(await historyOf(core), [..."1234567", "78", "789", undefined, "m", "m"]);
 });
 
-test("no group forms on a volume of format 2", async (t) => {
-  const { core } = await start(t, { format: 2 });
-  assert.deepEqual(groupsOf(await Promise.all(await queued(core, ["a", "b"].map(toAppend)))), [1, 1]);
-});
-
 for (const place of [0, 1, 3])
   test(`I5: a repeated request at place ${place} of a queue is not made again, and spoils no other`, async (t) => {
     const { core, live } = await start(t);

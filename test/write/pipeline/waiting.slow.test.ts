@@ -235,7 +235,6 @@ test("I3: a writer stops a large transaction that has passed the claim of one th
   const passing = core.incarnation.nextOperation();
   assert.ok(await (core.batons.cold.claims as Claims).make(passing, ["elsewhere"]));
   const { manifests } = core.archive;
-  // An older replica looks no further than this.
   assert.equal(claimAt(manifests.known.manifest, "elsewhere/file")?.operation, passing);
   await core.write("elsewhere/file", "first");
   assert.equal(claimOf(manifests.known.manifest, passing)?.state, "stopped");

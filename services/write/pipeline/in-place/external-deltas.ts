@@ -28,22 +28,18 @@ export class ExternalDeltas {
     private readonly volume: Volume,
     private readonly store: Store,
     private readonly digests: LogDigests,
-    private readonly limits: { readonly inlineBytesMax: number; readonly recordBytesMax: number },
-    /** Enables the feature `external-deltas`. False if the volume cannot get it now. */
-    private readonly enable: () => Promise<boolean>,
+    private readonly limits: { readonly recordBytesMax: number },
   ) {}
 
   /** The first `stat.sizeBytes` of the file, which may go on growing. Undefined if it has to be stored whole. */
   async of({ id, signal }: Operation, head: Head, live: LiveName, stat: Stat): Promise<ExternalDelta | undefined> {
-    const { volume, store, limits } = this;
+    const { volume, limits } = this;
     const { path, revision, content, inPlace } = head.change;
     const { sizeBytes, mtimeNs } = stat;
     if (!content || content.link || stat.type !== "file" || stat.links > 1) return undefined;
     // The other program's lines may lie before those of the last append.
     const offset = inPlace?.offset ?? content.sizeBytes;
     if (sizeBytes < content.sizeBytes || sizeBytes - content.sizeBytes > limits.recordBytesMax / 4) return undefined;
-    // A file that fits into its record is no reason to close the volume to older versions.
-    if (!store.allows("externalDeltas") && sizeBytes <= limits.inlineBytesMax) return undefined;
 
     await using file = await unless(["ENOENT", "EACCES"], volume.openFollowed(live)).catch(ignoreNotPlain);
     if (!file) return undefined;
@@ -59,7 +55,7 @@ export class ExternalDeltas {
     if (offset + end.length !== sizeBytes || !isUnchangedOrGrown(stat, await file.stat())) return undefined;
     const sharedBytes = await this.sharedBytesOf(content, hash, offset, end);
     if (sharedBytes < DELTA_CONTENT_BYTES_MIN || sizeBytes - sharedBytes > limits.recordBytesMax / 4) return undefined;
-    if (!(await this.digests.of({ live, content, revision }, signal)) || !(await this.enable())) return undefined;
+    if (!(await this.digests.of({ live, content, revision }, signal))) return undefined;
 
     const own = end.subarray(sharedBytes - offset);
     const runs: Run<"own">[] = baseRange(0, sharedBytes);

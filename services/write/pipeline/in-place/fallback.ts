@@ -1,9 +1,7 @@
 import { OpenForWritingError, SafeOperationError, VolumeUnavailableError } from "../../../errors/index.js";
-import { SingleFlight } from "../../../model/async/serial.js";
 import { pause } from "../../../model/async/waiting.js";
 import type { Intent } from "../../../model/operation-request.js";
 import { Warnings } from "../../../model/warnings.js";
-import { toClientError } from "../../../storage/protocol/client-error.js";
 import { codeOf } from "../../../volume/volume.js";
 import type { Contents } from "../contents.js";
 import type { Finished } from "../pipeline.js";
@@ -16,37 +14,16 @@ const OBSTACLES_MAX = 3;
 const ATTEMPTS_MAX = 16;
 /** The pauses after which an append begins again that may have failed by a rotation. */
 const ROTATION_PAUSES_MS = [0, 10, 100];
-/** How long a refusal of the volume's feature is remembered. Asking reads the file of each replica. */
-const REFUSED_MS = 1_000;
-
-interface Feature {
-  isOn(): boolean;
-  /** False if the volume cannot get the feature now. */
-  enable(): Promise<boolean>;
-}
 
 /**
  * Wraps `submit`, so that an append in place replaces its file where in place is not safe, and its receipt says why. A
  * plain append goes in place where a replacement is not safe (writers.ts), or is forbidden by the append-only flag.
  */
-export function withFallback(submit: Submit, feature: Feature, contents: Contents | undefined): Submit {
-  const enabling = new SingleFlight<boolean>();
-  let refusedMs = Number.NEGATIVE_INFINITY;
-
-  async function obstacleOf(intent: Intent): Promise<Obstacle | undefined> {
-    if (contents?.rulesOf(intent)?.needsOldBytes) return { reason: RULE_READS };
-    if (feature.isOn()) return undefined;
-    if (performance.now() >= refusedMs + REFUSED_MS) {
-      if (await enabling.run(feature.enable)) return undefined;
-      refusedMs = performance.now();
-    }
-    return { reason: "a replica of version 0.5.0 or older runs, or the volume's format is not upgraded yet" };
-  }
-
+export function withFallback(submit: Submit, contents: Contents | undefined): Submit {
   const append: Submit = async (wanted, onBegin) => {
     const asked = wanted.intents[0] as Intent;
     const { inPlace: _, ...plain } = asked;
-    let obstacle = await obstacleOf(asked).catch((error: unknown) => Promise.reject(toClientError(error)));
+    let obstacle: Obstacle | undefined = contents?.rulesOf(asked)?.needsOldBytes ? { reason: RULE_READS } : undefined;
     const pausesMs = [...ROTATION_PAUSES_MS];
     let damagedRevision: number | undefined;
     for (let attempt = 0, obstacles = 0; attempt < ATTEMPTS_MAX; attempt++)
