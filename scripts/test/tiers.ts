@@ -27,7 +27,7 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   clients: ["test/conformance/"],
   availability: ["test/availability/"],
   plants: ["test/plants/"],
-  versions: ["test/formats/", "test/redis/upgrade", "test/sync/upgrade", "test/clients/previous"],
+  versions: ["test/migration/", "test/clients/previous"],
   nfs: ["test/network/nfs"],
   "nfs-tour": ["test/tour/nfs"],
   "cephfs-tour": ["test/tour/cephfs"],

@@ -75,10 +75,8 @@ export const holding: Activity = async (caller) => {
 };
 
 /** Waits for the lock of `holding`. Each wait must end with LOCK_TIMEOUT, and the last one with the lock. */
-export const standingBy =
-  (lockWaitMs?: number): Activity =>
-  async (caller) => {
-    const args = { targets: [{ path: `${caller.directory}/held` }], steps: [], lockWaitMs };
+export const standingBy: Activity = async (caller) => {
+    const args = { targets: [{ path: `${caller.directory}/held` }], steps: [] };
     const wait = (): Promise<void> =>
       caller.tell("within", args, Infinity).then(
         () => (caller.ended.aborted ? undefined : caller.failed(new Error("the standby has got a lock that was held"))),

@@ -27,10 +27,9 @@ export interface TrialEvent {
   happen(site: Site, outage: () => Promise<void>): Promise<void>;
 }
 
-async function restartInTurn(site: Site, isOld = false): Promise<void> {
+async function restartInTurn(site: Site): Promise<void> {
   for (const at of THREE) {
-    // Behind nginx, version 0.4.0 may hang after its drain. It is then killed, as by a supervisor.
-    await site.stopReplica(at).catch((error: unknown) => isOld || Promise.reject(error));
+    await site.stopReplica(at);
     await site.startReplica(at);
     await sleep(SETTLE_MS);
   }
@@ -49,17 +48,9 @@ export const SUCCESSIONS = [
   { name: "leader frozen", signal: "SIGSTOP", pauseMsMax: 33_000 },
 ] as const;
 
-/** It needs a site that runs version 0.4.0, so it comes first. */
-export const UPGRADE: TrialEvent = {
-  name: "rolling upgrade from 0.4.0",
-  pauseMsMax: 1_000,
-  happen: (site) => restartInTurn(site, true),
-};
-
 export const EVENTS: readonly TrialEvent[] = [
-  UPGRADE,
   { name: "no failure", pauseMsMax: 1_000, happen: () => sleep(LEASE_MS) },
-  { name: "rolling restart", pauseMsMax: 1_000, happen: (site) => restartInTurn(site) },
+  { name: "rolling restart", pauseMsMax: 1_000, happen: restartInTurn },
   {
     name: "replica killed",
     // The call itself takes time, too, after the lease has ended.

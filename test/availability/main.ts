@@ -21,7 +21,7 @@ import { codeOf } from "../install/machine.js";
 import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 import type { Noticed } from "./caller.js";
-import { EVENTS, SUCCESSIONS, UPGRADE } from "./events.js";
+import { EVENTS, SUCCESSIONS } from "./events.js";
 import { Names } from "./names.js";
 import { enterOwnNetwork, isInOwnNetwork } from "./network.js";
 import { OUTAGES } from "./outages.js";
@@ -65,7 +65,7 @@ function startDriver(language: string, cleanup: Cleanup): Driver {
 async function setUp(cleanup: Cleanup): Promise<Trial> {
   const options = { names: await Names.mount(cleanup), hasMetrics: rulesSpeed > 0 };
   const config = { ...(isBehindProxy && REPLICA_SETTINGS), ...(isShort && { drainMs: 2_000 }) };
-  const site = await Site.start(cleanup, config, events.includes(UPGRADE), options);
+  const site = await Site.start(cleanup, config, options);
   const prometheus = rulesSpeed > 0 ? await Prometheus.start(cleanup, site.metricsAddresses, rulesSpeed) : undefined;
   const drivers = new Map(clients.map(({ name }) => [name, startDriver(name, cleanup)]));
   const bare = [

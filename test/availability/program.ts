@@ -3,20 +3,16 @@ import type { Caller, Noticed } from "./caller.js";
 import { following, leading } from "./recipes.js";
 import { watching } from "./watching.js";
 
-export type ProgramKind = "library" | "library at old replicas" | "old library" | "bare stubs";
+export type ProgramKind = "library" | "old library" | "bare stubs";
 
 /** Starts all that a program of this kind can do. The function ends the work, and compares it with `volume`. */
 export async function startProgram(caller: Caller, kind: ProgramKind, volume: string): Promise<() => Promise<Noticed>> {
-  // A replica before version 0.6 lets a resumed wait run into the call's deadline, unless the caller gives its length.
-  const lockWaitMs = kind === "library" ? undefined : 20_000;
   const activities = [
     restoring,
     updating(kind === "old library" ? "append" : "update", volume),
     creating,
     holding,
-    ...(kind.startsWith("library") ? [standingBy(lockWaitMs), streaming, leading] : []),
-    // A replica before version 0.6 has no ReadFiles.
-    ...(kind === "library" ? [following] : []),
+    ...(kind === "library" ? [standingBy, streaming, leading, following] : []),
     // It ends last, when all changes are acknowledged.
     watching,
   ];

@@ -5,7 +5,6 @@ import { AdminService } from "#gen/admin_service_pb.js";
 import { until, waitFor } from "../../services/model/async/waiting.js";
 import { whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
-import { releasedVersion } from "../redis/first-version.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { giveToOrdinaryUser, ORDINARY_USER } from "../support/ordinary-user.js";
 import { type Redis, startRedis } from "../support/redis.js";
@@ -59,16 +58,13 @@ export class Site {
     private readonly options: SiteOptions,
   ) {}
 
-  /** With `isOld`, the replicas are of version 0.4.0 until they restart. */
-  static async start(cleanup: Cleanup, config: object, isOld: boolean, options: SiteOptions = {}): Promise<Site> {
-    const main = isOld ? await releasedVersion(cleanup, "0.4.0") : undefined;
-    assert(main || !isOld, "version 0.4.0 is built from the git history, which this checkout lacks");
+  static async start(cleanup: Cleanup, config: object, options: SiteOptions = {}): Promise<Site> {
     const site = new Site(cleanup, await mountVolume(cleanup), { ...config }, options);
     options.names?.set(REPLICAS_NAME, THREE.map(hostOf));
     for (const at of THREE) site.nameRedis(at, redisHostOf);
     giveToOrdinaryUser(site.volume);
     for (const at of THREE) await site.startRedis(at);
-    for (const at of THREE) await site.startReplica(at, main);
+    for (const at of THREE) await site.startReplica(at);
     return site;
   }
 
@@ -96,7 +92,7 @@ export class Site {
     this.redis[at] = await startRedis({ cleanup: this.cleanup, port: redisPortOf(at), args });
   }
 
-  async startReplica(at: number, main?: string): Promise<void> {
+  async startReplica(at: number): Promise<void> {
     const { cleanup, mounts, config } = this;
     const volume = mounts[at % mounts.length]!;
     const { names, hasMetrics } = this.options;
@@ -115,7 +111,6 @@ export class Site {
       config,
       env,
       uid: ORDINARY_USER.uid,
-      ...(main && { main }),
     });
   }
 

@@ -4,7 +4,7 @@ import type { Driver } from "../conformance/driver.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startBalancer } from "./balancer.js";
 import { Caller, type Noticed } from "./caller.js";
-import { type SUCCESSIONS, type TrialEvent, UPGRADE } from "./events.js";
+import type { SUCCESSIONS, TrialEvent } from "./events.js";
 import { type ProgramKind, startProgram } from "./program.js";
 import type { Prometheus } from "./prometheus.js";
 import { NAMED_ADDRESS, type Site } from "./site.js";
@@ -34,10 +34,9 @@ export type Limits = Omit<TrialEvent, "happen">;
 
 const directoryOf = (event: Limits, program: string): string => `${event.name} ${program}`.replace(/\W+/g, "-");
 
-function kindOf(trial: Trial, event: TrialEvent, program: string): ProgramKind {
+function kindOf(trial: Trial, program: string): ProgramKind {
   if (program === BARE) return BARE;
-  if (trial.hasOldClients) return "old library";
-  return event === UPGRADE || event === WARM_UP ? "library at old replicas" : "library";
+  return trial.hasOldClients ? "old library" : "library";
 }
 
 /** Lets one program for each driver work through an event. Returns what each has noticed. */
@@ -60,7 +59,7 @@ async function runPrograms(trial: Trial, event: TrialEvent): Promise<Map<string,
   for (const [name, driver] of trial.drivers) {
     const caller = new Caller(driver, directoryOf(event, name));
     await caller.tell("open", trial.connection);
-    ends.set(name, await startProgram(caller, kindOf(trial, event, name), trial.site.volume));
+    ends.set(name, await startProgram(caller, kindOf(trial, name), trial.site.volume));
     programs.set(name, caller);
   }
   const untilAllWork = async (afterMs = 0): Promise<void> => {

@@ -89,7 +89,7 @@ async function newReader(cleanup: Cleanup): Promise<Reader> {
 test("the README stays short, and lists each chapter", () => {
   assert.ok(read("README.md").trimEnd().split("\n").length <= README_LINES_MAX);
   const others = globSync("docs/*.md", { cwd: ROOT }).filter((page) => !chapters().includes(page));
-  assert.deepEqual(others.sort(), ["docs/cli.md", "docs/configuration.md", "docs/old-versions.md", "docs/redis.md"]);
+  assert.deepEqual(others.sort(), ["docs/cli.md", "docs/configuration.md"]);
 });
 
 test("an example that does not run here names the test that reads it, or a reason", () => {

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { Disk, whyNoDisk } from "../faults/disk.js";
 import { IN_ANOTHER_BOOT } from "../formats/elsewhere.js";
 import { assertMigrated } from "../formats/stored.js";
+import { findingsOf } from "../mirror/rebuild/origin.js";
 import { releasedClient, releasedVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
@@ -56,6 +57,7 @@ for (const version of ["0.1.0", "0.2.0", "0.7.0"] as const)
       const { client } = connect(cleanup, replica);
       assertMigrated(volume);
       await assertKept(client, volume, cut ? beforeCut : load.acknowledged);
+      assert.deepEqual(await findingsOf(client), []);
       if (lock) assert((await client.locks.acquire("locked")).targets[0]!.fencingToken > lock.targets[0]!.fencingToken);
       await client.setRetention([{ path: "rolled", keepLast: 1 }]);
       assert.equal((await client.applyRetention({ path: "rolled" })).revisionsRemoved, 2n);

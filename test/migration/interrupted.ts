@@ -16,7 +16,7 @@ import { flush } from "../support/world.js";
 import { digestOf, stepThrough } from "./steps.js";
 
 const TIMEOUT_MS = 1_800_000;
-const DONE = "the volume is migrated";
+const DONE = "migration: the volume has format 4";
 
 /** Gives the directory into which the archive was unpacked, as one step has left it. */
 type State = (cleanup: Cleanup) => string;

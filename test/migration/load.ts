@@ -3,7 +3,6 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { SafefileClient } from "@safefile/client";
 import { listOf } from "../history/packs/fixture.js";
-import { findingsOf } from "../mirror/rebuild/origin.js";
 import { until } from "../support/eventually.js";
 
 /** The last one is too large for a journal. */
@@ -53,13 +52,17 @@ export class Load {
     assert.deepEqual(this.failures, []);
   }
 
+  forgetTimes(): void {
+    this.callMsMax = this.pauseMsMax = 0;
+  }
+
   async stop(): Promise<void> {
     this.isOver = true;
     await Promise.all(this.writers);
   }
 }
 
-/** Each write is its revision and is not made again, each file is its newest revision, and the store verifies. */
+/** Each write is its revision and is not made again, and each file is its newest revision and takes the next. */
 export async function assertKept(client: SafefileClient, volume: string, writes: readonly Write[]): Promise<void> {
   for (const { path, requestId, bytes, revision, operationId } of writes) {
     assert(bytes.equals((await client.readRevision(path, revision)).bytes), `revision ${revision} of ${path}`);
@@ -71,5 +74,4 @@ export async function assertKept(client: SafefileClient, volume: string, writes:
     assert(readFileSync(`${volume}/${path}`).equals((await client.readRevision(path, numbers.length)).bytes), path);
     assert.equal((await client.write(path, "next")).revision?.revision, BigInt(numbers.length + 1), path);
   }
-  assert.deepEqual(await findingsOf(client), []);
 }

@@ -23,16 +23,17 @@ const root = path.dirname(path.resolve(dist));
 const run = promisify(execFile);
 
 /**
- * Compiles the server of a version, and its TypeScript library. Returns the server's main module, relative to dist/, or
- * undefined without the git history.
+ * Compiles the server of a version, its TypeScript library, and further `modules` of its benchmarks. Returns the
+ * server's main module, relative to dist/, or undefined without the git history.
  */
-export async function releasedVersion(cleanup: Cleanup, version: keyof typeof COMMITS): Promise<string | undefined> {
+export async function releasedVersion(cleanup: Cleanup, version: keyof typeof COMMITS, modules: readonly string[] = []): Promise<string | undefined> {
   const top = await mkdtemp(path.join(tmpdir(), "safefile-first-version-"));
   cleanup.defer(() => rm(top, { recursive: true, force: true }));
   // Its replicas may run as another user.
   await chmod(top, 0o755);
   const archive = path.join(top, "sources.tar");
   const files = ["services", "clients/typescript", "proto", "package.json", "tsconfig.base.json"];
+  if (modules.length > 0) files.push("bench", "test", "scripts");
   try {
     await run("git", ["-C", root, "archive", "--prefix=release/", "--output", archive, COMMITS[version], ...files]);
   } catch {
@@ -44,14 +45,13 @@ export async function releasedVersion(cleanup: Cleanup, version: keyof typeof CO
   await symlink(path.join(root, "node_modules"), path.join(top, "node_modules"));
   await mkdir(path.join(dir, "node_modules/@safefile"), { recursive: true });
   await symlink("../../clients/typescript", path.join(dir, "node_modules/@safefile/client"));
-  await compile(dir, "clients/typescript/src", "clients/typescript/src", "clients/typescript/dist");
-  await compile(dir, "services", ".", "dist");
+  await compile(dir, ["clients/typescript/src/**/*.ts"], "clients/typescript/src", "clients/typescript/dist");
+  await compile(dir, ["services/**/*.ts", ...modules], ".", "dist");
   return path.relative(dist, path.join(dir, "dist/services/main.js"));
 }
 
-async function compile(dir: string, sources: string, rootDir: string, outDir: string): Promise<void> {
+async function compile(dir: string, include: string[], rootDir: string, outDir: string): Promise<void> {
   const compilerOptions = { rootDir, outDir, composite: false, incremental: false, declaration: false };
-  const include = [`${sources}/**/*.ts`];
   const config = { extends: "./tsconfig.base.json", compilerOptions, include, exclude: ["**/*.test.ts"] };
   await writeFile(path.join(dir, "tsconfig.json"), JSON.stringify(config));
   await run(path.join(root, "node_modules/.bin/tsc"), ["-p", dir, "--noCheck"]);
