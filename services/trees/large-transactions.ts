@@ -258,13 +258,13 @@ export class LargeTransactions {
     // The Redis index may not have the request ids of the newest packs. `cover` loads them, and returns the manifest
     // generation up to which it has done so. It may just join a load that began at an older generation, in which case
     // it is called a second time.
-    if (index.coverage.isBounded && (await index.coverage.cover()) < generation) await index.coverage.cover();
+    if ((await index.coverage.cover()) < generation) await index.coverage.cover();
     const { earlier, covered = -1 } = await index.lookUp(ownedId(request.identity, request.requestId), []);
     const record = earlier && (await journals.find(earlier));
     if (record && isSameRequest(record, request)) return record;
     // Fail if "not found" cannot be trusted: the index names an operation that does not match the request, or Redis has
     // lost data between `cover` and `lookUp`.
-    if (earlier || (index.coverage.isBounded && covered < generation)) throw new IndexUnavailableError();
+    if (earlier || covered < generation) throw new IndexUnavailableError();
     return undefined;
   }
 

@@ -41,7 +41,7 @@ async function catchUp(site: Site, replicas: number): Promise<{ batches: number;
 
 test("the way back from the baton of a busy path takes no read for each revision", async (t) => {
   using _alive = setInterval(() => undefined, 1000);
-  using site = new Site(3);
+  using site = new Site();
   const { reads } = await catchUp(site, 1);
   t.diagnostic(`${reads} reads`);
   assert(reads < REVISIONS / 3, `${reads} reads`);
@@ -49,8 +49,8 @@ test("the way back from the baton of a busy path takes no read for each revision
 
 test("the journals of many restarts fill at least half of each batch", async (t) => {
   using _alive = setInterval(() => undefined, 1000);
-  using one = new Site(3);
-  using many = new Site(3);
+  using one = new Site();
+  using many = new Site();
   const { batches: least } = await catchUp(one, 1);
   const { batches } = await catchUp(many, 12);
   t.diagnostic(`${batches} batches, and ${least} for one journal`);

@@ -41,10 +41,7 @@ export class Site implements Disposable {
   private bootId = "first";
   private readonly leases: Leases[] = [];
 
-  constructor(
-    private readonly format = 1,
-    isJournaling = false,
-  ) {
+  constructor(isJournaling = false) {
     this.disk = new FakeDisk(isJournaling ? "ordered" : "loose", Date.now);
     this.disk.keepsFlushedTimes = isJournaling;
   }
@@ -58,7 +55,7 @@ export class Site implements Disposable {
   async start(interference: Partial<Interference> = {}, kind: VolumeKind = "local"): Promise<Engine> {
     const { redis, bootId } = this;
     const volume = new FakeVolume(this.disk, kind, bootId, { ...UNDISTURBED, ...interference });
-    const { volumeId } = await openFormat(volume, this.format);
+    const { volumeId } = await openFormat(volume);
     const none = async () => undefined;
     const warn = (...what: unknown[]) => void this.warned.push(what);
     const connect = () =>
@@ -106,7 +103,6 @@ interface Stopped {
 }
 
 export interface Work {
-  readonly format?: number;
   /** The disk keeps what ext4 and XFS keep, and not only what POSIX demands. */
   readonly isJournaling?: boolean;
   prepare(engine: Engine): Promise<void>;
@@ -118,7 +114,7 @@ export function atEachStep(name: string, work: Work, stride: number, then: (stop
     // The timers of replicas do not keep a process alive.
     using _alive = setInterval(() => undefined, 1000);
     for (let step = IS_FULL ? 1 : 1 + (RUN_SEED % stride), tried = 0; ; step += IS_FULL ? 1 : stride, tried++) {
-      using site = new Site(work.format, work.isJournaling);
+      using site = new Site(work.isJournaling);
       const answered = ["writing"];
       const reached = Promise.withResolvers<string>();
       const resumed = Promise.withResolvers<Error | undefined>();

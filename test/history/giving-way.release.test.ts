@@ -20,7 +20,6 @@ const PATHS = ["a", "b", "c"];
 async function start(t: TestContext) {
   const world = await World.start(t);
   const core = await world.core(FAST);
-  await core.history.upgrade();
   for (const path of PATHS) {
     for (const revision of upTo(4)) await core.write(path, textOf(path, revision));
     await core.history.compact();
@@ -170,7 +169,6 @@ test("a rewrite that is cancelled stops waiting for an instant, and leaves no dr
 
 test("H14: retention visits many small trees in one swap, and judges a path of two of them once", async (t) => {
   const core = await (await World.start(t)).core(FAST);
-  await core.history.upgrade();
   const paths = upTo(20).map((number) => `${number}`);
   for (const path of paths) for (const revision of upTo(4)) await core.write(path, textOf(path, revision));
   await pack(core);

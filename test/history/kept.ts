@@ -67,12 +67,11 @@ export async function assertHeads({ manifests, packs }: Engine["history"]): Prom
 }
 
 /**
- * Checks that the packs of format 3 have the revisions of each path from the first on, none before an earlier one
+ * Checks that the packs have the revisions of each path from the first on, none before an earlier one
  * (H12).
  */
 export async function assertClosed({ manifests, packs }: Engine["history"]): Promise<void> {
   const { manifest } = await manifests.current();
-  if (manifest.format !== 3) return;
   const held: PackedPath[] = [];
   for (const pack of manifest.packs) held.push(...(await listOf(packs.paths(pack))));
   for (const [path, own] of Map.groupBy(held, (each) => each.path)) {

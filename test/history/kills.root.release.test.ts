@@ -29,7 +29,7 @@ async function recover(world: World, answered: string[], options: CoreOptions = 
   assert.deepEqual(core.logged, []);
 }
 
-test("H1-H8: kill -9, and a power cut on ext4, at the steps of upgrade, compaction, retention and rebuild", {
+test("H1-H8: kill -9, and a power cut on ext4, at the steps of compaction, retention and rebuild", {
   skip: whyNoDisk("ext4") ?? false,
   timeout: 3_600_000,
 }, async (t) => {

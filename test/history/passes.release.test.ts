@@ -1,10 +1,11 @@
 /** What a pass over a tree reads. A small cache gives a small tree the proportions of a large one. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { BY_HASH } from "../../services/history/packs/key-order.js";
+import { PackWriter } from "../../services/history/packs/writer.js";
 import { CACHES } from "../../services/memory/consumers.js";
 import type { FilePath } from "../../services/model/paths/path.js";
-import { beginFeature } from "../../services/old-formats/features.js";
 import { alarmFixture } from "../capture/alarms/fixture.js";
 import { all, plant } from "../capture/engine/fixture.js";
 import { countPackReads, type PackReads } from "../support/pack-reads.js";
@@ -17,6 +18,13 @@ Object.assign(CACHES.packTables, { limit: CACHED_BLOCKS * 16 * 1024 });
 
 const paths = Array.from({ length: FILES }, (_, at) => `s/${at % 20}/${at}` as FilePath);
 const filesOf = (some: readonly string[], text: string) => Object.fromEntries(some.map((path) => [path, text + path]));
+
+/** Until it is restored, packs are sorted by the hashes of their paths, as earlier releases have left them. */
+function writeHashOrder(t: TestContext) {
+  const create = PackWriter.create.bind(PackWriter);
+  const byHash: typeof create = (packs, options) => create(packs, { ...options, order: BY_HASH });
+  return t.mock.method(PackWriter, "create", byHash);
+}
 
 function assertOnePass(reads: PackReads, recordsMax: number): void {
   const { blocks, distinctBlocks, records } = reads;
@@ -66,12 +74,13 @@ test("a pass unpacks each block about once, in packs that span the tree, and aft
 });
 
 test("a prune that removes nothing and the capture of a deleted tree read no records", async (t) => {
-  const { root, core, capture, alarmsOf } = await alarmFixture(t, 100, { isUnwrapped: true, features: [] });
+  const { root, core, capture, alarmsOf } = await alarmFixture(t, 100, { isUnwrapped: true });
+  const hashOrder = writeHashOrder(t);
   const { archive, history } = core;
   // The pack of this capture stays in hash order.
   plant(root, filesOf(paths, "first"));
   await capture("s");
-  await beginFeature(core, "pathOrder", "This test");
+  hashOrder.mock.restore();
   const reads = countPackReads(t);
   const { leaves } = await reads.during(() => all(archive.headsIn("s")));
 
@@ -91,10 +100,11 @@ test("a prune that removes nothing and the capture of a deleted tree read no rec
 });
 
 test("a prune judges the revisions of a path in packs of both orders together", async (t) => {
-  const { core } = await alarmFixture(t, 100, { isUnwrapped: true, features: [] });
+  const { core } = await alarmFixture(t, 100, { isUnwrapped: true });
+  const hashOrder = writeHashOrder(t);
   const some = paths.slice(0, 8);
   for (const revision of [1, 2, 3, 4]) {
-    if (revision === 3) await beginFeature(core, "pathOrder", "This test");
+    if (revision === 3) hashOrder.mock.restore();
     for (const path of some) await core.write(path, `${revision} ${path}`);
     if (revision % 2 === 0) await core.history.compact();
   }

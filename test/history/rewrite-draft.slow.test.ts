@@ -19,7 +19,6 @@ import { assertClosed, assertHeads, assertTidy, keptOf, pack, policy, prune, tex
 async function start(t: TestContext, tamper: Tamper = {}) {
   const world = await World.start(t);
   const core = await world.core({ ...FAST, tamper });
-  await core.history.upgrade();
   for (const revision of upTo(4)) await core.write("a", textOf("a", revision));
   await core.history.compact();
   await core.history.setPolicies(() => [policy({ last: 1 })]);
@@ -116,24 +115,10 @@ test("H16: a draft that is renamed while its path is forgotten is not taken for 
   assert.deepEqual(await filesWith(other, world.root, textOf("a", 3)), []);
 });
 
-test("a rewrite that has begun in format 2 does not count in format 3", async (t) => {
-  const world = await World.start(t);
-  const core = await world.core({ ...FAST, format: 2 });
-  const other = await world.core({ ...FAST, format: 2 });
-  await core.write("a", textOf("a", 1));
-  await core.history.compact();
-  const { manifest } = await core.history.manifests.current();
-  atEachRewrite(t, core, () => beside([core], other.history.upgrade()));
-  const wanted = { sources: manifest.packs, expired: [], throttle: new Throttle(0), nowMs: Date.now() };
-  await assert.rejects(rewrite(Reflect.get(core.history, "dependencies"), manifest, wanted), OvertakenError);
-  assert.deepEqual(await keptOf(core, "a"), [1]);
-});
-
 test("H15: a revision stays if a pack that has come during the rewrite borrows from it", async (t) => {
   const world = await World.start(t);
   const core = await world.core(FAST);
   const other = await world.core(FAST);
-  await beside([other], core.history.upgrade());
   const edits = new Edits(other);
   await edits.write("a", randomBytes(100_000));
   await pack(other);

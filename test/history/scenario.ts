@@ -19,7 +19,6 @@ export async function write(engine: Engine, revision: number) {
   return receipt;
 }
 
-/** For a new volume of format 1, so that the course includes the upgrade. */
 export async function prepare(engine: Engine): Promise<void> {
   const { volume } = engine;
   await engine.replay.runIfNeeded();
@@ -29,7 +28,7 @@ export async function prepare(engine: Engine): Promise<void> {
   await volume.syncAll();
 }
 
-/** Upgrade, compaction, a pin, a policy, retention with a merge, and a rebuild. `tell` hears what was answered. */
+/** Compaction, a pin, a policy, retention with a merge, and a rebuild. `tell` hears what was answered. */
 export async function follow(engine: Engine, tell: (answered: string) => void): Promise<void> {
   await engine.history.compact();
   await engine.history.pin(A, PINNED, true);

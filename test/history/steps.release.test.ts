@@ -72,52 +72,8 @@ atEachStep(
   },
 );
 
-/** A volume of format 2 with packed and unpacked changes gets format 3. */
-const UPGRADING: Work = {
-  format: 2,
-  prepare: async (engine) => {
-    for (const revision of upTo(2)) await write(engine, revision);
-    await engine.history.compact();
-    await write(engine, 3);
-  },
-  follow: async (engine) => {
-    await engine.history.upgrade();
-    await engine.history.compact();
-  },
-};
-
-/** The survivor changes the paths in whatever format it finds, then completes the upgrade. */
-async function checkUpgrade(site: Site): Promise<Engine> {
-  const next = await site.survivor();
-  assert.deepEqual(await keptOf(next, "a"), upTo(3));
-  const before = await write(next, 4);
-  await next.history.upgrade();
-  await next.history.compact();
-  assert.deepEqual(await next.volume.list(next.volume.control("batons")), []);
-  const after = await write(next, 5);
-  assert(after.record!.changes[0]!.epoch > before.record!.changes[0]!.epoch, "a fencing token has gone back");
-  for (const path of ["a", "b"]) assert.deepEqual(await keptOf(next, path), upTo(5));
-  await checkRequest(next);
-  assert.deepEqual(site.warned, []);
-  return next;
-}
-
-atEachStep("the upgrade to format 3 survives a power cut at any step", UPGRADING, 3, async ({ site, step }) => {
-  site.cut(step);
-  await checkUpgrade(site);
-});
-
-atEachStep("and a replica that stops at any step of it, and goes on late", UPGRADING, 4, async ({ site, resume }) => {
-  const next = await checkUpgrade(site);
-  await resume();
-  await write(next, 6);
-  await next.history.compact();
-  assert.deepEqual(await keptOf(next, "a"), upTo(6));
-});
-
 /** Merges of head tables, a build of them, and retention by `due`. */
 const MAINTENANCE: Work = {
-  format: 3,
   prepare: async (engine) => {
     await engine.history.setPolicies(() => [policy({ last: 2 })]);
     await write(engine, 1);
@@ -167,7 +123,6 @@ async function prepareDeleted(engine: Engine): Promise<void> {
 }
 
 const PURGING: Work = {
-  format: 3,
   prepare: prepareDeleted,
   follow: async (engine) => {
     await purge(engine, "a", { revision: 2 });
@@ -190,7 +145,6 @@ atEachStep("H16: a power cut at any step of a purge loses nothing else", PURGING
 });
 
 const FORGETTING: Work = {
-  format: 3,
   prepare: async (engine) => {
     await prepareDeleted(engine);
     await engine.history.compact();

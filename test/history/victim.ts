@@ -29,7 +29,7 @@ const counted =
     return Reflect.apply(real[call], real, values);
   };
 const tamper = Object.fromEntries(CALLS.map((call) => [call, counted(call)]));
-const core = await startCore(root, redis, { tamper, config: INLINE, format: 1 });
+const core = await startCore(root, redis, { tamper, config: INLINE });
 await prepare(core);
 // The steps of a rebuild are its calls to Redis.
 for (const call of ["clear", "reapply", "endRebuild", "forget"] as const) {

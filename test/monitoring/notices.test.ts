@@ -1,24 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errnoError } from "../../services/errors/index.js";
+import { BarrierHeldError } from "../../services/history/coordination/barrier.js";
 import type { IncarnationId } from "../../services/model/operation.js";
 import { Ledger } from "../../services/monitoring/incidents/ledger.js";
-import { refuseOlder } from "../../services/old-formats/older-versions.js";
 import { Notices } from "../../services/replica/notices.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempVolume } from "../support/volume.js";
 
-const OLDER = "01ARZ3NDEKTSV4RRFFQ69G5FAV" as IncarnationId;
+const OTHER = "01ARZ3NDEKTSV4RRFFQ69G5FAV" as IncarnationId;
 
-test("a call that waits for an older replica opens no incident about the volume", async (t) => {
+test("a call that waits for another replica opens no incident about the volume", async (t) => {
   const volume = await PosixVolume.open(await tempVolume(Cleanup.of(t)), "local", assert.ifError);
   const notices = new Notices(new Ledger(volume, 10), { incidentsPerMinuteMax: 10 }, assert.fail);
   const opened: string[] = [];
   notices.incidents.conditionChanged.subscribe(({ message }) => void opened.push(message));
-  const refusal = await refuseOlder(volume, 3, [OLDER]).catch((error: unknown) => error);
-  assert.match(String(refusal), /needs format 3/);
-  notices.failed(refusal);
+  notices.failed(new BarrierHeldError(OTHER, "noted"));
   assert.equal(opened.length, 0);
   const logged: unknown[] = [];
   notices.volumeFailed.subscribe((cause) => void logged.push(String(cause)));

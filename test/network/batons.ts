@@ -17,12 +17,11 @@ const HASH = pathHash(PATH);
 const DIRECTORY = batonDirectory({ hash: HASH });
 
 /** One try to give a cold path its baton. Undefined if it has one, or a rival was in the way. */
-function bear({ volume, incarnation, batons }: Core, hash = HASH): Promise<Baton | undefined> {
+function bear({ volume, incarnation }: Core, hash = HASH): Promise<Baton | undefined> {
   const owner = incarnation.nextOperation();
   const warming = {
     blankId: () => `${owner}.1` as const,
     headNow: async () => ({ last: NO_OPERATION, epochFloor: 0 }),
-    isLean: () => batons.cold.isLean,
   };
   return new BatonFiles(volume).take(hash, warming, ({ isCold }) => isCold && { owner, last: NO_OPERATION });
 }
@@ -38,8 +37,8 @@ async function retire({ volume }: Core, baton: Baton): Promise<void> {
 }
 
 /** Checks what a reader and the listing of the shard find. */
-async function assertSeen({ volume, batons }: Core, baton: Baton | undefined, hash = HASH): Promise<void> {
-  assert.deepEqual(await new BatonFiles(volume).probe(hash, async () => batons.cold.isLean), baton);
+async function assertSeen({ volume }: Core, baton: Baton | undefined, hash = HASH): Promise<void> {
+  assert.deepEqual(await new BatonFiles(volume).probe(hash), baton);
   assert.equal((await volume.list(volume.control(shardOf(hash))))?.includes(hash) ?? false, baton !== undefined);
 }
 
@@ -88,7 +87,7 @@ export const BATON_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
       assert(next && !isRemoved);
       baton = next;
     } while (performance.now() < untilMs);
-    assert.deepEqual(await new BatonFiles(volume).probe(HASH, async () => one.batons.cold.isLean), baton);
+    assert.deepEqual(await new BatonFiles(volume).probe(HASH), baton);
   },
 
   async "I3: a path goes on with its head and its epochs after the other host has retired it"(pair) {

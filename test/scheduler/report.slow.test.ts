@@ -11,7 +11,7 @@ test("beside a replica that hangs, the report names what a snapshot waits for, a
   const world = await World.start(t);
   const { cleanup, root, redis } = world;
   // Its process runs, so it never counts as dead. It notes no barrier by itself.
-  const other = await world.core({ format: 3 });
+  const other = await world.core();
   await other.write("other", "text");
   const config = { heartbeatMs: 200, incarnationDeadMs: 1_000 };
   const replica = await startReplica({ cleanup, volume: root, redis: [redis.url], config });

@@ -131,6 +131,6 @@ test("single tasks run one at a time, and one that would wait for another is ref
   );
   gate.resolve();
   await Promise.all(both);
-  const nested = scheduler.run("instant", undefined, () => scheduler.run("upgrade", undefined, async () => undefined));
-  await assert.rejects(nested, /"instant" would wait for "upgrade"/);
+  const nested = scheduler.run("instant", undefined, () => scheduler.run("instant", undefined, async () => undefined));
+  await assert.rejects(nested, /"instant" would wait for "instant"/);
 });

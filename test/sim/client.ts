@@ -166,8 +166,7 @@ export class Client {
     const asked: Asked[] = [];
     for (const path of paths.sort()) {
       const sizeBytes = world.chance(0.25) ? 400 + world.random() * 2500 : world.random() * 300;
-      // A link would upgrade the volume, and some runs are about format 2.
-      const isLink = (world.format === 3 || world.compacts) && world.chance(0.15);
+      const isLink = world.chance(0.15);
       const content = `${isLink ? LINK : ""}${id} ${path} ${"x".repeat(Math.floor(sizeBytes))}`;
       const draw = world.random();
       const free = { path, ifRevision: undefined, etag: undefined };

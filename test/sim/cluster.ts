@@ -23,7 +23,7 @@ import { Replica } from "./replica.js";
 import { Scheduler } from "./scheduler.js";
 
 const STEPS_MAX = 30_000;
-/** The share of the seeds in which replicas compact, retire batons and upgrade. Such a run is several times as long. */
+/** The share of the seeds in which replicas compact and retire batons. Such a run is several times as long. */
 const COMPACTING_SHARE = 0.05;
 const HOT_DIRECTORY = /^batons\/..\/.{40}$/;
 const TRACE_KEPT = 60;
@@ -49,7 +49,6 @@ const CONFIG: Config = {
   heartbeatMs: 700,
   incarnationDeadMs: 2500,
   baseSettleMs: 100,
-  upgradeAfterMs: 1000,
 };
 
 export class Violation extends Error {}
@@ -89,8 +88,6 @@ export class Simulation {
   /** Whether callers' changes name a lock, which passes on meanwhile. */
   readonly leads = process.env.LOCKS === "1";
   readonly liveWrites = new LiveWrites();
-  /** The format with which the volume begins. Replicas that compact also upgrade it. */
-  readonly format: 2 | 3;
   readonly batons = new BatonWatch(this);
 
   constructor(
@@ -104,7 +101,6 @@ export class Simulation {
     this.flavour = flavour ?? "ordered";
     this.sharesNamespace = this.chance(0.7);
     this.compacts = this.chance(COMPACTING_SHARE) || alwaysCompacts;
-    this.format = this.chance(this.compacts ? 0.3 : 0.15) ? 2 : 3;
     this.redis = new RedisServers(this);
     this.disk = new FakeDisk(this.flavour, () => this.scheduler.nowMs);
     this.historyDisk = process.env.DISKS === "2" ? new HistoryDisk(this) : undefined;
@@ -228,7 +224,6 @@ export class Simulation {
       actor,
       volume: this.historyDisk?.join(tree, interference) ?? tree,
       redis: this.redis.byUrl,
-      isOld: this.redis.startsOldReplica(),
       indexMoved: () => this.count("index moved"),
       redisInterference: (url) => ({
         turn: (command) => redisTurn(url, command),

@@ -112,11 +112,11 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
     return 1;
   },
   // FORGET
-  bd6d48eab6c138693c7e72f8c56170fbd51abbbe: (redis, prefix, [claim, bounded, ...keys]) => {
+  bd6d48eab6c138693c7e72f8c56170fbd51abbbe: (redis, prefix, [claim, ...keys]) => {
     if (!holds(redis, prefix, claim)) return 0;
     for (const key of keys.map(text)) {
       redis.del(key);
-      if (key !== `${prefix}counts` || Number(bounded) === 0) continue;
+      if (key !== `${prefix}counts`) continue;
       redis.hset(key, "bytes", "0");
       redis.hset(key, "refill", "1");
     }

@@ -203,7 +203,7 @@ export class FaultInjector {
         return;
       }
       this.world.happen("outside write");
-      const isLink = (this.world.format === 3 || this.world.compacts) && this.world.chance(0.2);
+      const isLink = this.world.chance(0.2);
       const content = `${isLink ? LINK : ""}outside ${this.world.scheduler.steps} ${"o".repeat(Math.floor(this.world.random() * 600))}`;
       this.world.ledger.fromOutside(path, content);
       // The ledger cannot judge a read of a file that is rewritten during an append in place.

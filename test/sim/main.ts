@@ -1,7 +1,7 @@
 /**
  * `make sim`: runs many seeds and prints what happened in them. SEEDS is their number, FROM the first one, FLAVOUR
  * loose or ordered. KIND=network runs only those of the seeds that draw a network volume.
- * In some seeds, and with COMPACT=1 in all, replicas compact, retire batons and upgrade meanwhile. With MOVES=1 callers
+ * In some seeds, and with COMPACT=1 in all, replicas compact and retire batons meanwhile. With MOVES=1 callers
  * also move files. With DISKS=2 the history lies on a second disk. With LOGS=1 callers mostly append in place.
  * With LOCKS=1 their changes name a lock, which passes on meanwhile.
  */

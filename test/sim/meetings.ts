@@ -30,7 +30,7 @@ const CALLS: Readonly<Record<string, (engine: Engine, tree: FilePath) => Promise
 
 async function meet(world: Simulation): Promise<void> {
   world.calm();
-  await openFormat(new FakeVolume(world.disk, world.kind, "first"), 3);
+  await openFormat(new FakeVolume(world.disk, world.kind, "first"));
   const replicas = Array.from({ length: world.pick([1, 2, 2]) }, (_, slot) => world.start(slot));
   await world.until("the start", () => replicas.every(({ isServing }) => isServing));
   const atAny = <T>(call: (engine: Engine) => Promise<T>): Promise<T> => {

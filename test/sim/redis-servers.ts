@@ -13,25 +13,17 @@ const AGREEMENT_MS = 8_000;
 export class RedisServers {
   readonly byUrl = new Map<string, FakeRedis>();
   readonly areSeveral: boolean;
-  private readonly hasOldReplicas: boolean;
   /** A server is away for the replica in `slot`, or else for all. */
   private readonly outages = new Set<{ readonly url: string; readonly slot: number | undefined }>();
 
   constructor(private readonly world: Simulation) {
     this.areSeveral = world.seed % SEVERAL_EVERY === 0;
-    this.hasOldReplicas = this.areSeveral && world.chance(0.3);
     const count = this.areSeveral ? world.pick([3, 3, 5]) : 1;
     for (let at = 1; at <= count; at++) this.byUrl.set(`redis://r${at}`, new FakeRedis(() => world.scheduler.nowMs));
   }
 
   isAway(url: string, slot: number): boolean {
     return !this.world.isCalm && [...this.outages].some((each) => each.url === url && (each.slot ?? slot) === slot);
-  }
-
-  startsOldReplica(): boolean {
-    const isOld = this.hasOldReplicas && !this.world.isCalm && this.world.chance(0.3);
-    if (isOld) this.world.happen("old replica started");
-    return isOld;
   }
 
   flush(): void {

@@ -27,11 +27,9 @@ export interface Environment {
   /** The Redis servers, by their URLs. */
   readonly redis: ReadonlyMap<string, FakeRedis>;
   redisInterference(url: string): RedisInterference;
-  /** Like version 0.4.0, it keeps the index on the first server, and does not say that it follows it. */
-  readonly isOld: boolean;
   indexMoved(): void;
   readonly config: Config;
-  /** Whether it compacts the history, retires batons and upgrades the volume, also while other replicas do. */
+  /** Whether it compacts the history and retires batons, also while other replicas do. */
   readonly compacts?: boolean;
   readonly identity: ProcessIdentity;
   isProvenDead(other: ProcessIdentity): boolean;
@@ -80,11 +78,6 @@ export class Replica {
 
   private async serve(): Promise<void> {
     const { volume, redis, redisInterference, config, identity, isProvenDead, leave, warn } = this.ground;
-    if (this.ground.isOld) {
-      const tree = volume.roots?.tree ?? volume;
-      const createWith = tree.createWith.bind(tree);
-      tree.createWith = (name, content, sync) => createWith(name, content.replace(',"followsIndex":true', ""), sync);
-    }
     const { volumeId } = await openFormat(volume);
     const urls = [...redis.keys()];
     const connect = (url: string) => FakeRedisClient.connect(redis.get(url)!, redisInterference(url));
@@ -132,8 +125,7 @@ export class Replica {
       this.repeat(() => engine.history.barrier.note());
       this.repeat(() => this.maintain(engine));
       this.repeat(async () => {
-        // A capture would upgrade the volume at once.
-        if (this.isStill || !engine.batons.cold.isOn || Math.random() >= CAPTURE_CHANCE) return;
+        if (this.isStill || Math.random() >= CAPTURE_CHANCE) return;
         this.capturing = engine.captures.capture({ tree: "" });
         await this.capturing;
       });
@@ -143,20 +135,18 @@ export class Replica {
   }
 
   private async joinServers(engine: Engine, clientOf: (url: string) => Redis): Promise<void> {
-    const { redis, config, isOld, indexMoved } = this.ground;
-    if (!isOld) {
-      const urls = [...redis.keys()];
-      const verdicts = new Verdicts(
-        urls.map((url) => [url, clientOf(url)] as const),
-        engine.index.line.prefix,
-      );
-      const servers = { indexUrls: urls, redisUrls: urls, verdicts, clientOf, evicts: () => false };
-      const peers = new Peers(engine.volume, engine.incarnation.id, config.heartbeatMs);
-      const placement = new Placement(engine.index.line, servers, peers, indexMoved);
-      this.placement = placement;
-      this.repeat(() => placement.check());
-      await until({ pauseMs: 50 }, () => placement.isConnected);
-    }
+    const { redis, config, indexMoved } = this.ground;
+    const urls = [...redis.keys()];
+    const verdicts = new Verdicts(
+      urls.map((url) => [url, clientOf(url)] as const),
+      engine.index.line.prefix,
+    );
+    const servers = { indexUrls: urls, redisUrls: urls, verdicts, clientOf, evicts: () => false };
+    const peers = new Peers(engine.volume, engine.incarnation.id, config.heartbeatMs);
+    const placement = new Placement(engine.index.line, servers, peers, indexMoved);
+    this.placement = placement;
+    this.repeat(() => placement.check());
+    await until({ pauseMs: 50 }, () => placement.isConnected);
     this.repeat(async () => void (await engine.resender.poll()));
   }
 
@@ -165,8 +155,7 @@ export class Replica {
     if (Math.random() > MAINTENANCE_CHANCE) return;
     const draw = Math.random();
     if (draw < 0.65) await history.runPeriodic();
-    else if (draw < 0.95) await history.compact({ mergeAll: Math.random() < 0.5 });
-    else await history.upgrade();
+    else await history.compact({ mergeAll: Math.random() < 0.5 });
   }
 
   /** With no budget at all, every revision leaves Redis as soon as it is packed. */

@@ -3,16 +3,14 @@ import { createHash } from "node:crypto";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { pathHash } from "../../services/model/paths/path.js";
 import type { Engine } from "../../services/replica/wiring/engine.js";
-import { MEMBER_DIRECTORIES } from "../../services/storage/journal/members.js";
 import { type Baton, batonName } from "../../services/storage/protocol/baton.js";
-import { LEAN_COMMITS, openFormat } from "../../services/storage/protocol/format.js";
+import { openFormat } from "../../services/storage/protocol/format.js";
 import { isInnerDirectory } from "../../services/storage/protocol/staging.js";
 import { Client } from "./client.js";
 import { Simulation } from "./cluster.js";
 import type { Flavour } from "./fake-disk.js";
 import type { FakeRedis } from "./fake-redis.js";
 import { FakeVolume } from "./fake-volume.js";
-import { DirectoryInode } from "./inode.js";
 import type { Reported } from "./ledger.js";
 import { LINK, PATHS } from "./paths.js";
 import type { Replica } from "./replica.js";
@@ -34,9 +32,7 @@ export async function runSeed(seed: number, flavour?: Flavour, compacts = false)
   try {
     const tree = new FakeVolume(world.disk, world.kind, "first");
     const volume = world.historyDisk?.join(tree) ?? tree;
-    // With an odd seed, the volume begins with the features that 0.6.0 gave it.
-    const older = world.kind === "network" && world.format === 3 ? [LEAN_COMMITS] : [];
-    await openFormat(volume, world.format, seed % 2 === 1 ? older : undefined);
+    await openFormat(volume);
     world.disk.syncAll();
     world.watch();
     await live(world);
@@ -44,7 +40,7 @@ export async function runSeed(seed: number, flavour?: Flavour, compacts = false)
   } catch (error) {
     const { kind } = world;
     const what = error instanceof Error ? `${error.message}\n${error.stack}\n${cause(error)}` : String(error);
-    violation = `seed ${seed} (${world.flavour}, ${kind}, format ${world.format}): ${what}\nlast steps:\n${world.lastSteps}`;
+    violation = `seed ${seed} (${world.flavour}, ${kind}): ${what}\nlast steps:\n${world.lastSteps}`;
   } finally {
     world.stop();
     restore();
@@ -89,10 +85,9 @@ async function judge(world: Simulation): Promise<void> {
   for (const replica of world.slots) if (replica && replica !== last) world.kill(replica);
   const engine = last.engine as Engine;
   const others = (): string[] =>
-    MEMBER_DIRECTORIES.flatMap((name) => {
-      const found = world.disk.control.entries.get(name);
-      return found instanceof DirectoryInode ? [...found.entries.keys()] : [];
-    }).filter((each) => each !== engine.incarnation.id);
+    [...world.disk.walk(world.disk.control, ["incarnations"]).entries.keys()].filter(
+      (each) => each !== engine.incarnation.id,
+    );
   await world.until("the recovery of the dead", () => others().length === 0);
   await world.settled(
     "the judgement",
@@ -117,7 +112,7 @@ async function look(world: Simulation, engine: Engine, last: Replica): Promise<v
     if (history.some(({ leader }) => leader && !operations.has(leader))) world.count("torn group replayed");
     ledger.checkPath(path, history, world.live(path));
     world.liveWrites.checkPath(path, history);
-    checkNames(world, path, history, !engine.batons.cold.isOn);
+    checkNames(world, path, history);
     checkIndex(world.redis.byUrl.get(engine.index.line.url)!, path, history);
   }
   ledger.checkRequests(committed);
@@ -157,9 +152,9 @@ async function historyOf(world: Simulation, engine: Engine, path: string): Promi
 }
 
 /** Checks that a path has exactly one baton, which is finished and names the head; or none, if it is cold. */
-function checkNames(world: Simulation, path: string, history: readonly Reported[], isFormat2: boolean): void {
-  const batons = world.batons.of(path, isFormat2);
-  if (batons.length === 0 && (history.length === 0 || (world.compacts && !isFormat2))) return;
+function checkNames(world: Simulation, path: string, history: readonly Reported[]): void {
+  const batons = world.batons.of(path);
+  if (batons.length === 0 && (history.length === 0 || world.compacts)) return;
   assert.equal(batons.length, 1, `${path} has batons ${batons.map(batonName).join(", ")}`);
   const { epoch, owner, last } = batons[0] as Baton;
   const head = history.at(-1)?.operation ?? "-";
@@ -172,15 +167,14 @@ function checkNames(world: Simulation, path: string, history: readonly Reported[
 }
 
 /**
- * Whatever has happened, a replica that is alone can upgrade the volume and make every path cold. That changes no head.
+ * Whatever has happened, a replica that is alone can make every path cold. That changes no head.
  */
 async function checkRetirement(world: Simulation, { history, revisions }: Engine): Promise<void> {
   const heads = () =>
     Promise.all(PATHS.map(async (path) => (await revisions.head(path as FilePath))?.record.operation));
   const before = await heads();
-  await history.upgrade();
   await history.compact();
-  for (const path of PATHS) assert.deepEqual(world.batons.of(path, false), [], `${path} does not go cold`);
+  for (const path of PATHS) assert.deepEqual(world.batons.of(path), [], `${path} does not go cold`);
   assert.deepEqual(await heads(), before, "I1: retirement has changed a head");
 }
 

@@ -35,7 +35,6 @@ const FOLLOWING = [
   "one index for all replicas",
   "baton retired beside callers",
   "cold path hot again",
-  "path changed before and after the upgrade",
 ];
 
 test(`a run with the same seed is the same twice, for ${TWICE} seeds`, async () => {

@@ -8,8 +8,6 @@ const NO_HEAD = { last: NO_OPERATION, epochFloor: 0 };
 
 /** For batons without a manifest: nothing is ever packed or retired. */
 export const NOTHING_RETIRED: ColdPaths = {
-  isOn: true,
-  isLean: false,
   barrier: 0,
   waiting: () => undefined,
   refresh: async () => undefined,
@@ -19,6 +17,6 @@ export const NOTHING_RETIRED: ColdPaths = {
   mayBePacked: () => false,
 };
 
-/** The baton of format 3 that a name on the volume is; undefined for any other name. */
+/** The baton that a name on the volume is; undefined for any other name. */
 export const batonAt = (name: string): Baton | undefined =>
   newestBaton({ hash: path.basename(path.dirname(name)) as PathHash }, [path.basename(name)]);

@@ -66,10 +66,6 @@ export interface CoreOptions {
   readonly packKeys?: readonly PackKey[];
   /** Its lock server, if it is not the world's. */
   readonly lockUrl?: string;
-  /** The format that a new volume gets. Default: the newest. */
-  readonly format?: number;
-  /** The features that a new volume gets. Default: all. A local volume of 0.6.0 or before began with none. */
-  readonly features?: readonly string[];
 }
 
 const NO_PRECONDITION: Precondition = { etag: undefined, ifRevision: undefined };
@@ -114,7 +110,7 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
   const volume = options.isUnwrapped ? real : tampered(real, options.tamper ?? {}, options.bootId);
   const onThread = options.hasThread && threadVolumes.get(real);
   if (onThread) threadVolumes.set(volume, onThread);
-  const { volumeId } = await openFormat(volume, options.format, options.features);
+  const { volumeId } = await openFormat(volume);
   const limits = { ...config, commandTimeoutMs: 5000 };
   const index = new Index(options.indexUrl ?? redisUrl, volumeId, limits, log);
   const leases = new Leases(

@@ -19,7 +19,6 @@ import {
   type ExpiredChange,
   lifetimesOf,
   packedPath,
-  packedPaths,
   protectionOf,
   type RevisionRange,
   revisionsIn,
@@ -95,13 +94,13 @@ export class RetentionPlan {
         onExpired?.(change);
       }
     };
-      const isCounted = tree === "" && manifest.packs.every(({ counts }) => counts);
-      // `revisionsSeen` needs the number of revisions. If the manifest has totals (`isCounted`), those are used.
-      // Otherwise a path's packs are read to count, unless its head is revision 1 or 2. Retention always keeps two
-      // revisions, so such a path has lost none, and the head's number is the count.
-      for await (const head of dependencies.archive.tables.within(manifest, tree, "", { throttle }))
-        count(await this.judge(head, !isCounted && head.revision > 2));
-      if (isCounted) this.revisionsSeen = manifest.packs.reduce((sum, { counts }) => sum + counts!.revisions, 0);
+    const isCounted = tree === "" && manifest.packs.every(({ counts }) => counts);
+    // `revisionsSeen` needs the number of revisions. If the manifest has totals (`isCounted`), those are used.
+    // Otherwise a path's packs are read to count, unless its head is revision 1 or 2. Retention always keeps two
+    // revisions, so such a path has lost none, and the head's number is the count.
+    for await (const head of dependencies.archive.tables.within(manifest, tree, "", { throttle }))
+      count(await this.judge(head, !isCounted && head.revision > 2));
+    if (isCounted) this.revisionsSeen = manifest.packs.reduce((sum, { counts }) => sum + counts!.revisions, 0);
     this.isSurveyed = true;
   }
 

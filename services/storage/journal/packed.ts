@@ -165,7 +165,6 @@ async function* nothing(): AsyncGenerator<never> {}
 
 /** An empty implementation, for callers that read only journals. */
 export const NOTHING_PACKED: Packed = {
-  allows: () => false,
   isCutPending: false,
   generation: 0,
   refresh: async () => 0,

@@ -42,7 +42,7 @@ export class Fence {
 
   constructor(
     private readonly volume: Volume,
-    private readonly batons: Pick<Batons, "gate" | "cold" | "counts" | "layout" | "move">,
+    private readonly batons: Pick<Batons, "gate" | "cold" | "move">,
     private readonly takeover: Takeover,
     private readonly resolver: Resolver,
     private readonly nextOperation: () => OperationId,

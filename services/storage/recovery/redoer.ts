@@ -1,5 +1,4 @@
 import { completedBy, isWhollyRecorded } from "../../model/attributes/file-metadata.js";
-import { absentBaton } from "../protocol/baton.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import { isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
@@ -8,6 +7,7 @@ import { appendWithHoles } from "../../volume/holes.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
 import { addedBytes } from "../protocol/append-publisher.js";
+import { absentBaton } from "../protocol/baton.js";
 import type { Claim } from "../protocol/baton-files.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../protocol/batons.js";
 import { isUnwritten } from "../protocol/expected.js";
@@ -117,7 +117,7 @@ export class Redoer {
         : this.redoUnder({ path, known, left, seen, append: log?.state === "interrupted" ? log : undefined });
       if (await isDone) return !isLive;
     }
-    throw new Error(`the ownership record of ${hash} moved away ${REDO_ATTEMPTS_MAX} times during its redo`);
+    throw new Error(`the ownership record of ${pathHash(path)} moved away ${REDO_ATTEMPTS_MAX} times during its redo`);
   }
 
   /** Undefined unless the head is an append in place. */

@@ -104,7 +104,7 @@ test("H14: the background removes captured revisions when they are due", async (
 test("a capture does not take the old files of a committed large transaction for changes from outside", async () => {
   // The timers of replicas do not keep a process alive.
   using _alive = setInterval(() => undefined, 1000);
-  using site = new Simulated(3);
+  using site = new Simulated();
   const reached = Promise.withResolvers<void>();
   const resumed = Promise.withResolvers<void>();
   const isPublication = (call: string, at: string) => at.startsWith("www") && /^(rename|unlink|link)$/.test(call);

@@ -6,10 +6,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { FilePath } from "../../../services/model/paths/path.js";
-import { tryFeature } from "../../../services/old-formats/features.js";
-import { openFormat } from "../../../services/storage/protocol/format.js";
 import { Gate } from "../../../services/storage/protocol/gate.js";
-import { PosixVolume } from "../../../services/volume/posix.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type Core, ioError, refusal, type Tamper, World } from "../../support/core.js";
 import { startRedis } from "../../support/redis.js";
@@ -64,14 +61,10 @@ function noting(calls: string[]): Tamper {
   };
 }
 
-const BEFORE_LEAN_COMMITS = { features: [] };
-for (const [moment, call, format] of [
-  ["it makes its file", "createWith", {}],
-  ["it makes the directory", "makeDirectory", {}],
-  ["it takes its blank", "rename", {}],
-  ["it makes its file, without lean-commits", "createWith", BEFORE_LEAN_COMMITS],
-  ["it makes the directory, without lean-commits", "makeDirectory", BEFORE_LEAN_COMMITS],
-  ["it moves its file into the directory, without lean-commits", "rename", BEFORE_LEAN_COMMITS],
+for (const [moment, call] of [
+  ["it makes its file", "createWith"],
+  ["it makes the directory", "makeDirectory"],
+  ["it takes its blank", "rename"],
 ] as const)
   test(`I3: a path gets no second baton from a writer that froze before ${moment}`, async () => {
     const world = await newWorld();
@@ -80,7 +73,7 @@ for (const [moment, call, format] of [
       [call]: (real: Record<string, (...rest: unknown[]) => unknown>, ...rest: unknown[]) =>
         stop.pass().then(() => real[call]?.(...rest)),
     };
-    const core = await world.core({ config, ...format });
+    const core = await world.core({ config });
     const slow = await world.core({ tamper });
     stop.isArmed = true;
     const raising = raise(slow);
@@ -93,8 +86,7 @@ for (const [moment, call, format] of [
 
 test("I3: a writer that froze with an old head cannot take a later blank baton", async () => {
   const world = await newWorld();
-  // With lean-commits, a writer that declines leaves no blank behind.
-  const core = await world.core({ config, features: [] });
+  const core = await world.core({ config });
   const slow = await world.core();
   const stop = new Stop();
   stop.isArmed = true;
@@ -102,10 +94,15 @@ test("I3: a writer that froze with an old head cannot take a later blank baton",
   await stop.untilReached();
   const { operation } = await put(core, "a", 1);
   await retire(core, slow);
-  await raise(slow, async () => false);
+  const later = new Stop();
+  later.isArmed = true;
+  const again = raise(slow, () => later.pass());
+  await later.untilReached();
   assert.match((await batonFiles(world.root)).join(), /blank/);
   stop.release();
   await raising;
+  later.release();
+  await again;
   assert.equal((await batonOf(core, "a"))?.last, operation, "the head is lost");
 });
 
@@ -205,82 +202,36 @@ test("I1: a change of a cold path survives a power cut that takes its new baton 
   assert.equal((await later.files.stat(A)).revision, 2, "an acknowledged revision is lost");
 });
 
-test("I3: a replica that was declared dead, and wakes after the upgrade, gives no fencing token of format 2", async () => {
+test("I3: the blank of a cancelled birth does not count beside a baton", async () => {
   const world = await newWorld();
-  const volume = await PosixVolume.open(world.root, "local", assert.fail as () => never);
-  await openFormat(volume, 2);
-  await volume.close();
-  const core = await world.core({ config });
-  const frozen = await world.core({ config });
-  await put(core, "a", 1);
-  await core.survivor.end(frozen.incarnation.id);
-  await core.history.upgrade();
-  const [first = Number.NaN] = (await core.fence.raise([A])).tokens;
-  const [second = Number.NaN] = (await frozen.fence.raise([A])).tokens;
-  assert(second > first, `the token ${second} after ${first}`);
-});
-
-test("what comes while the upgrade lists the old batons is packed before the pause", async (t) => {
-  const world = await newWorld();
-  const volume = await PosixVolume.open(world.root, "local", assert.fail as () => never);
-  await openFormat(volume, 2);
-  await volume.close();
-  const core = await world.core({ config });
-  await put(core, "a", 1);
-  const { format2 } = core.batons;
-  const { barrier } = core.history;
-  const allIn = format2.allIn.bind(format2);
-  const begin = barrier.begin.bind(barrier);
-  const listing = async (directory: string) => {
-    await put(core, "a", 2);
-    return await allIn(directory);
+  const stop = new Stop();
+  const reading: Tamper = {};
+  const core = await world.core({ config, tamper: reading });
+  const stopAt = async ({ at }: { at: string }) => at.includes("/blank.") && (await stop.pass());
+  const tamper: Tamper = {
+    createWith: (real, name, ...rest) => stopAt(name).then(() => real.createWith(name, ...rest)),
+    rename: (real, source, target) => stopAt(target).then(() => real.rename(source, target)),
+    // It leaves its blank behind, as if it were killed.
+    unlink: async (real, name) => (name.at.includes("/blank.") ? undefined : await real.unlink(name)),
   };
-  t.mock.method(format2, "allIn", listing, { times: 1 });
-  const packed: (number | undefined)[] = [];
-  t.mock.method(barrier, "begin", async (...given: Parameters<typeof begin>) => {
-    packed.push((await core.journals.packed.headOf(A))?.revision);
-    return await begin(...given);
-  });
-  await core.history.upgrade();
-  assert.deepEqual([packed, await isCold(core, "a"), await keptOf(core, "a")], [[2], true, [1, 2]]);
+  const slow = await world.core({ tamper });
+  stop.isArmed = true;
+  const raising = raise(slow);
+  await stop.untilReached();
+  const { operation } = await core.write(A, "first");
+  stop.release();
+  assert.equal(await raising, undefined, "a second baton");
+  assert.equal((await batonFiles(world.root)).length, 2);
+  let misses = 6;
+  reading.list = async (real, name) => {
+    const isMissed = IN_BATON_DIRECTORY.test(name.at) && misses-- > 0;
+    return (await real.list(name))?.filter((each) => !isMissed || each.startsWith("blank."));
+  };
+  assert.equal((await core.batons.probe(A))?.last, operation, "an old head");
+  assert.equal((await batonFiles(world.root)).length, 1);
 });
 
-for (const [title, isLeanFirst] of [
-  ["a cancelled lean birth", true],
-  ["a birth from before lean-commits", false],
-] as const)
-  test(`I3: the blank of ${title} does not count beside a baton`, async () => {
-    const world = await newWorld();
-    const stop = new Stop();
-    const reading: Tamper = {};
-    const core = await world.core({ config, tamper: reading, features: [] });
-    if (isLeanFirst) assert(await tryFeature(core, "leanCommits"));
-    const stopAt = async ({ at }: { at: string }) => at.includes("/blank.") && (await stop.pass());
-    const tamper: Tamper = {
-      createWith: (real, name, ...rest) => stopAt(name).then(() => real.createWith(name, ...rest)),
-      rename: (real, source, target) => stopAt(target).then(() => real.rename(source, target)),
-      // It leaves its blank behind, as if it were killed.
-      unlink: async (real, name) => (name.at.includes("/blank.") ? undefined : await real.unlink(name)),
-    };
-    const slow = await world.core({ tamper });
-    stop.isArmed = true;
-    const raising = raise(slow);
-    await stop.untilReached();
-    assert(await tryFeature(core, "leanCommits"));
-    const { operation } = await core.write(A, "first");
-    stop.release();
-    assert.equal(await raising, undefined, "a second baton");
-    assert.equal((await batonFiles(world.root)).length, 2);
-    let misses = 6;
-    reading.list = async (real, name) => {
-      const isMissed = IN_BATON_DIRECTORY.test(name.at) && misses-- > 0;
-      return (await real.list(name))?.filter((each) => !isMissed || each.startsWith("blank."));
-    };
-    assert.equal((await core.batons.probe(A))?.last, operation, "an old head");
-    assert.equal((await batonFiles(world.root)).length, 1);
-  });
-
-test("lean births that no lease orders all end, each with its own fencing token", async () => {
+test("births that no lease orders all end, each with its own fencing token", async () => {
   const core = await (await newWorld()).core({ config });
   const raised = await Promise.all(Array.from({ length: 16 }, () => core.fence.raise([A])));
   assert.equal(new Set(raised.flatMap(({ tokens }) => tokens)).size, 16);

@@ -95,15 +95,9 @@ test("I19: the object of a lost record is kept, although a cache still has that 
   assert.deepEqual(foundTexts(root), [textOf("a", 3)]);
 });
 
-for (const [teller, format] of [
-  ["a baton", 3],
-  ["a baton", 2],
-  ["a record", 3],
-  ["a record that is packed first", 3],
-  ["nothing", 3],
-] as const)
-  test(`I19: objects behind a crashed replica's checkpoint, if ${teller} tells of a loss (format ${format})`, async (t) => {
-    const { root, writer, start } = await fixture(t, { format });
+for (const teller of ["a baton", "a record", "a record that is packed first", "nothing"] as const)
+  test(`I19: objects behind a crashed replica's checkpoint, if ${teller} tells of a loss`, async (t) => {
+    const { root, writer, start } = await fixture(t);
     const [segment = ""] = await inSegments(root, writer, 1);
     const { offset } = writer.writer.end;
     const isLost = teller !== "nothing";

@@ -116,14 +116,6 @@ test("the search for borrowers asks a pack once, however many paths have expired
   assert.equal(mock.callCount(), 1);
 });
 
-test("a volume of format 2 gets no loan and no checksums of blocks", async (t) => {
-  const { core, edits } = await site(t, { format: 2 });
-  await edits.append("log", "line");
-  await edits.chmod("log", 0o640);
-  for (const { content } of await edits.kept("log")) assert.deepEqual(Object.keys(content.body), ["object"]);
-  await edits.check(core);
-});
-
 test("retention leaves a lender while that frees nothing, and then hands its bytes over once", async (t) => {
   const { root, core, edits, largePacks } = await site(t);
   await core.history.setPolicies(() => [policy({ last: 2 })]);

@@ -42,52 +42,41 @@ async function pack(core: Core, revisions: readonly number[]): Promise<void> {
 const isLost = (error: unknown): boolean =>
   error instanceof ManifestLostError && error.message.includes("`safefile-server repair DIR`");
 
-for (const format of [2, 3]) {
-  test(`I19: a manifest that is older than the packs is refused, and they stay (format ${format})`, async (t) => {
-    const { core, open, list, save, putBack, remove } = await start(t, { format });
-    await pack(core, [1]);
-    await save("history");
-    for (const revision of [2, 3]) await pack(core, [revision]);
-    for (const name of await list("history")) if (name.startsWith("baton.")) await remove(`history/${name}`);
-    await putBack("history");
-    const packs = await list("history/packs");
-    await assert.rejects(core.history.compact(), isLost);
-    await assert.rejects(open(), isLost);
-    for (const name of await list(".")) if (name.startsWith("witness.")) await remove(name);
-    await assert.rejects(open(), isLost);
-    assert.deepEqual(await list("history/packs"), packs);
-  });
+test("I19: a manifest that is older than the packs is refused, and they stay", async (t) => {
+  const { core, open, list, save, putBack, remove } = await start(t);
+  await pack(core, [1]);
+  await save("history");
+  for (const revision of [2, 3]) await pack(core, [revision]);
+  for (const name of await list("history")) if (name.startsWith("baton.")) await remove(`history/${name}`);
+  await putBack("history");
+  const packs = await list("history/packs");
+  await assert.rejects(core.history.compact(), isLost);
+  await assert.rejects(open(), isLost);
+  for (const name of await list(".")) if (name.startsWith("witness.")) await remove(name);
+  await assert.rejects(open(), isLost);
+  assert.deepEqual(await list("history/packs"), packs);
+});
 
-  test(`I19: an older or lost history/ does not bring the default policy back (format ${format})`, async (t) => {
-    const { core, open, save, putBack, remove } = await start(t, { format });
-    await pack(core, [1]);
-    await save("history");
-    const unaware = await open();
-    await core.history.setPolicies(() => [policy({ keepAll: true })]);
-    await remove("history");
-    await assert.rejects(open(), isLost);
-    await putBack("history");
-    await assert.rejects(open(), isLost);
-    await assert.rejects(unaware.history.compact(), isLost);
-    await assert.rejects(unaware.history.policies(), isLost);
-  });
-}
+test("I19: an older or lost history/ does not bring the default policy back", async (t) => {
+  const { core, open, save, putBack, remove } = await start(t);
+  await pack(core, [1]);
+  await save("history");
+  const unaware = await open();
+  await core.history.setPolicies(() => [policy({ keepAll: true })]);
+  await remove("history");
+  await assert.rejects(open(), isLost);
+  await putBack("history");
+  await assert.rejects(open(), isLost);
+  await assert.rejects(unaware.history.compact(), isLost);
+  await assert.rejects(unaware.history.policies(), isLost);
+});
 
-test("I19: without any trace of its manifest, format 3 is refused and format 2 keeps everything", async (t) => {
-  for (const format of [3, 2]) {
-    const { core, open, list, remove } = await start(t, { format });
-    await core.history.setPolicies(() => [policy({ keepAll: true })]);
-    assert(await core.survivor.closeOwn());
-    for (const name of await list(".")) if (/^(history|witness\.)/.test(name)) await remove(name);
-    if (format === 3) {
-      await assert.rejects(open(), isLost);
-      continue;
-    }
-    const next = await open();
-    await next.history.compact();
-    assert.deepEqual(await next.history.policies(), []);
-    assert.match(String(next.logged), /DoubtError.*keeps every revision/);
-  }
+test("I19: a volume without any trace of its manifest is refused", async (t) => {
+  const { core, open, list, remove } = await start(t);
+  await core.history.setPolicies(() => [policy({ keepAll: true })]);
+  assert(await core.survivor.closeOwn());
+  for (const name of await list(".")) if (/^(history|witness\.)/.test(name)) await remove(name);
+  await assert.rejects(open(), isLost);
 });
 
 test("I19: sources that come back are removed if a pack has their revisions, and kept if it is lost", async (t) => {

@@ -192,16 +192,6 @@ test("an older head table does not answer for a forgotten path when a newer one 
   assert.equal((await put(late, "tree/gone", 1)).record?.changes[0]?.revision, 1);
 });
 
-test("the rule upgrades a volume of format 2, and a dry run of it does not", async (t) => {
-  const core = await (await World.start(t)).core({ ...FAST, format: 2 });
-  await makeDeleted(core, "gone");
-  const policies = [policy({ keepAll: true, deletedMs: 1 })];
-  assert.equal((await core.history.applyRetention({ path: "", dryRun: true, policies })).pathsForgotten, 1);
-  assert.equal((await core.history.manifests.current()).manifest.format, undefined);
-  await forgetAtOnce(core);
-  assert.equal((await prune(core)).pathsForgotten, 1);
-});
-
 test("files with unique names leave nothing in the history once they are forgotten", async (t) => {
   const world = await World.start(t);
   // Packs keep the answer to a request id, with the name, until it expires.

@@ -149,20 +149,6 @@ test("a purge names the pins, holds, copies, borrowers and files that still hold
   assert.deepEqual(await readOf(core, await contentOf(core, "moved", 2)), edits.live.get("moved"));
 });
 
-test("a purge upgrades a volume of format 2, and its dry run does not", async (t) => {
-  const world = await World.start(t);
-  const core = await world.core({ ...FAST, format: 2 });
-  await core.write("a", SECRET);
-  await core.remove("a");
-  assert.equal((await purge(core, "a", { dryRun: true })).removed.revisions, 2);
-  assert.deepEqual(
-    ["format", "barrier", "erasures"].filter((field) => Reflect.get(core.history.manifests.known.manifest, field)),
-    [],
-  );
-  assert.deepEqual(leftOf(await purge(core, "a")), []);
-  assert.deepEqual(await filesWith(core, world.root, SECRET), []);
-});
-
 test("a purge does not succeed while a replica has not noted its barrier", async (t) => {
   const world = await World.start(t);
   const core = await world.core({ config: { incarnationDeadMs: 50, heartbeatMs: 50 } });

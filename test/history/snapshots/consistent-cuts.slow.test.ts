@@ -108,7 +108,6 @@ test("a capture gives way to an instant that is struck while it writes its batch
   const world = await World.start(t);
   const core = await world.core(FAST);
   await core.write("data", "1");
-  await core.history.upgrade();
   await writeFile(`${world.root}/outside`, "written before the snapshot");
   const maintain = core.history.maintain.bind(core.history);
   let making: Promise<Snapshot> | undefined;

@@ -227,7 +227,6 @@ for (const isMerged of [false, true])
 
 test("verification searches once for the gaps before a snapshot, and gives callers a turn before that", async (t) => {
   const core = await (await World.start(t)).core(FAST);
-  await core.history.upgrade();
   // A merge of every other pack interleaves the revisions.
   for (const revision of upTo(10)) {
     await core.write("a", textOf("a", revision));

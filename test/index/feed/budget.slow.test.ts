@@ -211,9 +211,9 @@ test("forgotten paths that have come back to Redis go, and do not keep younger e
   assert.equal(await one.index.isReady(), true);
 });
 
-for (const format of [2, 3] as const)
-  test(`a report counts paths and revisions, and reads ${format === 2 ? "a pack of format 2 once" : "no pack"}`, async (t) => {
-    const { world, one, other } = await start(t, {}, format === 2 ? { format } : {});
+for (const hasCounts of [false, true])
+  test(`a report counts paths and revisions, and reads ${hasCounts ? "no pack" : "a pack without counts once"}`, async (t) => {
+    const { world, one, other } = await start(t);
     await one.history.setPolicies(() => [policy({ last: 2 })]);
     await write(one, A, upTo(4));
     await writeFile(join(world.root, "b"), "from outside");
@@ -224,42 +224,20 @@ for (const format of [2, 3] as const)
     await one.history.compact();
     await write(one, "c", [2]);
     await write(one, "d", [1]);
+    if (!hasCounts)
+      await one.history.manifests.update((now) => ({ ...now, packs: now.packs.map(({ counts, ...rest }) => rest) }));
     const paths = t.mock.method(other.history.packs, "paths");
     for (const _ of [1, 2]) assert.partialDeepStrictEqual(await other.history.usage(), { paths: 4, revisions: 8 });
-    assert.equal(paths.mock.callCount(), format === 2 ? other.history.manifests.known.manifest.packs.length : 0);
+    assert.equal(paths.mock.callCount(), hasCounts ? 0 : other.history.manifests.known.manifest.packs.length);
   });
 
-test("the index of a volume of format 2 keeps everything, in the form that version 0.2.0 reads", async (t) => {
-  const { one, redis, key, inRedis } = await start(t, {}, { format: 2 });
-  const { operation } = await one.write(A, "1", "request");
-  await packAndTrim(one);
-  for (const isRebuilt of [false, true]) {
-    if (isRebuilt) await one.rebuild.run();
-    assert.deepEqual(await inRedis(), [A]);
-    const [requests = ""] = await redis.keys(key("requests:[0-9]*"));
-    assert.equal(await redis.hget(requests, "request"), operation);
-    assert.equal(await redis.exists(key("ages")), 0);
-  }
-});
-
-test("I5: an index from before the upgrade is built anew, once, and is bounded from then on", async (t) => {
-  const { one, other, inRedis } = await start(t, { upgradeAfterMs: 0 }, { format: 2 });
+test("I5: an index without a size, as format 2 has left it, is built anew", async (t) => {
+  const { one, other, redis, key } = await start(t);
   await write(one, A, upTo(8));
-  await until("the volume has format 3", async () => {
-    const noting = setInterval(() => other.history.barrier.note().catch(t.diagnostic.bind(t)), 20);
-    await one.history.runPeriodic().finally(() => clearInterval(noting));
-    return one.journals.packed.allows("boundedIndex");
-  });
-  assert((await other.write(A, "2", "a-2")).replayed);
-  await one.budget.maintain();
-  await until("the index is bounded", async () => {
-    const { built, sizeBytes } = await one.index.bounds.state();
-    return built && sizeBytes !== undefined;
-  });
-  const { built } = await one.index.bounds.state();
-  await one.budget.maintain();
-  assert.equal((await one.index.bounds.state()).built, built);
-  assert.deepEqual(await inRedis(), []);
+  await redis.hdel(key("counts"), "bytes");
+  assert.equal(await one.index.isReady(), false);
+  await one.rebuild.runIfMissing();
+  assert.notEqual((await one.index.bounds.state()).sizeBytes, undefined);
   assert((await other.write(A, "1", "a-1")).replayed);
   await write(other, A, upTo(16, 9));
 });

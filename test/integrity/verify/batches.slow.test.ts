@@ -7,7 +7,7 @@ import { findingsOf } from "./store.js";
 
 test("a verification looks up a head by itself only to confirm a difference", async (t) => {
   const world = await World.start(t);
-  const core = await world.core({ format: 3, isUnwrapped: true });
+  const core = await world.core({ isUnwrapped: true });
   plant(world.root, Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`tree/${at}`, `${at}`])));
   await capture(core, "tree");
   await core.write("tree/written", "by the service");

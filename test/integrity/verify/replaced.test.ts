@@ -5,7 +5,7 @@ import type { FilePath } from "../../../services/model/paths/path.js";
 import { World } from "../../support/core.js";
 
 test("the verification of a tree follows its revisions when their pack is replaced meanwhile", async (t) => {
-  const core = await (await World.start(t)).core({ format: 3 });
+  const core = await (await World.start(t)).core();
   for (const path of ["tree/a", "tree/b"]) {
     await core.write(path, path);
     await core.history.compact();

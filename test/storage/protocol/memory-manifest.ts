@@ -9,8 +9,6 @@ const BARRIER_POLLS_MAX = 20;
 
 /** The manifest, the head tables and the barrier, for writers whose journals are in memory too. */
 export class MemoryManifest implements ColdPaths {
-  readonly isOn = true;
-  readonly isLean = false;
   readonly barrier = 0;
   /** The operations that have begun and not ended. */
   readonly open = new Set<OperationId>();

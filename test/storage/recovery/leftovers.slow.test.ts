@@ -1,9 +1,8 @@
 /** What a dead incarnation may leave behind, and what prevents a survivor from closing it. */
 import assert from "node:assert/strict";
-import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { type CoreOptions, ioError, toWrite, World } from "../../support/core.js";
 
 const read = (root: string, file: string): Promise<string> => readFile(path.join(root, file), "utf8");
@@ -73,45 +72,4 @@ test("I7: an incarnation is not closed while its staging directory is not empty 
     await assert.rejects(survivor.survivor.end(dead.incarnation.id), expected);
     assert.deepEqual(await readdir(inControl(world, "closed")), []);
   }
-});
-
-test("I7: a survivor completes the births of batons that a dead replica left at any step, and leaves other files alone", async (t) => {
-  const world = await World.start(t);
-  const dead = await world.core({ format: 2 });
-  const birth = (name: string) => `${dead.incarnation.nextOperation()}.${pathHash(name as FilePath)}`;
-  const announced = birth("announced");
-  const second = birth("second");
-  const foreign = [`${dead.incarnation.id}.notes`, `${dead.incarnation.id}.7.short`];
-  for (const name of foreign) await writeFile(inControl(world, "births", name), "x");
-  await writeFile(inControl(world, "births", announced), `births/${announced}`);
-  // Another replica had begun to create the same baton and was faster, but has not finished either.
-  const rival = await world.core();
-  const faster = `${rival.incarnation.nextOperation()}.${pathHash("second" as FilePath)}`;
-  const hash = pathHash("second" as FilePath);
-  const directory = inControl(world, "batons", hash.slice(0, 2), hash.slice(2, 4));
-  await mkdir(directory, { recursive: true });
-  await writeFile(inControl(world, "births", second), `births/${second}`);
-  await writeFile(inControl(world, "births", faster), `births/${faster}`);
-  await writeFile(path.join(directory, `${hash}.born`), `births/${faster}`);
-  const gone = birth("gone");
-  await writeFile(inControl(world, "births", gone), `births/${gone}`);
-  // The file of this birth is still empty, and it vanishes before the survivor can write the name into it.
-  const vanished = birth("vanished");
-  await writeFile(inControl(world, "births", vanished), "");
-  const survivor = await world.core({
-    tamper: {
-      openWrite: async (real, name) => {
-        if (name.at.endsWith(vanished)) await rm(inControl(world, "births", vanished));
-        return await real.openWrite(name);
-      },
-      readSmall: async (real, name) => {
-        if (name.at.endsWith(gone)) await rm(inControl(world, "births", gone), { force: true });
-        return await real.readSmall(name);
-      },
-    },
-  });
-  await survivor.survivor.end(dead.incarnation.id);
-  assert.deepEqual((await readdir(inControl(world, "births"))).sort(), [...foreign].sort());
-  for (const name of ["announced", "second", "gone", "vanished"])
-    assert.equal((await survivor.write(name, "one")).record?.changes[0]?.revision, 1, name);
 });

@@ -6,7 +6,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import type { Intent } from "../../../services/model/operation-request.js";
-import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { isFinished } from "../../../services/storage/protocol/batons.js";
 import { NotPlainError } from "../../../services/volume/volume.js";
 import { type Core, ioError, refusal, toRemove, toWrite } from "../../support/core.js";
@@ -25,11 +25,6 @@ const isPublish = (source: string, target: string): boolean =>
   source.includes("/staging/") && !/\/(fenced|committed|checkpoints)\//.test(target);
 const foundIn = (root: string): Promise<string[]> => readdir(path.join(root, ".safefile/found")).catch(() => []);
 const batonOf = (core: Core, file: string) => core.batons.probe(file as FilePath);
-const batonNames = async (root: string, file: string): Promise<string[]> => {
-  const hash = pathHash(file as FilePath);
-  const directory = path.join(root, ".safefile/batons", hash.slice(0, 2), hash.slice(2, 4));
-  return (await readdir(directory)).filter((name) => name.startsWith(hash)).map((name) => path.join(directory, name));
-};
 
 test("I1: a replay makes lost directories again, with their permissions, and removes those that came back", async (t) => {
   const { core, disk, found } = await beforeCut(t);
@@ -266,7 +261,7 @@ test("I7: a replay leaves a path alone when none of its recorded operations comm
 });
 
 test("I7: a baton that moves while a replay takes it is looked up again, and one that keeps moving is an error", async (t) => {
-  const { core, disk, found } = await beforeCut(t, { features: [] });
+  const { core, disk, found } = await beforeCut(t);
   await core.write("f", "one");
   await core.write("g", "one");
   for (const times of [1, Number.POSITIVE_INFINITY]) {
@@ -275,7 +270,7 @@ test("I7: a baton that moves while a replay takes it is looked up again, and one
     const next = await found(root, {
       tamper: {
         rename: async (real, source, target) => {
-          const isTaken = target.at.includes("/batons/") && !source.at.includes("/births/");
+          const isTaken = target.at.includes("/batons/");
           if (isTaken && left-- > 0) throw ioError("ENOENT");
           await real.rename(source, target);
         },
@@ -286,41 +281,6 @@ test("I7: a baton that moves while a replay takes it is looked up again, and one
       assert.deepEqual([await read(root, "f"), await read(root, "g")], ["one", "one"]);
       assert.deepEqual(await readdir(path.join(root, ".safefile/staging", next.incarnation.id)), []);
     } else await assert.rejects(next.replay.runIfNeeded(), /moved away 1000 times/);
-  }
-});
-
-test("I7: a replay makes lost batons and .born files again, exactly once, even if another replayer is faster", async (t) => {
-  const { core, disk, found } = await beforeCut(t, { format: 2 });
-  const names = ["both", "baton", "born", "raced", "helped"];
-  for (const name of names) await core.write(name, "one");
-  disk.sync();
-  for (const name of names) await core.write(name, "two");
-  const root = await disk.cut();
-  for (const name of names)
-    for (const file of await batonNames(root, name))
-      if (name === "both" || (name === "born") === file.endsWith(".born")) await rm(file);
-  const other = await found(root);
-  const next = await found(root, {
-    tamper: {
-      rename: async (real, source, target) => {
-        const isLost = target.at.endsWith(".lost");
-        const is = (name: string) => isLost && target.at.includes(pathHash(name as FilePath));
-        // For "helped", another replayer moves the .born file first and makes the baton. For "raced", it makes one
-        // right after this replica has moved the file.
-        if (is("helped")) {
-          await other.replay.redo("helped" as FilePath);
-          for (const file of await batonNames(root, "helped")) if (file.endsWith(".born")) await rm(file);
-        }
-        await real.rename(source, target);
-        if (is("raced")) await other.replay.redo("raced" as FilePath);
-      },
-    },
-  });
-  await next.replay.runIfNeeded();
-  for (const name of names) {
-    assert.equal(await read(root, name), "two", name);
-    assert.equal((await batonNames(root, name)).length, 2, `${name}: one baton and its .born`);
-    assert.equal((await next.write(name, "three")).record?.changes[0]?.revision, 3);
   }
 });
 

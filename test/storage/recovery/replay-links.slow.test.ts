@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { lstat, readdir, readFile, readlink, rm, symlink } from "node:fs/promises";
 import { test } from "node:test";
 import type { FilePath } from "../../../services/model/paths/path.js";
-import { openFormat } from "../../../services/storage/protocol/format.js";
 import { toLink, toRemove, toWrite, World } from "../../support/core.js";
 import { beforeCut } from "./after-cut.js";
 
@@ -33,14 +32,12 @@ test("I1: a replay brings links and the rights of directories back, and removes 
 });
 
 for (const how of ["made", "found"])
-  test(`the first link that is ${how} gives a volume format 3, and stays a link when it is packed`, async (t) => {
+  test(`a link that is ${how} stays a link when it is packed`, async (t) => {
     const world = await World.start(t);
-    const core = await world.core({ format: 2 });
+    const core = await world.core();
     await core.write("file", "x");
-    assert.equal((await openFormat(core.volume)).version, 2);
     if (how === "found") await symlink("target", `${world.root}/link`);
     await core.changeAll([toLink("link", how === "found" ? "other" : "target")]);
-    assert.equal((await openFormat(core.volume)).version, 3);
     await core.history.compact();
     const path = "link" as FilePath;
     const packed = await core.heads.packedAt(path, 1);
