@@ -88,7 +88,7 @@ const bridge: Script = (redis, prefix, [generation, ...rest]) => {
  */
 export const SCRIPTS: Readonly<Record<string, Script>> = {
   // LOOK_UP
-  "080b83824f438959ab657c622ca1bc72f2b4cd62": (redis, prefix, keys) => [
+  "14d58c83a47114b86914b4e202e19ce49f0c3e65": (redis, prefix, keys) => [
     redis.get(`${prefix}ready`),
     ...keys.map(text).map((key) => (key.startsWith("r") ? redis.get(prefix + key) : redis.hget(prefix + key, "h"))),
     redis.hget(`${prefix}counts`, "stamp") ?? "0",
@@ -99,12 +99,12 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
   // TELL
   "85eee13b8604e82377a5afc94372e5207480e9c9": () => 0,
   // READY
-  "1e3c0864711c5b19b578dc253a172426bb450594": (redis, prefix) => redis.get(`${prefix}ready`),
+  ceb2a436ba22113cee1b931c0ba989cb16a0f284: (redis, prefix) => redis.get(`${prefix}ready`),
   // PATHS
-  "7bafd750e0a3909947ee3d4e85a43bfb212857ed": (redis, prefix, [from, to, count]) =>
+  "936c3101ce3ba5e54d25b23c95734ce088c2dc73": (redis, prefix, [from, to, count]) =>
     redis.get(`${prefix}ready`) === null ? null : redis.range(`${prefix}paths`, text(from), text(to), Number(count)),
   // ANNOUNCE
-  "81914eedcfbd5f2f78493e5c8806aba129d6294a": announce,
+  c7c9fc84040c2c15272b5a3cced87cccb137b4f4: announce,
   // CLAIM_REBUILD
   "4b3e3df2aa87b3e76d39361d9efb25f26371585d": (redis, prefix, [claim, ms]) => {
     if (redis.get(`${prefix}rebuilder`) !== null) return 0;
@@ -112,7 +112,7 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
     return 1;
   },
   // FORGET
-  bd6d48eab6c138693c7e72f8c56170fbd51abbbe: (redis, prefix, [claim, ...keys]) => {
+  "9005404fbfb328a08997c6da3c9606bb7e60aeba": (redis, prefix, [claim, ...keys]) => {
     if (!holds(redis, prefix, claim)) return 0;
     for (const key of keys.map(text)) {
       redis.del(key);
@@ -133,7 +133,7 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
     return 1;
   },
   // TEND
-  eda36609da835529c8bf2c5e83badeb768e0b72c: (redis, prefix) => [
+  "1eaf3299ce3f81b0e34b5c18a2f6b222617fe9ea": (redis, prefix) => [
     redis.get(`${prefix}ready`),
     isBounded(redis, prefix) ? sizeOf(redis, prefix) : null,
     Number(redis.hget(`${prefix}counts`, "refill")),
@@ -142,7 +142,7 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
   // RELEASE
   "745078339cc25ece4c63f7ce340b59a220b3eddc": release,
   // COVER
-  cf3da1953c7660e38ce3a9abefb83b31014dc40b: (redis, prefix, [generation]) => {
+  "7d369cc0caff21a985fe6c2e83a17918c5d1e554": (redis, prefix, [generation]) => {
     if (redis.get(`${prefix}ready`) === null) return 0;
     redis.hset(`${prefix}counts`, "covered", text(generation));
     return 1;
