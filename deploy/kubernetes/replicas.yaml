@@ -6,6 +6,7 @@ spec:
   replicas: 3
   # CoreDNS and the JVM each cache the replicas' addresses for 30 s. One of those must still serve during a rollout.
   minReadySeconds: 45
+  # An upgrade to a new format stops at the first new pod, and needs the steps in docs/backup-and-upgrade.md.
   strategy:
     rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   selector:
@@ -60,7 +61,8 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          # Only the port: health is NOT_SERVING during recovery and while the volume hangs, and a restart helps neither.
+          # Only the port: health is NOT_SERVING while the replica recovers, waits for old replicas or migrates, and while
+          # the volume hangs. A restart helps none of these.
           startupProbe:
             tcpSocket: { port: 7421 }
             periodSeconds: 2
@@ -91,6 +93,8 @@ metadata:
   name: safefile-replicas
 spec:
   clusterIP: None
+  # Stated, so that `kubectl apply` sets it back after an upgrade to a new format.
+  publishNotReadyAddresses: false
   selector: { app.kubernetes.io/name: safefile }
   ports:
     - { name: tls, port: 7420, targetPort: grpc }

@@ -76,17 +76,17 @@ export const holding: Activity = async (caller) => {
 
 /** Waits for the lock of `holding`. Each wait must end with LOCK_TIMEOUT, and the last one with the lock. */
 export const standingBy: Activity = async (caller) => {
-    const args = { targets: [{ path: `${caller.directory}/held` }], steps: [] };
-    const wait = (): Promise<void> =>
-      caller.tell("within", args, Infinity).then(
-        () => (caller.ended.aborted ? undefined : caller.failed(new Error("the standby has got a lock that was held"))),
-        (error: Error) => (error.cause === "LOCK_TIMEOUT" ? wait() : caller.failed(error)),
-      );
-    const ended = wait();
-    return async () => {
-      if (!(await waitFor(ended, CATCH_UP.msMax))) throw new Error("the standby has not got the released lock");
-    };
+  const args = { targets: [{ path: `${caller.directory}/held` }], steps: [] };
+  const wait = (): Promise<void> =>
+    caller.tell("within", args, Infinity).then(
+      () => (caller.ended.aborted ? undefined : caller.failed(new Error("the standby has got a lock that was held"))),
+      (error: Error) => (error.cause === "LOCK_TIMEOUT" ? wait() : caller.failed(error)),
+    );
+  const ended = wait();
+  return async () => {
+    if (!(await waitFor(ended, CATCH_UP.msMax))) throw new Error("the standby has not got the released lock");
   };
+};
 
 /** One slow upload follows the other, from a source that can be read only once. The library compares the digest. */
 export const streaming: Activity = async (caller) => {

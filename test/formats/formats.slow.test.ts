@@ -30,7 +30,8 @@ async function rebuild(...words: string[]): Promise<void> {
   assert.equal(code, 0, said);
 }
 
-const packsOf = (volume: string) => [...storeOf(volume)].filter(([name]) => /^history\/packs\/\d+\.\w+\.\d+$/.test(name));
+const packsOf = (volume: string) =>
+  [...storeOf(volume)].filter(([name]) => /^history\/packs\/\d+\.\w+\.\d+$/.test(name));
 
 /** A journal has the other program's last line, and neither it nor an object has the older lines. So it is a delta. */
 function assertExternalDelta(volume: string): void {

@@ -70,7 +70,9 @@ export async function assertWhole(
 ): Promise<void> {
   assertMigrated(volume);
   for (const [tree, answered] of Object.entries(answers)) assert.deepEqual(await answersOf(client, tree), answered);
-  const ofLogs = logs.map(({ path, parts }) => [path, upTo(parts.length).map((n) => parts.slice(0, n).join(""))] as const);
+  const ofLogs = logs.map(
+    ({ path, parts }) => [path, upTo(parts.length).map((n) => parts.slice(0, n).join(""))] as const,
+  );
   for (const [file, texts] of [...Object.entries(CONTENTS), ...ofLogs]) {
     const { revision } = (await client.append(file, "more\n")).result;
     // One more if the file was unpacked with another owner, which is a change from outside.

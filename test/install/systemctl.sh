@@ -1,8 +1,13 @@
 #!/bin/bash
-# Stands in for `systemctl enable --now UNIT...`, `stop NAME...` and `restart NAME...` on the host of host.ts. It runs
-# the commands of each service with its user, variables and directories. It knows no sandbox, no timer, and no path that
-# needs quotes.
+# Stands in for `systemctl enable --now UNIT...`, `stop NAME...` and `restart [--no-block] NAME...` on the host of
+# host.ts. It runs the commands of each service with its user, variables and directories. It knows no sandbox, no timer,
+# and no path that needs quotes.
 set -euo pipefail
+waits=yes
+if [[ ${2-} == --no-block ]]; then
+  waits=
+  set -- "$1" "${@:3}"
+fi
 if [[ $1 == stop || $1 == restart ]]; then
   units=()
   for name in "${@:2}"; do
@@ -45,6 +50,7 @@ for unit; do
     echo $! >"/run/$(basename "$unit" .service).pid"
   fi
 done
+[[ $waits ]] || exit 0
 for unit; do
   if [[ $(values ExecStartPost) ]]; then execute "$(values ExecStartPost)" || { cat /var/log/journal.txt && exit 1; }; fi
 done

@@ -1,10 +1,12 @@
-/** Follows the upgrade of docs/backup-and-upgrade.md on a host that was set up with the archive of 0.5.0. */
+/** Follows the upgrade of docs/backup-and-upgrade.md on a host that was set up with the archive of 0.7.0. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { VERSION } from "../../services/model/version.js";
+import { WAITING } from "../migration/previous.js";
 import { COMMITS } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { tempVolume } from "../support/volume.js";
 import { newHost, whyNoHost } from "./host.js";
 import { codeOf, outside, SLOW, shell } from "./machine.js";
@@ -17,7 +19,7 @@ const THREADS_END_MS = 35_000;
 async function buildPrevious(cleanup: Cleanup): Promise<string> {
   const clone = await tempVolume(cleanup);
   const script = 'git archive "$1" | tar -xC "$2"; make -C "$2" packages ONLY=archive';
-  await shell(script, { env: outside() }, COMMITS["0.5.0"], clone);
+  await shell(script, { env: outside() }, COMMITS["0.7.0"], clone);
   return `${clone}/dist/packages`;
 }
 
@@ -26,9 +28,9 @@ test("the manual's upgrade touches no running replica", { ...SLOW, skip: whyNoHo
   const previous = process.env.SAFEFILE_TEST_PREVIOUS_PACKAGES ?? (await buildPrevious(cleanup));
   const { root, disk } = await newHost(cleanup);
   const admin = (script: string) => root(`export PATH=/opt/safefile/bin:$PATH; cd /root\n${script}`);
-  await shell('cp "$1"/safefile-0.5.0-linux-*.tar.gz "$2/mnt"', {}, previous, disk);
+  await shell('cp "$1"/safefile-0.7.0-linux-*.tar.gz "$2/mnt"', {}, previous, disk);
   await root("mkdir /mnt/second /mnt/history");
-  for (const command of productionCommands()) await root(`PACKAGES=/mnt; ${command.replace(VERSION, "0.5.0")}`);
+  for (const command of productionCommands()) await root(`PACKAGES=/mnt; ${command.replace(VERSION, "0.7.0")}`);
 
   let rounds = 0;
   const snapshot = (flags = "") =>
@@ -41,27 +43,30 @@ test("the manual's upgrade touches no running replica", { ...SLOW, skip: whyNoHo
   };
   const directories = () =>
     root("for at in 1 2; do readlink /proc/$(</run/safefile-$at.pid)/exe | cut -d/ -f3; done | uniq");
-  const restartUnderLoad = async () => {
+  const underLoad = async (script: string) => {
     let isOver = false;
     const load = async () => {
       while (!isOver) await snapshot();
     };
-    await Promise.all([root(codeOf(PAGE, "systemctl restart $unit")).finally(() => (isOver = true)), load()]);
+    await Promise.all([root(script).finally(() => (isOver = true)), load()]);
   };
 
   await atEachReplica();
-  await Promise.all([root(codeOf(PAGE, "ln -sf")), sleep(THREADS_END_MS)]);
+  await Promise.all([root(codeOf(PAGE, "tar -C /opt")), sleep(THREADS_END_MS)]);
   await atEachReplica();
-  assert.equal(await directories(), "safefile");
-  await restartUnderLoad();
-  await root(`${codeOf(PAGE, "mv -T")}rm -r /opt/safefile-old`);
+  assert.equal(await directories(), "safefile-0.7.0");
+  await root(codeOf(PAGE, "restart --no-block"));
+  await until(async () => (await root("cat /var/log/journal.txt")).includes(WAITING));
+  await snapshot();
+  await underLoad(codeOf(PAGE, "systemctl restart safefile-2"));
+  await root("rm -r /opt/safefile-0.7.0");
   assert.equal(await directories(), `safefile-${VERSION}`);
   await atEachReplica();
 
-  // The next upgrade: the same archive unpacks under another name, and only the link changes.
+  // The next upgrade, within the format: the same archive unpacks under another name, and only the link changes.
   await root(`export TAR_OPTIONS=--transform=s/^safefile-${VERSION}/safefile-next/\n${codeOf(PAGE, "tar -C /opt")}`);
   assert.equal(await directories(), `safefile-${VERSION}`);
-  await restartUnderLoad();
+  await underLoad(codeOf(PAGE, "systemctl restart $unit"));
   await root(`rm -r /opt/safefile-${VERSION}`);
   assert.equal(await directories(), "safefile-next");
   await atEachReplica();

@@ -11,7 +11,7 @@ const OUTAGE_MS = 12_000;
 
 /** Records callers through each event of the trial of availability. It needs a network of its own. */
 export async function recordFailover(cleanup: Cleanup, recording: Recording) {
-  const site = await Site.start(cleanup, RETIRING, true);
+  const site = await Site.start(cleanup, RETIRING);
   const clients = THREE.map((first) => site.connect(first));
   return await recordAt(cleanup, { ...recording, allowsGaps: true }, { volume: site.volume, clients }, async (done) => {
     const happened = [];

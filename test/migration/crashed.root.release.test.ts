@@ -34,7 +34,9 @@ for (const version of ["0.1.0", "0.2.0", "0.7.0"] as const)
       const config = { leaseMs: 2_000, ...(version !== "0.1.0" && { compactMs: 1_000 }) };
       const old = { cleanup, volume, redis, main, config, uid: 0 };
       const replicas = [await startReplica(old), await startReplica(old)];
-      const clients = [...replicas, ...replicas].map(({ address }) => new Client({ address, retry: { attemptsMax: 1 } }));
+      const clients = [...replicas, ...replicas].map(
+        ({ address }) => new Client({ address, retry: { attemptsMax: 1 } }),
+      );
       cleanup.defer(() => clients.map((client) => client.close()));
       const first = clients[0]!;
       // In 0.1.0, the record of a rollback names the object of the revision that it brings back.

@@ -13,7 +13,9 @@ import { stepThrough } from "./steps.js";
 /** Each run opens one in so many of the states. */
 const SAMPLE = 5;
 
-test("a volume opens whole wherever 0.7.0 was killed in its upgrade from format 1", { timeout: 1_800_000 }, async (t) => {
+test("a volume opens whole wherever 0.7.0 was killed in its upgrade from format 1", {
+  timeout: 1_800_000,
+}, async (t) => {
   const cleanup = Cleanup.of(t);
   const main = await releasedVersion(cleanup, "0.7.0");
   if (!main) return t.skip("this needs the git history");

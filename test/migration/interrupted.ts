@@ -93,7 +93,10 @@ export function testInterruptions(names: readonly string[], every: number): void
       const disk = Disk.make(cleanup, "ext4");
       const top = `${disk.live}/top`;
       mkdirSync(top);
-      const stateOf = (cut: Cut): State => (own) => `${cut.mount(own)}/top`;
+      const stateOf =
+        (cut: Cut): State =>
+        (own) =>
+          `${cut.mount(own)}/top`;
       const states = await statesOf(cleanup, stored, top, () => stateOf(disk.cut()), IN_ANOTHER_BOOT);
       await openEach(t, stored, states, every);
     });

@@ -37,7 +37,9 @@ test("three replicas of 0.7.0 are upgraded under load from its library, and no c
     old.push(await startReplica({ ...at(index), main }));
   }
   const Client = await releasedClient(main);
-  const clients = addresses.map((_, first) => new Client({ address: [...addresses.slice(first), ...addresses.slice(0, first)] }));
+  const clients = addresses.map(
+    (_, first) => new Client({ address: [...addresses.slice(first), ...addresses.slice(0, first)] }),
+  );
   cleanup.defer(() => clients.map((client) => client.close()));
   const lock = await clients[0]!.locks.acquire("locked", { ttlMs: 600_000 });
   const load = new Load(clients);
@@ -52,7 +54,9 @@ test("three replicas of 0.7.0 are upgraded under load from its library, and no c
   const replicas = await Promise.all([first.ready, ...others]);
   await load.goesOn(WRITES);
   await load.stop();
-  t.diagnostic(`${PATHS} more paths: the pause took ${load.pauseMsMax | 0} ms, the longest call ${load.callMsMax | 0} ms`);
+  t.diagnostic(
+    `${PATHS} more paths: the pause took ${load.pauseMsMax | 0} ms, the longest call ${load.callMsMax | 0} ms`,
+  );
   assert.deepEqual(load.failures, []);
 
   assertMigrated(volume);

@@ -14,7 +14,9 @@ import { previousRelease, startWaiting, WAITING } from "./previous.js";
 
 const built = new Cleanup();
 let main: string;
-before(async () => void (main = await previousRelease(built)));
+before(async () => {
+  main = await previousRelease(built);
+});
 after(() => built.end());
 
 async function oldSite(t: TestContext, settings: object = {}) {

@@ -26,7 +26,11 @@ const run = promisify(execFile);
  * Compiles the server of a version, its TypeScript library, and further `modules` of its benchmarks. Returns the
  * server's main module, relative to dist/, or undefined without the git history.
  */
-export async function releasedVersion(cleanup: Cleanup, version: keyof typeof COMMITS, modules: readonly string[] = []): Promise<string | undefined> {
+export async function releasedVersion(
+  cleanup: Cleanup,
+  version: keyof typeof COMMITS,
+  modules: readonly string[] = [],
+): Promise<string | undefined> {
   const top = await mkdtemp(path.join(tmpdir(), "safefile-first-version-"));
   cleanup.defer(() => rm(top, { recursive: true, force: true }));
   // Its replicas may run as another user.
