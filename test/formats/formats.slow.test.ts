@@ -9,7 +9,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { tempVolume } from "../support/volume.js";
-import { SHARED_LOG } from "./contents.js";
+import { CONTENTS, LOG, SHARED_LOG } from "./contents.js";
 import { assertExactTrees } from "./exact-trees.js";
 import { answersOf } from "./records.js";
 import { answersIn, assertMigrated, assertWhole, STORED, type Stored, storedAs, unpack } from "./stored.js";
@@ -40,8 +40,11 @@ function assertExternalDelta(volume: string): void {
   assert.deepEqual(globSync(`${volume}/.safefile/objects/*/*`), []);
 }
 
+/** The smaller volumes have each format and feature, so the others are opened only as the kind that wrote them. */
+const kindsOf = ({ name }: Stored) => (/^\d/.test(name) ? (["local", "network"] as const) : (["local"] as const));
+
 for (const stored of STORED)
-  for (const volumeKind of ["local", "network"] as const)
+  for (const volumeKind of kindsOf(stored))
     test(`the stored volume ${stored.name} opens whole as a ${volumeKind} volume, and keeps its packs`, async (t) => {
       const { top, volume, serve } = await open(t, stored);
       if (stored.name === "3-external-deltas") assertExternalDelta(volume);
@@ -82,17 +85,24 @@ for (const stored of STORED.filter(({ beside }) => beside === "mirror")) {
     });
 }
 
-test("the stored history root rebuilds a whole volume", async (t) => {
-  const stored = storedAs("3-history-root");
-  const { top, volume, serve } = await open(t, stored);
-  rmSync(volume, { recursive: true });
-  mkdirSync(volume);
-  await rebuild(volume, "--history", `${top}/history`, "--in-place");
-  assertMigrated(volume);
-  await using served = await serve();
-  await assertWhole(served.client, volume, stored);
-  await assertExactTrees(served.client, volume, "restored");
-});
+/** The last change of two files is only in a journal of the volume, which is lost. */
+const BEFORE_JOURNAL: Stored = {
+  ...storedAs("3-history-root"),
+  contents: { ...CONTENTS, "team/notes.txt": CONTENTS["team/notes.txt"]!.slice(0, -1) },
+  logs: [{ ...LOG, parts: LOG.parts.slice(0, -1) }],
+};
+
+for (const stored of [BEFORE_JOURNAL, storedAs("release-0.7.0-history-root")])
+  test(`the stored history root ${stored.name} rebuilds a whole volume`, async (t) => {
+    const { top, volume, serve } = await open(t, stored);
+    rmSync(volume, { recursive: true });
+    mkdirSync(volume);
+    await rebuild(volume, "--history", `${top}/history`, "--in-place");
+    assertMigrated(volume);
+    await using served = await serve();
+    await assertWhole(served.client, volume, stored, answersIn(top));
+    await assertExactTrees(served.client, volume, "restored");
+  });
 
 for (const name of ["1", "1-half-upgraded", "1-upgraded"])
   test(`the stored volume ${name} had no policy, so it keeps every revision`, async (t) => {

@@ -8,9 +8,10 @@ import { findingsOf } from "../mirror/rebuild/origin.js";
 import { CONTENTS, LOG, SHARED_LOG } from "./contents.js";
 import { type Answers, answersOf } from "./records.js";
 
-/** An archive in this folder. Each has `CONTENTS`, and was left by a replica that was killed. */
+/** An archive in this folder. Its last replica was killed, so the next one has something to recover. */
 export interface Stored {
   readonly name: string;
+  readonly contents?: typeof CONTENTS;
   readonly logs?: readonly (typeof LOG)[];
   readonly hasExactTrees?: boolean;
   /** The directory that lies beside the volume, which is then `tree`. With a mirror, main.ts has written it. */
@@ -39,6 +40,8 @@ export const STORED: readonly Stored[] = [
   ...["release-0.4.0", "release-0.5.0", "release-0.6.0", "release-0.7.0", "4"].map(
     (name): Stored => ({ name, hasExactTrees: true, beside: "mirror" }),
   ),
+  // The volume `release-0.7.0`, after `move-history` of that release.
+  { name: "release-0.7.0-history-root", hasExactTrees: true, beside: "history" },
 ];
 
 export const storedAs = (name: string): Stored => STORED.find((each) => each.name === name) ?? assert.fail(name);
@@ -65,7 +68,7 @@ export function assertMigrated(volume: string): void {
 export async function assertWhole(
   client: SafefileClient,
   volume: string,
-  { logs = [] }: Stored,
+  { contents = CONTENTS, logs = [] }: Stored,
   answers: Record<string, Answers> = {},
 ): Promise<void> {
   assertMigrated(volume);
@@ -73,7 +76,7 @@ export async function assertWhole(
   const ofLogs = logs.map(
     ({ path, parts }) => [path, upTo(parts.length).map((n) => parts.slice(0, n).join(""))] as const,
   );
-  for (const [file, texts] of [...Object.entries(CONTENTS), ...ofLogs]) {
+  for (const [file, texts] of [...Object.entries(contents), ...ofLogs]) {
     const { revision } = (await client.append(file, "more\n")).result;
     // One more if the file was unpacked with another owner, which is a change from outside.
     assert([1, 2].includes(Number(revision?.revision) - texts.length), `${file} is at ${revision?.revision}`);

@@ -1,4 +1,4 @@
 import { testInterruptions } from "./interrupted.js";
 
 testInterruptions(["2"], 29);
-testInterruptions(["3-external-deltas"], 3);
+testInterruptions(["3"], 7);

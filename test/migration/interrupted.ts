@@ -16,7 +16,8 @@ import { flush } from "../support/world.js";
 import { digestOf, stepThrough } from "./steps.js";
 
 const TIMEOUT_MS = 1_800_000;
-const DONE = "migration: the volume has format 4";
+/** The steps go on for so long after the format has changed, until that change is durable. */
+const STEPS_AFTER = 4;
 
 /** Gives the directory into which the archive was unpacked, as one step has left it. */
 type State = (cleanup: Cleanup) => string;
@@ -61,15 +62,15 @@ async function statesOf(cleanup: Cleanup, stored: Stored, top: string, take: (st
   execFileSync("sync", ["--file-system", top]);
   const historyRoot = stored.beside === "history" ? `${top}/history` : undefined;
   const redis = [(await startRedis({ cleanup })).url];
-  const config = { ...SETTINGS, historyRoot, volumeKind: "local", logLevel: "info" };
+  const config = { ...SETTINGS, historyRoot, volumeKind: "local" };
   const states: State[] = [];
-  const versions = new Set<number>();
-  await stepThrough({ cleanup, volume, redis, config, under }, (logs) => {
+  let stepsAfter = 0;
+  await stepThrough({ cleanup, volume, redis, config, under }, () => {
     states.push(take(states.length));
-    versions.add(JSON.parse(readFileSync(`${volume}/.safefile/format`, "utf8")).version);
-    return logs.includes(DONE);
+    if (JSON.parse(readFileSync(`${volume}/.safefile/format`, "utf8")).version === 4) stepsAfter++;
+    return stepsAfter === STEPS_AFTER;
   });
-  assert(versions.size > 1, "the steps begin before the format changes, and end after it");
+  assert(states.length > 2 * STEPS_AFTER, "the migration's calls were seen");
   return states;
 }
 

@@ -43,9 +43,10 @@ test("a new replica waits beside one of 0.7.0 and says why; then it migrates, an
   for (const each of [client, probe]) assert.equal((await each.health()).serving, false);
   for (const call of [() => client.write("a", "early"), () => client.stat("a")])
     await assert.rejects(call, { status: "UNAVAILABLE", message: /waits until all replicas of the earlier release/ });
-  const command = await server("recover", site.volume);
-  assert.notEqual(command.code, 0);
-  assert.match(command.said, new RegExp(old.incarnation));
+  const repair = await server("repair", site.volume);
+  assert.notEqual(repair.code, 0, repair.said);
+  // A replica's unit may run this beside old replicas. It has nothing to do here.
+  assert.equal((await server("recover", site.volume)).code, 0);
   await oldClient.write("a", "2");
   assert.equal(format(), formatBefore);
 
