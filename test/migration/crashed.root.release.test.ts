@@ -61,7 +61,8 @@ for (const version of ["0.1.0", "0.2.0", "0.7.0"] as const)
       await assertKept(client, volume, cut ? beforeCut : load.acknowledged);
       assert.deepEqual(await findingsOf(client), []);
       if (lock) assert((await client.locks.acquire("locked")).targets[0]!.fencingToken > lock.targets[0]!.fencingToken);
+      // The two newest revisions always stay, so this removes the first.
       await client.setRetention([{ path: "rolled", keepLast: 1 }]);
-      assert.equal((await client.applyRetention({ path: "rolled" })).revisionsRemoved, 2n);
+      assert.equal((await client.applyRetention({ path: "rolled" })).revisionsRemoved, 1n);
       assert(LARGE.equals((await client.readRevision("rolled", 3)).bytes));
     });
