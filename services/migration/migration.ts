@@ -66,7 +66,11 @@ export async function migrate(volume: Volume, on: MigrationDependencies): Promis
   const format = await openFormat(volume);
   if (isMigrated(format)) return;
   await assertSound(volume, format, on);
-  await markMigrating(volume, format);
+  // Another process may be ahead. A second mark could replace the format with which that process ends.
+  const latest = await openFormat(volume);
+  if (isMigrated(latest)) return;
+  if (latest.features.includes(MIGRATING)) await volume.syncDirectory(volume.control("."));
+  else await markMigrating(volume, latest);
   on.progress(`the volume of format ${format.version} is closed to earlier releases`);
   // An old replica that has started meanwhile has either seen the mark, or has registered before this second look.
   const { silent, ended } = await haveStopped();
