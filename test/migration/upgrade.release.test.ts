@@ -1,6 +1,8 @@
 /** The steps of docs/backup-and-upgrade.md, with default settings. SAFEFILE_TEST_PATHS adds so many paths with history. */
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { test } from "node:test";
+import { promisify } from "node:util";
 import { assertMigrated } from "../formats/stored.js";
 import { findingsOf } from "../mirror/rebuild/origin.js";
 import { releasedClient } from "../redis/first-version.js";
@@ -17,8 +19,11 @@ const WRITES = 100;
 
 /** Lets the release's own generator write the history of `PATHS` files, whose live files are left out. */
 async function generateWith(main: string, volume: string): Promise<void> {
-  const { generate } = await import(new URL(`../../${main}/../../bench/figures/generated.js`, import.meta.url).href);
-  await generate(volume, { changes: PATHS, pathOf: (at: number) => `projects/${Math.floor(at / 10)}/${at}` });
+  const module = new URL(`../../${main}/../../bench/figures/generated.js`, import.meta.url).href;
+  const script = `await (await import("${module}")).generate(${JSON.stringify(volume)}, {
+    changes: ${PATHS}, pathOf: (at) => "projects/" + Math.floor(at / 10) + "/" + at })`;
+  // One process cannot load the native calls of two versions.
+  await promisify(execFile)(process.execPath, ["--eval", `(async () => { ${script} })()`]);
 }
 
 test("three replicas of 0.7.0 are upgraded under load from its library, and no call fails", {
