@@ -67,6 +67,7 @@ async function check(t: TestContext, url: string, connect: Connect): Promise<voi
   assert.equal(await index.claimRebuild("two", 5000), false);
   assert.equal(await index.renewRebuild("two", 5000), false);
   assert.equal(await index.renewRebuild("one", 5000), true);
+  assert.equal(await index.clear("one"), true);
   assert.equal(await index.endRebuild("two"), false);
   assert.equal(await index.endRebuild("one"), true);
   assert.equal(await index.isReady(), true);
