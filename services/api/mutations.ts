@@ -1,13 +1,7 @@
 import type { MutationResult } from "#gen/common_pb.js";
 import { drawFor } from "../access/call-memory.js";
 import type { Config } from "../config/config.js";
-import {
-  ContentRejectedError,
-  DrainingError,
-  LockEndedError,
-  LockLostError,
-  type SafeOperationError,
-} from "../errors/index.js";
+import { ContentRejectedError, DrainingError, LockEndedError, type SafeOperationError } from "../errors/index.js";
 import type { ClientLocks, NamedLocks } from "../locks/client-locks/client-locks.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
 import type { WholeChange } from "../locks/client-locks/passed-locks.js";
@@ -17,8 +11,9 @@ import { subtreeTarget } from "../locks/leases/target.js";
 import { leaseTrees } from "../locks/leases/tree-lease.js";
 import { WRITE_BYTES_MIN } from "../memory/consumers.js";
 import type { LargeChange } from "../model/large-change.js";
-import { type Check, type Intent, isShortLived, type Lease, type Precondition } from "../model/operation-request.js";
+import type { Check, Intent, Lease, Precondition } from "../model/operation-request.js";
 import type { FilePath } from "../model/paths/path.js";
+import type { OperationRecord } from "../model/record.js";
 import type { Files } from "../read/query/files.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import { demandLinkTree } from "../write/pipeline/link-rule.js";
@@ -40,6 +35,12 @@ export interface ChangeGate {
    * undefined.
    */
   refusal(): SafeOperationError | undefined;
+}
+
+interface ChangeRunner {
+  readonly submit: Submit;
+  /** Gives the targets of a committed move the retention policies of its sources. */
+  carryPolicies(record: OperationRecord, mover: CallContext["rights"]): Promise<void>;
 }
 
 /** The change that a request asks for. Each *intent* describes the change of one path. */
@@ -77,7 +78,7 @@ export class Mutations {
   constructor(
     readonly volumeName: string,
     readonly limits: Config,
-    private readonly submit: Submit,
+    private readonly changes: ChangeRunner,
     readonly uploads: Uploads,
     readonly files: Files,
     private readonly gate: ChangeGate,
@@ -185,13 +186,12 @@ export class Mutations {
   private async carryOut(change: Change, options: Options, context: CallContext): Promise<Finished> {
     if (change.large) await context.rights.confirmSeries();
     this.enter();
-    const finished = await this.attempt(change, options, context).catch((error: unknown) => {
-      // Retry once if the operation's own lease expired, for example because this process was paused. Nothing was
-      // changed, and a small change still has its bytes in memory, so the caller need not see the error.
-      const isOurs = options.underLock === undefined && change.standing === undefined && !change.large;
-      if (!(error instanceof LockLostError) || !isOurs || !isShortLived(change)) throw error;
-      return this.attempt(change, options, context);
-    });
+    const finished = await this.submit(change, options, context);
+    const { record, replayed } = finished.receipt;
+    // Ignore a failure: the move has committed, and the next compaction carries the policies instead. A large
+    // transaction carries them in its own commit.
+    if (record && !record.large && !replayed)
+      await this.changes.carryPolicies(record, context.rights).catch(() => undefined);
     if (options.validateOnly) {
       await this.assertLocks(options, context);
       await this.checkUnlocked(change, context);
@@ -199,16 +199,21 @@ export class Mutations {
     return assertPublished(finished);
   }
 
-  private attempt(
+  private submit(
     change: Change,
     options: Options,
     { caller, rights, audit, signal, traceId, spanId, facts, markRepeatable, deadlineMs }: CallContext,
   ): Promise<Finished> {
-    rights.confirm();
+    const renew = () => {
+      rights.confirm();
+      return { lockWaitMs: beforeDeadline(options.lockWaitMs, deadlineMs) };
+    };
+    const { lockWaitMs } = renew();
     if (options.requestId) markRepeatable?.();
-    const lockWaitMs = beforeDeadline(options.lockWaitMs, deadlineMs);
-    return (audit?.wrap(this.submit) ?? this.submit)(
-      { ...options, ...change, lockWaitMs, identity: caller.identity, linkRights: rights, signal, traceId, spanId },
+    const { submit } = this.changes;
+    const { identity } = caller;
+    return (audit?.wrap(submit) ?? submit)(
+      { ...options, ...change, lockWaitMs, renew, identity, linkRights: rights, signal, traceId, spanId },
       ({ id, requestId }) => {
         // Add the ids to the metadata of any later error. A caller can then safely retry a call with an unknown
         // outcome, even if the server generated the request id.

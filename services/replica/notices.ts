@@ -15,8 +15,8 @@ import { volumeError } from "../storage/protocol/client-error.js";
 import { DoubtError, OutsideChangeError } from "../storage/protocol/found.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import type { Replayed } from "../storage/recovery/replay.js";
-import { isFreeing } from "../write/pipeline/freeing.js";
 import type { Observer } from "../write/pipeline/pipeline.js";
+import { isFreeing } from "../write/pipeline/submission.js";
 
 /** How many damaged contents this replica remembers, to report each once. Beyond that it reports no more. */
 const DAMAGES_MAX = 1_000;

@@ -32,7 +32,6 @@ import { copiedForOldName, warnOfCopies } from "../storage/protocol/moved-files.
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { type Finished, observedStages, type Stage } from "../write/pipeline/pipeline.js";
 import { notPublished } from "../write/pipeline/published.js";
-import { type Submit, toOperation } from "../write/pipeline/submit.js";
 import { Bases } from "./bases.js";
 import { cool } from "./cooling.js";
 import { treesOf } from "./cover.js";
@@ -41,7 +40,6 @@ import { PATHS_PARALLEL } from "./execution.js";
 import { expand } from "./expansion.js";
 import type { TreeIntents } from "./intents.js";
 import { LargeAttempt } from "./large-attempt.js";
-import { DisturbedError } from "./last-check.js";
 import { Loads } from "./loads.js";
 import { ContentSources } from "./sources.js";
 import { Staging } from "./staging.js";
@@ -78,45 +76,25 @@ export class LargeTransactions {
     return (await hotAmong(this.dependencies.volume, paths)).size === 0;
   }
 
-  /** Wraps `submit`, so that it takes large changes, too. */
-  beside(submit: Submit): Submit {
-    return async (wanted, onBegin) => {
-      const { large, ...rest } = wanted;
-      if (!large) return await this.withPublication(await submit(wanted, onBegin));
-      const attempt = async (isForced: boolean): Promise<Finished> => {
-        const operation = toOperation({ ...rest, checks: [] }, this.dependencies.incarnation.nextOperation());
-        onBegin?.(operation);
-        const timings: StageTiming[] = [];
-        this.running.add(operation.id);
-        try {
-          const run = () => this.run(operation, large, this.stagesOf(operation, large, timings), isForced);
-          return { receipt: await this.dependencies.scheduler.run("large transaction", undefined, run), timings };
-        } finally {
-          this.running.delete(operation.id);
-        }
-      };
-      // An attempt stages the whole tree, so there are only two.
-      return await attempt(false).catch((error: unknown) =>
-        error instanceof DisturbedError ? attempt(true) : Promise.reject(error),
-      );
-    };
+  /** Runs one attempt at a large transaction. With `isForced`, it replaces files that other programs change meanwhile. */
+  async run(operation: Operation, change: LargeChange, isForced: boolean): Promise<Finished> {
+    const timings: StageTiming[] = [];
+    this.running.add(operation.id);
+    try {
+      const run = () => this.runStages(operation, change, this.stagesOf(operation, change, timings), isForced);
+      return { receipt: await this.dependencies.scheduler.run("large transaction", undefined, run), timings };
+    } finally {
+      this.running.delete(operation.id);
+    }
   }
 
-  /**
-   * Completes the publication of a large transaction whose retry went through the ordinary pipeline. That happens when
-   * a move or delete of a large directory is retried: the directory is gone, so the request no longer looks large.
-   */
-  private withPublication(finished: Finished): Finished | Promise<Finished> {
-    const { receipt } = finished;
-    if (!receipt.replayed || !receipt.record?.large) return finished;
-    return this.published(receipt, receipt.record).then((now) => ({
-      ...finished,
-      receipt: { ...now, replayed: true },
-    }));
-  }
-
-  /** Runs one large transaction through all its stages, from validation to publication. */
-  private async run(operation: Operation, change: LargeChange, stage: Stage, isForced: boolean): Promise<Receipt> {
+  /** The order of the stages, from validation to publication. */
+  private async runStages(
+    operation: Operation,
+    change: LargeChange,
+    stage: Stage,
+    isForced: boolean,
+  ): Promise<Receipt> {
     const { volume } = this.dependencies;
     const replayed = await stage("validate", () => this.validate(operation, change));
     if (replayed) return replayed;
@@ -276,7 +254,7 @@ export class LargeTransactions {
   }
 
   /** Publishes a committed transaction. After a failure, `resolveAbandoned` retries in the background. */
-  private async published(
+  async published(
     { requestId }: Pick<Operation, "requestId">,
     record: OperationRecord,
     change?: LargeChange,

@@ -11,11 +11,9 @@ import type { OperationId } from "../model/operation.js";
 import { hasCondition } from "../model/operation-request.js";
 import { VolumeFiller } from "../volume/fill/filler.js";
 import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";
+import { DisturbedError } from "../write/pipeline/disturbances.js";
 import { PATHS_PARALLEL } from "./execution.js";
 import type { TreeIntents } from "./intents.js";
-
-/** A file without a condition has changed. The transaction begins again, and stores that content as a revision. */
-export class DisturbedError extends ChangedMeanwhileError {}
 
 /**
  * Compares the plan's files with the live ones. Throws ChangedMeanwhileError for one with a condition, and unless

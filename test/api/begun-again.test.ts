@@ -5,27 +5,17 @@ import { ALL_RIGHTS } from "../../services/api/grpc/rights.js";
 import { Mutations } from "../../services/api/mutations.js";
 import { LockLostError } from "../../services/errors/index.js";
 import type { LeaseId } from "../../services/model/operation.js";
-import type { Operation, Source } from "../../services/model/operation-request.js";
-import type { Incarnation } from "../../services/storage/protocol/incarnation.js";
-import type { Pipeline } from "../../services/write/pipeline/pipeline.js";
-import { submitTo } from "../../services/write/pipeline/submit.js";
+import type { Source } from "../../services/model/operation-request.js";
 import { toWrite } from "../support/core.js";
+import { failingSubmit } from "../write/pipeline/failing.js";
 
 /** Returns how many operations are begun for a change whose lease runs out `times` times. */
 async function begun(times: number, underLock?: LeaseId, source?: Source): Promise<number> {
-  const ids: string[] = [];
-  const pipeline = {
-    run: async (operation: Operation) => {
-      assert.equal(operation.requestId, "one");
-      if (ids.push(operation.id) <= times) throw new LockLostError({ path: "f" });
-      return { receipt: {} };
-    },
-  } as unknown as Pipeline;
-  const incarnation = { nextOperation: () => `01ARZ3NDEKTSV4RRFFQ69G5FA1.${ids.length + 1}` } as Incarnation;
+  const { submit, operations } = failingSubmit((attempt) => attempt <= times && new LockLostError({ path: "f" }));
   const none = {} as never;
   const gate = { refusal: () => undefined };
   const locks = { assertLasts: async () => undefined, using: async () => undefined, passed: async () => undefined };
-  const mutations = new Mutations("v", none, submitTo(pipeline, incarnation, none), none, none, gate, none, locks);
+  const mutations = new Mutations("v", none, { submit, carryPolicies: none }, none, none, gate, none, locks);
   const intent = toWrite("f", "x");
   const change = { intents: [{ ...intent, source: source ?? intent.source }] };
   const options = { requestId: "one", validateOnly: false, lockWaitMs: 0, priority: 0, labels: {}, underLock };
@@ -40,8 +30,8 @@ async function begun(times: number, underLock?: LeaseId, source?: Source): Promi
   await mutations.finish(change, options as never, context).catch((error: unknown) => {
     assert(error instanceof LockLostError);
   });
-  assert.equal(new Set(ids).size, ids.length);
-  return ids.length;
+  assert(operations.every(({ requestId }) => requestId === "one"));
+  return new Set(operations.map(({ id }) => id)).size;
 }
 
 test("I5: a change whose own lease ran out is submitted once more as the same request, and a change under a client lock is not", async () => {

@@ -37,7 +37,16 @@ test("a change whose right was taken away while its bytes arrived is not submitt
   const submitted: string[] = [];
   const submit = async () => ({ receipt: { operation: submitted.push("one") } }) as never;
   const none = {} as never;
-  const mutations = new Mutations("main", none, submit, none, none, { refusal: () => undefined }, none, none);
+  const mutations = new Mutations(
+    "main",
+    none,
+    { submit, carryPolicies: none },
+    none,
+    none,
+    { refusal: () => undefined },
+    none,
+    none,
+  );
   const context = {
     caller: NO_NAME,
     rights,
@@ -58,7 +67,16 @@ test("a content rule quotes no content that its caller has neither sent nor may 
   const submit = () =>
     Promise.reject(new ContentRejectedError({ path: "a", rule: "r", check: "schema", problem: "zebra" }));
   const none = {} as never;
-  const mutations = new Mutations("main", none, submit, none, none, { refusal: () => undefined }, none, none);
+  const mutations = new Mutations(
+    "main",
+    none,
+    { submit, carryPolicies: none },
+    none,
+    none,
+    { refusal: () => undefined },
+    none,
+    none,
+  );
   for (const kind of ["WRITE", "APPEND", "ROLLBACK", "ATTRIBUTES"]) {
     const change = { intents: [{ path: "a", kind }] } as never;
     await assert.rejects(

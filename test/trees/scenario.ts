@@ -6,7 +6,7 @@ import type { LargeChange, SubtreeIntent, TreeIntent } from "../../services/mode
 import type { FilePath } from "../../services/model/paths/path.js";
 import type { Engine } from "../../services/replica/wiring/engine.js";
 import type { Volume } from "../../services/volume/volume.js";
-import type { Submission } from "../../services/write/pipeline/submit.js";
+import type { Submission } from "../../services/write/pipeline/submission.js";
 import { toLink, toRemove, toWrite } from "../support/core.js";
 
 /** How many files the deploy writes beside its special cases, and the size of each. */

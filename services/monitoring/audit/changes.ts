@@ -7,7 +7,8 @@ import { NAMED_CHANGES_MAX, PART_CHANGES_MAX } from "../../model/large-change.js
 import { isWithin } from "../../model/paths/path.js";
 import { shownOf } from "../../model/paths/release.js";
 import type { OperationRecord } from "../../model/record.js";
-import type { Submission, Submit } from "../../write/pipeline/submit.js";
+import type { Submission } from "../../write/pipeline/submission.js";
+import type { Submit } from "../../write/pipeline/submit.js";
 import { enclosingTrees } from "./enclosing-trees.js";
 import type { CallEntry } from "./entry.js";
 import type { Trail } from "./trail.js";

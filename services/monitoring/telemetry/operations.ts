@@ -1,6 +1,7 @@
 import { metrics } from "@opentelemetry/api";
 import { SafeOperationError } from "../../errors/index.js";
-import type { Submission, Submit } from "../../write/pipeline/submit.js";
+import type { Submission } from "../../write/pipeline/submission.js";
+import type { Submit } from "../../write/pipeline/submit.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";
 import { reasonOf, resultOf } from "./reason.js";

@@ -62,16 +62,12 @@ import { Backup } from "../../write/pipeline/backup.js";
 import { Commit } from "../../write/pipeline/commit.js";
 import { Contents } from "../../write/pipeline/contents.js";
 import { Execute } from "../../write/pipeline/execute.js";
-import { withReclaiming, withReserve } from "../../write/pipeline/freeing.js";
 import { Grouping } from "../../write/pipeline/grouping.js";
 import { HeadReadAhead } from "../../write/pipeline/head-read-ahead.js";
 import { Appending } from "../../write/pipeline/in-place/appending.js";
 import { ExternalDeltas } from "../../write/pipeline/in-place/external-deltas.js";
-import { withFallback } from "../../write/pipeline/in-place/fallback.js";
 import { LogDigests } from "../../write/pipeline/in-place/log-digests.js";
-import { withLinks } from "../../write/pipeline/link-met.js";
 import { Lock } from "../../write/pipeline/lock.js";
-import { withNamedLocks } from "../../write/pipeline/named-locks.js";
 import { type Observer, Pipeline } from "../../write/pipeline/pipeline.js";
 import { Prefills } from "../../write/pipeline/prefills.js";
 import { Prepare } from "../../write/pipeline/prepare.js";
@@ -368,11 +364,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     backups,
     managedIn: (tree) => managed.within(tree),
   });
-  // Called when a delete finds the volume full, to free space by compaction.
-  const compact = () => history.compact();
-  const submit = withFallback(submitTo(pipeline, incarnation, resolver), contents);
-  const withLocks = withNamedLocks(large.beside(submit), clientLocks);
-  const withSpace = withReclaiming(reclaimer, withReserve(reserve, withLocks, compact));
+  const compacting = new SingleFlight();
+  const compact = () => compacting.run(() => history.compact());
   return {
     ...storage,
     volume,
@@ -394,7 +387,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     pipeline,
     pauses,
     large,
-    submit: withLinks(withSpace),
+    submit: submitTo({ pipeline, large, incarnation, resolver, clientLocks, reserve, reclaimer, contents, compact }),
     files,
     listing,
     revisions,

@@ -18,6 +18,7 @@ import { recoveryService } from "../../api/recovery/service.js";
 import { snapshotService } from "../../api/snapshots/service.js";
 import { treeService } from "../../api/trees/service.js";
 import type { Config } from "../../config/config.js";
+import { carryPolicies } from "../../history/retention/policy-moves.js";
 import { Verifier } from "../../integrity/verify/verifier.js";
 import type { Broken } from "../../locks/client-locks/broken.js";
 import { LockFeed } from "../../locks/client-locks/feed.js";
@@ -36,7 +37,6 @@ import { Exports } from "../../restore/tar/exports.js";
 import { Imports } from "../../restore/tar/imports.js";
 import { defaultOwnershipOf } from "../../volume/default-ownership.js";
 import { storeMarkOf } from "../../volume/store/store-mark.js";
-import { carryingPolicies } from "../carrying-submit.js";
 import { HeadRepairs } from "../head-repairs.js";
 import type { Monitoring } from "../monitoring.js";
 import type { Notices } from "../notices.js";
@@ -96,7 +96,11 @@ export function serve(
   const mutations = new Mutations(
     volumeName,
     config,
-    carryingPolicies(engine.submit, engine.history.manifests, engine.managed),
+    {
+      submit: engine.submit,
+      carryPolicies: (record, mover) =>
+        carryPolicies(engine.history.manifests, record, (tree) => engine.managed.within(tree), mover),
+    },
     engine.uploads,
     files,
     state,

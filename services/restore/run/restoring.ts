@@ -11,7 +11,7 @@ import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import { etagOf, outsideEtagOf } from "../../storage/protocol/heads.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
-import type { Submission } from "../../write/pipeline/submit.js";
+import type { Submission } from "../../write/pipeline/submission.js";
 import { withLosses } from "../attribute-losses.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { RestoreIntents } from "../intents.js";

@@ -7,7 +7,8 @@ import { isFull, withoutReserve } from "./reserve-use.js";
 /** What a change of unknown size is first assumed to need. Each further attempt assumes `GROWTH` times as much. */
 const GUESS_BYTES = 1024 * 1024;
 const GROWTH = 8;
-const ATTEMPTS_MAX = 8;
+/** How often a write that finds the volume full is repeated. */
+export const RECLAIMS_MAX = 7;
 /** Uploads may write this part of the free space before it is measured again, since other writers take space, too. */
 const UNMEASURED_PART = 1 / 8;
 const UNMEASURED_BYTES_MIN = 256 * 1024;
@@ -37,7 +38,7 @@ export type WithRoom = <T>(bytes: number, write: () => Promise<T>) => Promise<T>
  */
 export class Reclaimer {
   /** Grows with each removal, so that a write can tell whether space was freed since it began. */
-  private removals = 0;
+  removals = 0;
   private unmeasuredBytes = 0;
   private retentionDueMs = 0;
   private readonly removing = new SingleFlight();
@@ -57,19 +58,14 @@ export class Reclaimer {
     if (missingBytes > 0) await this.removeUploads(missingBytes, RESUME_MS);
   }
 
-  /** Runs `work`, and repeats it while it finds the volume full and space can be freed. */
-  async repeating<T>(work: () => Promise<T>, mayRepeat: boolean, signal?: AbortSignal): Promise<T> {
-    for (let attempt = 1; ; attempt++) {
-      const { removals } = this;
-      try {
-        return await work();
-      } catch (error) {
-        if (!isFull(error) || attempt === ATTEMPTS_MAX) throw error;
-        // A quota of a network volume may not show as missing space, so some bytes are removed in any case.
-        if (this.removals === removals) await this.free(0, GUESS_BYTES * GROWTH ** (attempt - 1), signal);
-        if (this.removals === removals || !mayRepeat || signal?.aborted) throw error;
-      }
-    }
+  /**
+   * Frees space for a write that has found the volume full, and was repeated `times` times before. `removals` is the
+   * count from when it began. Returns whether to repeat it.
+   */
+  async reclaim(removals: number, times: number, signal?: AbortSignal): Promise<boolean> {
+    // A quota of a network volume may not show as missing space, so some bytes are removed in any case.
+    if (this.removals === removals) await this.free(0, GUESS_BYTES * GROWTH ** times, signal);
+    return this.removals !== removals && !signal?.aborted;
   }
 
   /** Frees what it can, if `bytes` and the headroom do not fit. */
@@ -80,8 +76,16 @@ export class Reclaimer {
 
   readonly withRoom: WithRoom = async (bytes, write) => {
     await this.expect(bytes);
-    // On a network volume the error may belong to an earlier write, whose bytes a repetition would not bring back.
-    return await this.repeating(write, this.volume.kind === "local");
+    for (let times = 0; ; times++) {
+      const { removals } = this;
+      try {
+        return await write();
+      } catch (error) {
+        if (!isFull(error) || times === RECLAIMS_MAX || !(await this.reclaim(removals, times))) throw error;
+        // On a network volume the error may belong to an earlier write, whose bytes a repetition would not bring back.
+        if (this.volume.kind !== "local") throw error;
+      }
+    }
   };
 
   /**

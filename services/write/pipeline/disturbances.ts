@@ -12,6 +12,9 @@ import type { Staged } from "./staged.js";
 /** The file has changed during each read of its backup, so that a further backup would be outdated as well. */
 export class RestlessError extends ChangedMeanwhileError {}
 
+/** A file without a condition has changed during a large transaction, whose next attempt stores that content. */
+export class DisturbedError extends ChangedMeanwhileError {}
+
 export const isUpload = ({ source }: Intent): boolean => source?.from === "upload";
 
 export const disturbancesOf = (intents: readonly Intent[]): number => intents[0]?.disturbances ?? 0;

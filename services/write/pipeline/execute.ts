@@ -19,7 +19,7 @@ import { Digests } from "./digests.js";
 import { readLive, writeChunks } from "./filling.js";
 import { type Group, intentOf } from "./group.js";
 import type { Appending } from "./in-place/appending.js";
-import { OtherWayError } from "./in-place/other-way.js";
+import { RestartAppend } from "./in-place/restart-append.js";
 import { KeptInodes } from "./kept-inodes.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Prefilled } from "./prefilled.js";
@@ -84,7 +84,7 @@ export class Execute {
     const [first] = base.paths;
     if (first?.intent.inPlace) return { files: [await this.appending.stage(locked, first, timeMs)], directories: [] };
     if (first?.intent.replacesOnly !== undefined && first.intent.replacesOnly !== (first.content ? first.inode : 0n))
-      throw new OtherWayError();
+      throw new RestartAppend();
     const directories: (NewDirectory | undefined)[] = [];
     const files: (StagedFile | undefined)[] = [];
     const paths = locked.group ? [await this.admit(locked.group, base.paths[0] as PathBase)] : base.paths;

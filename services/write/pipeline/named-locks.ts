@@ -1,44 +1,41 @@
 import { LockEndedError, LockFencedError, LockLostError, SafeOperationError } from "../../errors/index.js";
-import { type ClientLocks, lockIdsOf, namesLocks } from "../../locks/client-locks/client-locks.js";
-import type { OperationId } from "../../model/operation.js";
+import { type ClientLocks, lockIdsOf } from "../../locks/client-locks/client-locks.js";
+import type { LargeChange } from "../../model/large-change.js";
+import type { Operation } from "../../model/operation-request.js";
 import { pathHash } from "../../model/paths/path.js";
-import type { Submission, Submit } from "./submit.js";
+import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
+import type { Finished } from "./pipeline.js";
 
 /**
- * Wraps `submit`, so that each operation that names client locks has its markers while it runs. The next holder of such
- * a lock finds the operation by them (`Dependents`).
+ * Runs an operation that names client locks, with its markers in place. The next holder of such a lock finds the
+ * operation by them (`Dependents`).
  */
-export function withNamedLocks(submit: Submit, locks: Pick<ClientLocks, "dependents" | "assertLasts">): Submit {
-  const { dependents } = locks;
-  const dependent: Submit = async (wanted, onBegin) => {
-    let current: OperationId | undefined;
-    let isSettled = false;
-    try {
-      const finished = await submit(wanted, (operation) => {
-        onBegin?.(operation);
-        // A change begins again only if its last operation has not committed.
-        if (current) dependents.end(current, true);
-        current = operation.id;
-        const first = operation.intents[0] ?? operation.checks[0];
-        const decidedBy = wanted.large || !first ? "claim" : pathHash(first.path);
-        dependents.begin({ operation: current, decidedBy }, lockIdsOf(wanted));
+export async function runMarked(
+  locks: Pick<ClientLocks, "dependents" | "assertLasts">,
+  operation: Operation,
+  large: LargeChange | undefined,
+  run: () => Promise<Finished>,
+): Promise<Finished> {
+  const first = operation.intents[0] ?? operation.checks[0];
+  const decidedBy = large || !first ? "claim" : pathHash(first.path);
+  locks.dependents.begin({ operation: operation.id, decidedBy }, lockIdsOf(operation));
+  let isSettled = false;
+  try {
+    const finished = await run();
+    isSettled = !finished.receipt.unpublished;
+    return finished;
+  } catch (error) {
+    isSettled =
+      error instanceof SafeOperationError ? error.outcome === "NOT_COMMITTED" : error instanceof NotGroupedError;
+    // The operation was stopped or has lost its lease. If one of its locks has ended, report that as the cause.
+    if (error instanceof LockFencedError || error instanceof LockLostError) {
+      const path = (operation.intents[0] ?? large?.wholes?.[0] ?? large?.intents[0])?.path ?? "";
+      await locks.assertLasts(operation, path).catch((cause: unknown) => {
+        if (cause instanceof LockEndedError) throw cause;
       });
-      isSettled = !finished.receipt.unpublished;
-      return finished;
-    } catch (error) {
-      isSettled = error instanceof SafeOperationError && error.outcome === "NOT_COMMITTED";
-      // The operation was stopped or has lost its lease. If one of its locks has ended, report that as the cause.
-      if (error instanceof LockFencedError || error instanceof LockLostError)
-        await locks.assertLasts(wanted, firstPathOf(wanted)).catch((cause: unknown) => {
-          if (cause instanceof LockEndedError) throw cause;
-        });
-      throw error;
-    } finally {
-      if (current) dependents.end(current, isSettled);
     }
-  };
-  return (wanted, onBegin) => (namesLocks(wanted) && !wanted.validateOnly ? dependent : submit)(wanted, onBegin);
+    throw error;
+  } finally {
+    locks.dependents.end(operation.id, isSettled);
+  }
 }
-
-const firstPathOf = ({ intents, large }: Submission): string =>
-  (intents[0] ?? large?.wholes?.[0] ?? large?.intents[0])?.path ?? "";

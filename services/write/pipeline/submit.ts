@@ -1,105 +1,96 @@
-import { randomUUID } from "node:crypto";
-import { ChangedMeanwhileError, IndexUnavailableError } from "../../errors/index.js";
+import { type ClientLocks, namesLocks } from "../../locks/client-locks/client-locks.js";
 import type { LargeChange } from "../../model/large-change.js";
-import type { OperationId } from "../../model/operation.js";
-import { type Check, DISTURBANCES_MAX, type Intent, type Operation } from "../../model/operation-request.js";
-import { isRefusedByMove } from "../../redis/moves.js";
+import type { Operation } from "../../model/operation-request.js";
+import type { Receipt } from "../../model/receipt.js";
+import type { OperationRecord } from "../../model/record.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
-import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
-import { beginsAgain, disturbancesOf, isUpload, RestlessError } from "./disturbances.js";
-import { OtherWayError } from "./in-place/other-way.js";
+import type { Reclaimer } from "../../volume/reserve/reclaimer.js";
+import type { Reserve } from "../../volume/reserve/reserve.js";
+import { fromReserve, isFull } from "../../volume/reserve/reserve-use.js";
+import { explained } from "./in-place/append-way.js";
+import { runMarked } from "./named-locks.js";
 import type { Finished, Pipeline } from "./pipeline.js";
 import { notPublished } from "./published.js";
-import { requestSha256 } from "./request-digest.js";
+import { type Attempt, firstAttempt, nextAttempt, type RestartParts } from "./restarts.js";
+import { isFreeing, type Submission, toOperation } from "./submission.js";
 
-/** A change as a handler or a restore requests it. */
-export interface Submission
-  extends Omit<Operation, "id" | "isRepeatable" | "requestSha256" | "checks" | "under" | "isAlone"> {
-  /** The change of each path, in any order. `checks`, the preconditions on unchanged paths, may be unsorted, too. */
-  readonly intents: readonly Intent[];
-  readonly checks?: readonly Check[];
-  /**
-   * A large transaction, which replaces `intents` and `checks` and bypasses the pipeline. `asked` must be set with it.
-   */
-  readonly large?: LargeChange | undefined;
-  /**
-   * A JSON value by which a retry is recognized as the same request. By default the intents are compared. Set this if a
-   * retry may produce different intents, for example because they come from a directory listing.
-   */
-  readonly asked?: unknown;
-  /** The idempotency key. If it is empty, a random id is generated, so a repeated call runs as a new operation. */
-  readonly requestId: string;
-}
-
-/** Runs a change through the pipeline. `onBegin` receives the operation, with its ids, before anything is changed. */
+/** Carries out a change. `onBegin` receives each of its operations, with the ids, before that changes anything. */
 export type Submit = (wanted: Submission, onBegin?: (operation: Operation) => void) => Promise<Finished>;
 
-/** The maximum attempts of a change that fails because the index is moving to another Redis server. */
-const ATTEMPTS_MAX = 3;
+export interface SubmitParts extends RestartParts {
+  readonly pipeline: Pick<Pipeline, "run">;
+  readonly large: {
+    run(operation: Operation, change: LargeChange, isForced: boolean): Promise<Finished>;
+    /** Completes the publication of a committed transaction. */
+    published(receipt: Receipt, record: OperationRecord): Promise<Receipt>;
+  };
+  readonly incarnation: Pick<Incarnation, "nextOperation">;
+  readonly resolver: Pick<Resolver, "publishAll" | "warningsOf">;
+  readonly clientLocks: Pick<ClientLocks, "dependents" | "assertLasts">;
+  readonly reserve: Pick<Reserve, "isShort" | "admission" | "doubt">;
+  readonly reclaimer: Pick<Reclaimer, "removals" | "reclaim" | "expect">;
+}
 
 /**
- * The entry point for handlers and restores: assigns ids, runs the pipeline, and retries where that is safe. Captures,
- * which back up existing files, bypass this function and call the stages directly.
+ * The entry point for handlers and jobs: runs a change, and begins it again as `RESTARTS` says. Captures, which back up
+ * existing files, bypass this function and call the stages directly.
  */
 export const submitTo =
-  (pipeline: Pipeline, incarnation: Incarnation, resolver: Resolver): Submit =>
-  async (first, onBegin) => {
-    for (let wanted = first, attempt = 1, isAlone = false; ; ) {
-      const operation = toOperation(wanted, incarnation.nextOperation(), isAlone);
-      onBegin?.(operation);
+  (parts: SubmitParts): Submit =>
+  async (wanted, onBegin) => {
+    // A failed operation has consumed its uploads, so it needs their room before it begins.
+    const uploads = wanted.intents.flatMap(({ source }) => (source?.from === "upload" ? source.sizeBytes : []));
+    if (uploads.length > 0 && !wanted.validateOnly)
+      await parts.reclaimer.expect(
+        uploads.reduce((sum, each) => sum + each),
+        wanted.signal,
+      );
+    for (let attempt = firstAttempt(wanted, parts); ; )
       try {
-        const finished = await pipeline.run(operation);
-        const { record, replayed, unpublished } = finished.receipt;
-        if (replayed) return await withPublication(finished, resolver);
-        if (unpublished || !record?.changes.some(({ movedTo }) => movedTo)) return finished;
-        return { ...finished, receipt: { ...finished.receipt, warnings: await resolver.warningsOf(record) } };
+        const run = () => runAttempt(parts, attempt, onBegin);
+        return await (attempt.usesReserve ? fromReserve(run) : run());
       } catch (error) {
-        if (error instanceof OtherWayError) throw error;
-        if (error instanceof NotGroupedError) {
-          isAlone = true;
-          continue;
-        }
-        if (error instanceof ChangedMeanwhileError && beginsAgain(wanted.intents)) {
-          const disturbances = error instanceof RestlessError ? DISTURBANCES_MAX : disturbancesOf(wanted.intents) + 1;
-          wanted = { ...wanted, intents: wanted.intents.map((intent) => ({ ...intent, disturbances })) };
-          continue;
-        }
-        // The failed operation has consumed the file of its upload.
-        if (attempt++ === ATTEMPTS_MAX || wanted.intents.some(isUpload) || !hasMetMove(error)) throw error;
+        attempt = await nextAttempt(attempt, error, parts);
       }
-    }
   };
 
-/**
- * Whether a stage after `lock` failed because the index is being migrated to another Redis server. The stage `lock`
- * normally notices a migration and waits for it. It misses one if it reuses a lease, because it then does not await its
- * index lookup. A retry helps, because after a failed lookup `lock` does await the next one.
- */
-const hasMetMove = (error: unknown): boolean =>
-  error instanceof IndexUnavailableError && error.stage !== "lock" && isRefusedByMove(error);
+/** Admits one attempt, gives it its ids, and runs it. */
+async function runAttempt(parts: SubmitParts, attempt: Attempt, onBegin: Parameters<Submit>[1]): Promise<Finished> {
+  const { wanted, isAlone, isForced = false } = attempt;
+  const { large, validateOnly } = wanted;
+  const needsSpace = !isFreeing(wanted);
+  const admission = needsSpace && !validateOnly && parts.reserve.admission();
+  if (admission) await admission;
+  const operation = toOperation(wanted, parts.incarnation.nextOperation(), isAlone);
+  onBegin?.(operation);
+  const run = () => (large ? parts.large.run(operation, large, isForced) : runInPipeline(parts, operation, attempt));
+  try {
+    return await (namesLocks(wanted) && !validateOnly ? runMarked(parts.clientLocks, operation, large, run) : run());
+  } catch (error) {
+    if (needsSpace && isFull(error)) parts.reserve.doubt();
+    throw error;
+  }
+}
+
+async function runInPipeline(parts: SubmitParts, operation: Operation, { append }: Attempt): Promise<Finished> {
+  let { receipt, timings } = await parts.pipeline.run(operation);
+  const { record, replayed, unpublished } = receipt;
+  if (replayed) receipt = await republished(parts, receipt);
+  else if (!unpublished && record?.changes.some(({ movedTo }) => movedTo))
+    receipt = { ...receipt, warnings: await parts.resolver.warningsOf(record) };
+  // The first call of a repeated plain append may have gone in place, too.
+  return append || record?.changes[0]?.inPlace
+    ? explained({ receipt, timings }, append?.obstacle)
+    : { receipt, timings };
+}
 
 /** For a retried request: tries to finish publishing the original operation, and notes in the receipt if that fails. */
-async function withPublication({ receipt, timings }: Finished, resolver: Resolver): Promise<Finished> {
+async function republished({ resolver, large }: SubmitParts, first: Receipt): Promise<Receipt> {
+  const { record } = first;
   // Ignore errors of the volume. The original operation has committed, and its retry must report that (I5).
-  const left = await resolver.publishAll(receipt.record?.leader ?? receipt.operation).catch(() => undefined);
-  return { receipt: left ? { ...receipt, unpublished: notPublished(left) } : receipt, timings };
+  const left = await resolver.publishAll(record?.leader ?? first.operation).catch(() => undefined);
+  const receipt = left ? { ...first, unpublished: notPublished(left) } : first;
+  // The retry of a large move or delete comes this way, because the directory is gone and no longer looks large.
+  return record?.large ? { ...(await large.published(receipt, record)), replayed: true } : receipt;
 }
-
-/** Adds ids, sorts the paths, and computes the digest that tells a retried request from a reused request id (I5). */
-export function toOperation({ asked, ...wanted }: Submission, id: OperationId, isAlone = false): Operation {
-  const intents = wanted.intents.toSorted(byPath);
-  const checks = (wanted.checks ?? []).toSorted(byPath);
-  return {
-    ...wanted,
-    id,
-    isAlone,
-    requestId: wanted.requestId || randomUUID(),
-    isRepeatable: wanted.requestId !== "",
-    requestSha256: requestSha256(intents, checks, asked),
-    intents,
-    checks,
-  };
-}
-
-const byPath = (left: { path: string }, right: { path: string }): number => (left.path < right.path ? -1 : 1);

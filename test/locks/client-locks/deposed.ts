@@ -8,7 +8,7 @@ import { pathTarget, type Target } from "../../../services/locks/leases/target.j
 import type { Intent } from "../../../services/model/operation-request.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { type Name, unless, type Volume } from "../../../services/volume/volume.js";
-import type { Submission } from "../../../services/write/pipeline/submit.js";
+import type { Submission } from "../../../services/write/pipeline/submission.js";
 import { type Core, type Tamper, toRemove, toWrite } from "../../support/core.js";
 import { contentOf, writing } from "../../trees/scenario.js";
 

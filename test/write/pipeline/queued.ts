@@ -5,7 +5,7 @@ import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { Intent } from "../../../services/model/operation-request.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Receipt } from "../../../services/model/receipt.js";
-import type { Submission } from "../../../services/write/pipeline/submit.js";
+import type { Submission } from "../../../services/write/pipeline/submission.js";
 import { type Core, toWrite } from "../../support/core.js";
 
 export const LOG = "log" as FilePath;

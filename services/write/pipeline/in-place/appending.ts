@@ -13,7 +13,7 @@ import type { LockedOperation } from "../locked-operation.js";
 import type { StagedFile } from "../staged.js";
 import { HAS_HARD_LINK, HAS_PRIVILEGES, hasPrivileges } from "./attributes.js";
 import type { LogDigests } from "./log-digests.js";
-import { OtherWayError, RULE_READS } from "./other-way.js";
+import { RestartAppend, RULE_READS } from "./restart-append.js";
 
 /** An append within the file's last block needs no space. No file system in use has smaller blocks. */
 const BLOCK_BYTES = 1024;
@@ -31,17 +31,17 @@ export class Appending {
     private readonly contents: Contents | undefined,
   ) {}
 
-  /** Throws OtherWayError if the file has to be replaced. */
+  /** Throws RestartAppend if the file has to be replaced. */
   async stage(locked: LockedOperation, base: PathBase, timeMs: number): Promise<StagedFile> {
     const { volume, limits } = this;
     const { intent, live, content: before, revision, inode } = base;
     const { operation } = locked.plan;
-    const refusal = (reason: string) => new OtherWayError({ reason, inode: before ? inode : 0n });
+    const refusal = (reason: string) => new RestartAppend({ reason, inode: before ? inode : 0n });
     if (!before || !live) throw refusal("it did not exist");
     const reason = await this.obstacleOf(live, before);
     if (reason) throw refusal(reason);
     const hash = base.hash?.copy() ?? (await this.digests.of({ live, content: before, revision }, operation.signal));
-    if (!hash && !base.external) throw new OtherWayError(undefined, revision);
+    if (!hash && !base.external) throw new RestartAppend(undefined, revision);
     if (!hash) throw refusal("its new copy in the history does not read back");
 
     const members = [...(locked.group?.followers.map((follower) => follower.operation) ?? []), operation];
@@ -88,7 +88,7 @@ export class Appending {
       if (stat.links > 1) stat = (await volume.statOpen?.(live, file)) ?? stat;
       return stat.links > 1 ? HAS_HARD_LINK : undefined;
     } catch (error) {
-      throw error instanceof NotPlainError || codeOf(error) === "ENOENT" ? new OtherWayError() : error;
+      throw error instanceof NotPlainError || codeOf(error) === "ENOENT" ? new RestartAppend() : error;
     }
   }
 

@@ -8,7 +8,7 @@ import type { Intent, Operation } from "../../../model/operation-request.js";
 import type { FilePath } from "../../../model/paths/path.js";
 import type { Head } from "../../../storage/protocol/heads.js";
 import { type Name, type Stat, unless, type Volume } from "../../../volume/volume.js";
-import { OtherWayError } from "./other-way.js";
+import { RestartAppend } from "./restart-append.js";
 
 /** A writer counts only if it is still there after these pauses. `>>` and other replicas close the file at once. */
 const BRIEFLY = { attemptsMax: 5, pauseMs: (attempt: number) => 3 ** attempt };
@@ -57,7 +57,7 @@ const isOwnFile = ({ change: { kind, captured, inPlace } }: Head): boolean =>
   !captured && !inPlace && kind !== "MOVE" && kind !== "ATTRIBUTES";
 
 /**
- * For an append that is about to replace the file with `stat`. Throws OtherWayError if it is to go in place, and
+ * For an append that is about to replace the file with `stat`. Throws RestartAppend if it is to go in place, and
  * OpenForWritingError if it would have to, and cannot.
  */
 export async function checkWriters(
@@ -67,7 +67,7 @@ export async function checkWriters(
   { head, isHead, stat }: { readonly head: Head | undefined; readonly isHead: boolean; readonly stat: Stat },
 ): Promise<void> {
   // The obstacle was that of another file, as after a rotation.
-  if ((intent.replacesOnly ?? stat.inode) !== stat.inode) throw new OtherWayError();
+  if ((intent.replacesOnly ?? stat.inode) !== stat.inode) throw new RestartAppend();
   const isOwn = isHead && head !== undefined && isOwnFile(head);
   // On a local volume the last check asks anyway, without a round trip of its own.
   if (isOwn && volume.kind === "local" && !intent.disturbances) return;
@@ -78,9 +78,9 @@ export async function checkWriters(
       { head, stat },
       intent.obstacle ?? "the append is part of a transaction",
     );
-  if (hasGrown({ head, stat })) throw new OtherWayError();
+  if (hasGrown({ head, stat })) throw new RestartAppend();
   await using live = await volume.locate(intent.path);
   const isOpen = await (isOwn ? staysOpen(volume, live) : volume.isOpenForWriting(live));
   // If the kernel does not tell, the program that has made or grown the file may still have it open.
-  if (isOpen ?? !isOwn) throw new OtherWayError();
+  if (isOpen ?? !isOwn) throw new RestartAppend();
 }

@@ -13,7 +13,7 @@ export interface Obstacle {
  * the file, and without one it tries in place. With `damagedRevision` it stores the live file again first.
  * Clients never see this error.
  */
-export class OtherWayError extends NotGroupedError {
+export class RestartAppend extends NotGroupedError {
   constructor(
     readonly obstacle?: Obstacle,
     readonly damagedRevision?: number,
