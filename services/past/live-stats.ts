@@ -1,7 +1,7 @@
 import { eachOf } from "../model/async/each.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
-import { isProven } from "../storage/journal/unchanged.js";
+import { isProven } from "../volume/unchanged.js";
 import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";
 import type { Node } from "./directory-merge.js";
 

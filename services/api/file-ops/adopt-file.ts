@@ -12,6 +12,7 @@ import { type FilePath, isReserved, problemOfPath } from "../../model/paths/path
 import { NAME_BYTES_MAX, spelled } from "../../model/paths/spelling.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { digestOf } from "../../storage/objects/store.js";
+import { isUnwritten } from "../../volume/unchanged.js";
 import type { UnnamedEntry } from "../../volume/unnamed-entry.js";
 import { codeOf, type Name, NotPlainError, type Stat, unless } from "../../volume/volume.js";
 import { requestSha256 } from "../../write/pipeline/request-digest.js";
@@ -172,9 +173,7 @@ export class AdoptFile {
   private async removeFile({ shown, target, entry }: Adoption, copied: Stat, result: MutationResult): Promise<void> {
     const now = await entry.stat();
     if (!now) return;
-    const isCopied = result.replayed
-      ? await this.isCopy(entry, result)
-      : now.inode === copied.inode && now.sizeBytes === copied.sizeBytes && now.mtimeNs === copied.mtimeNs;
+    const isCopied = result.replayed ? await this.isCopy(entry, result) : isUnwritten(copied, now);
     if (!isCopied) throw new EntryStaysError({ path: target, entry: shown, problem: "another program has changed it" });
     try {
       await entry.unlink();

@@ -1,5 +1,6 @@
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import { isWithin } from "../../model/paths/path.js";
+import { looksAlike } from "../../volume/unchanged.js";
 import { type Item, leaveOut } from "../engine/item.js";
 
 const WHY = "would take space that the cure of an open alarm needs: restore its good state, or close the alarm";
@@ -62,7 +63,7 @@ export class CaptureFilter {
     if (stat?.type !== "file" || !tight?.trees.some((tree) => isWithin(path, tree))) return;
     if (item.verdict === "open" && (this.judged.get(fingerprintOf(path)) ?? 0) & 1) leaveOut(item, "withheld", WHY);
     // If only the attributes have changed, no content is stored, so the file does not count against `leftBytes`.
-    const isSame = item.isMinor || (head?.mtimeNs === stat.mtimeNs && head.sizeBytes === stat.sizeBytes);
+    const isSame = item.isMinor || looksAlike(head, stat);
     if (verdict !== "differs" || isSame) return;
     if (stat.sizeBytes <= tight.leftBytes) tight.leftBytes -= stat.sizeBytes;
     else leaveOut(item, "withheld", WHY);

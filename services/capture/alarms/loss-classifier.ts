@@ -9,9 +9,10 @@ import { linkContent } from "../../model/link.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { OldNames } from "../../volume/scan/old-names.js";
+import { isProven, seemsUntouched } from "../../volume/unchanged.js";
 import type { Captures } from "../engine/captures.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
-import { type Item, isProven } from "../engine/item.js";
+import type { Item } from "../engine/item.js";
 import { isTreeGone } from "../gone.js";
 import { GitPacks } from "../verdicts/git-packs.js";
 import { holdsFile, type MoveCandidates } from "../verdicts/move-candidates.js";
@@ -20,11 +21,6 @@ import { DELETION, EDITED } from "../verdicts/verdict.js";
 import { addLateNames, type WalkScope } from "./late-names.js";
 
 const PARALLEL = 8;
-/**
- * The service records no ctime for the files that it writes itself. Such a file is taken as untouched by other programs
- * if its ctime is at most this much later than the time of its revision.
- */
-const PUBLISHED_MS_MAX = 1_000;
 /**
  * To limit the reads after a mass change, only a sample is read among the files whose size and mtime have changed in
  * the same way. The first PROBED_MIN files are all read. Of the next PROBED_MIN, one in two is read, then one in three,
@@ -51,10 +47,7 @@ export function isSuspect(item: Item): item is Suspect {
   if (verdict !== "open" || !head || !holdsFile(head)) return false;
   const stat = walked?.stat;
   if (!stat) return !walked;
-  if (isProven(head, stat)) return false;
-  if (head.ctimeNs !== 0n || head.inode !== stat.inode || head.mtimeNs !== stat.mtimeNs) return true;
-  const sinceMs = Number(stat.ctimeNs / 1_000_000n) - head.timeMs;
-  return sinceMs > PUBLISHED_MS_MAX || (stat.type === "file" && stat.sizeBytes !== head.sizeBytes);
+  return !isProven(head, stat) && !seemsUntouched(head, stat);
 }
 
 /**

@@ -6,12 +6,13 @@ import { isWithin } from "../../model/paths/path.js";
 import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { isFull } from "../../volume/reserve/reserve-use.js";
+import { isProven, seemsOwnWrite, typeOfHead } from "../../volume/unchanged.js";
 import { PATH_BYTES } from "./batch.js";
 import { HeadComparison } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import type { CaptureDifference } from "./difference.js";
 import { examined } from "./examined.js";
-import { differenceOf, hasLostHead, type Item, isProven, typeOfHead } from "./item.js";
+import { differenceOf, hasLostHead, type Item } from "./item.js";
 import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary, CompleteState } from "./outcome.js";
 import { knownOf } from "./pairing.js";
 import { CaptureRun } from "./run.js";
@@ -133,9 +134,7 @@ export class Captures {
         const { walked } = item;
         const head = hasLostHead(item) ? undefined : item.head;
         const stat = walked?.stat;
-        // A head without a ctime normally comes from a write by the service. With the same inode and mtime, the bytes
-        // are most likely unchanged, so leave the file out of the estimate.
-        if (stat && head?.inode === stat.inode && head.mtimeNs === stat.mtimeNs && head.ctimeNs === 0n) continue;
+        if (seemsOwnWrite(head, stat)) continue;
         if (head?.mayLackXattrs && isProven(head, stat)) continue;
         if (!walked && !typeOfHead(head)) continue;
         entries += 1;

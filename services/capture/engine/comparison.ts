@@ -15,9 +15,10 @@ import { scannerOf } from "../../volume/scan/call-scanner.js";
 import { missing, readConsistently } from "../../volume/scan/consistent-read.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import type { ProbeRequest, ProbeResult, ScannedEntry, Scanner } from "../../volume/scan/scanner.js";
+import { isProven, seemsAsPublished, typeOfHead } from "../../volume/unchanged.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { leftOutBy } from "./difference.js";
-import { hasLostHead, type Item, isProven, leaveUnpublished, needsNoProbe, typeOfHead } from "./item.js";
+import { hasLostHead, type Item, leaveUnpublished, needsNoProbe } from "./item.js";
 import { LostHeads } from "./lost-heads.js";
 import type { CaptureScope } from "./outcome.js";
 import { tripsOf } from "./pairing.js";
@@ -33,11 +34,6 @@ const ROUNDS_MAX = 3;
  * volume, where the clocks of several hosts set the times.
  */
 const TICK_NS = { local: 10_000_000n, network: 2_000_000_000n };
-/**
- * The service records no ctime for the files that it writes itself. `isTrusted` takes such a file as untouched by other
- * programs if its ctime is this close to the time of its revision.
- */
-const PUBLISHED_MS_MAX = 1_000;
 /** The minimum size at which a file may be taken as unchanged without being read (see `isTrusted`). */
 const TRUSTED_BYTES_MIN = 1024 * 1024;
 /** On a network volume, the mtime of a file that the service wrote may differ this much from the recorded one. */
@@ -280,9 +276,8 @@ function wantedOf(item: Item, examining: Examining): ProbeRequest {
  */
 function isTrusted({ head, walked, probed }: Item, { bytesMax }: Examining): boolean {
   const stat = probed?.is === "entry" ? probed.stat : walked?.stat;
-  if (bytesMax !== undefined || head?.ctimeNs !== 0n || !stat || stat.sizeBytes < TRUSTED_BYTES_MIN) return false;
-  const sinceMs = Number(stat.ctimeNs / 1_000_000n) - head.timeMs;
-  return head.inode === stat.inode && head.mtimeNs === stat.mtimeNs && Math.abs(sinceMs) <= PUBLISHED_MS_MAX;
+  if (bytesMax !== undefined || !head || !stat) return false;
+  return stat.sizeBytes >= TRUSTED_BYTES_MIN && seemsAsPublished(head, stat);
 }
 
 /**

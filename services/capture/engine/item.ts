@@ -2,11 +2,11 @@
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { isProven, typeOfHead } from "../../storage/journal/unchanged.js";
 import { obstacleAndRemedyOf, obstacleOf } from "../../storage/protocol/client-error.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import type { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import type { ProbeResult } from "../../volume/scan/scanner.js";
+import { isProven, typeOfHead } from "../../volume/unchanged.js";
 import type { Stat } from "../../volume/volume.js";
 import type { CaptureDifference, LeftOutEntry } from "./difference.js";
 import type { Walked } from "./walk.js";
@@ -49,8 +49,6 @@ export interface Item {
   hardLink?: bigint | undefined;
   leftOut?: LeftOutEntry | undefined;
 }
-
-export { isProven, typeOfHead };
 
 /**
  * Whether an entry that passes `isProven` may still need a revision, because the history lacks a file's hard links or a

@@ -3,8 +3,9 @@ import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { eachOf } from "../../model/async/each.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import { isDamage } from "../../storage/protocol/heads.js";
+import { typeOfHead } from "../../volume/unchanged.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { type Item, typeOfHead } from "./item.js";
+import type { Item } from "./item.js";
 import type { CaptureScope } from "./outcome.js";
 
 const PARALLEL = 16;

@@ -9,9 +9,10 @@ import { TreeGlobs } from "../../read/query/tree-globs.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import { PROBE_BYTES_MAX, type Scanner } from "../../volume/scan/scanner.js";
+import { typeOfHead } from "../../volume/unchanged.js";
 import { NotPlainError, type Stat } from "../../volume/volume.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { type Item, needsNoProbe, typeOfHead } from "./item.js";
+import { type Item, needsNoProbe } from "./item.js";
 import type { CaptureScope } from "./outcome.js";
 import { type Passed, Walk, type Walked } from "./walk.js";
 

@@ -12,6 +12,7 @@ import type { Revisions } from "../../read/query/revisions.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { OldNames } from "../../volume/scan/old-names.js";
+import { looksAlike } from "../../volume/unchanged.js";
 import { ignoreNotPlain, type Stat, unless, type Volume } from "../../volume/volume.js";
 import { holdsFile, type MoveCandidate, type Original, storedFileOf } from "./move-candidates.js";
 import { ContentProbe, type ProbeDependencies } from "./probe.js";
@@ -98,8 +99,7 @@ export class CrossingMoves {
       if (!file || !keysOf(file, isInward, {}).some(isWanted)) return undefined;
       const live = await liveFileAt(volume, file.path);
       const isGone = !live || (await oldNames.has(file.path));
-      const isUnchanged = live?.mtimeNs === file.mtimeNs && live.sizeBytes === file.sizeBytes;
-      if (!isGone && (isUnchanged || live.inode === file.inode)) return undefined;
+      if (!isGone && (looksAlike(file, live) || live.inode === file.inode)) return undefined;
       return keysOf(file, isInward, { isGone }).map((key) => [key, file] as const);
     });
     for await (const batch of batchesOf(departures, DEPARTURES_MAX)) {

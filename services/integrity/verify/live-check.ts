@@ -8,6 +8,7 @@ import { obstacleAndRemedyOf } from "../../storage/protocol/client-error.js";
 import { type Head, isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import { committedName, namesIn } from "../../storage/protocol/names.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
+import { isSameWrite } from "../../volume/unchanged.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
@@ -135,7 +136,7 @@ async function differenceOf(
     const isAsLarge = stat.sizeBytes === content.sizeBytes;
     if (isAsLarge && (await matches(scope, content, readChunks(scope.volume, live)))) return undefined;
     const now = await scope.volume.stat(live);
-    const seemsUntouched = isAsLarge && now?.inode === inode && now.mtimeNs === mtimeNs;
+    const seemsUntouched = isAsLarge && isSameWrite({ inode, mtimeNs }, now);
     return seemsUntouched ? DAMAGED : differs("Another program has changed the file.");
   } catch (error) {
     const code = codeOf(error) ?? "";

@@ -15,12 +15,12 @@ import { liveHardLinkId } from "../../model/hard-link.js";
 import { hasContent } from "../../model/link.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { isProven } from "../../storage/journal/unchanged.js";
 import { digestOf } from "../../storage/objects/store.js";
 import { type Baton, type BatonLocation, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
 import { isStale } from "../../volume/network/stale-names.js";
+import { isProven, looksAlike } from "../../volume/unchanged.js";
 import {
   type Handle,
   ignoreNotPlain,
@@ -58,10 +58,6 @@ export interface OpenFile {
   /** The file grows in place on a network volume. */
   readonly isSharedLog: boolean;
 }
-
-/** Ignores the ctime, which also changes when the open file is renamed or replaced. */
-export const isAsDescribed = (stat: Stat | undefined, info: FileInfo): boolean =>
-  stat?.sizeBytes === info.sizeBytes && stat.mtimeNs === info.mtimeNs;
 
 type OnNewest = (info: FileInfo, stat: Stat) => void;
 
@@ -227,10 +223,9 @@ export class Files {
       await volume.refresh(path);
       await using live = await volume.locate(path);
       await using file = await volume.openFollowed(live);
-      if (!isAsDescribed(await file.stat(), info) || sameBytes(await digestOf(file, info.sizeBytes), sha256))
-        return false;
+      if (!looksAlike(info, await file.stat()) || sameBytes(await digestOf(file, info.sizeBytes), sha256)) return false;
       await volume.refresh(path);
-      return isAsDescribed(await volume.stat(live), info);
+      return looksAlike(info, await volume.stat(live));
     };
     if (!info.sha256) return false;
     return (await unless(["ENOENT", "ENOTDIR", "ESTALE"], compare(info.sha256)).catch(ignoreNotPlain)) ?? false;

@@ -8,6 +8,7 @@ import { type InPlaceChange, isInPlace } from "../../storage/protocol/extend-fil
 import { type Head, type Heads, ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
 import { committedName, fencedName } from "../../storage/protocol/names.js";
 import { isStaged } from "../../storage/protocol/staging.js";
+import { isUnchanged, isUnwritten, looksAlike } from "../../volume/unchanged.js";
 import type { LiveName, Stat, Volume } from "../../volume/volume.js";
 
 /** How many past changes are searched for a file that was replaced while a reader examined it. */
@@ -124,7 +125,7 @@ export class FileLineage {
 
   /** Whether the file has the bytes of a committed change of attributes, and may have only some of those yet. */
   private async isBeingSet({ record, change }: Head, stats: Stat): Promise<boolean> {
-    if (stats.sizeBytes !== change.content?.sizeBytes || stats.mtimeNs !== change.mtimeNs) return false;
+    if (!looksAlike({ mtimeNs: change.mtimeNs, sizeBytes: change.content?.sizeBytes }, stats)) return false;
     return await this.volume.isThere(this.volume.control(committedName(record.operation)));
   }
 
@@ -143,9 +144,7 @@ export class FileLineage {
 
   private async isThere(live: LiveName, stats: Stat): Promise<boolean> {
     await this.volume.refresh(live.path);
-    const now = await this.volume.stat(live);
-    if (now?.sizeBytes !== stats.sizeBytes) return false;
-    return now.inode === stats.inode && now.mtimeNs === stats.mtimeNs && now.ctimeNs === stats.ctimeNs;
+    return isUnchanged(stats, await this.volume.stat(live));
   }
 
   /** Searches the history backwards for the change whose record fits the file's attributes. */
@@ -167,9 +166,7 @@ export class FileLineage {
 const isMadeBy = ({ change: { content, inode, mtimeNs } }: Head, stats: Stat): boolean =>
   content !== undefined &&
   typeOfContent(content) === stats.type &&
-  inode === stats.inode &&
-  mtimeNs === stats.mtimeNs &&
-  content.sizeBytes === stats.sizeBytes &&
+  isUnwritten({ inode, mtimeNs, sizeBytes: content.sizeBytes }, stats) &&
   sameStatFields(content, stats);
 
 /** Whether the file can have had `stats` while this change appended to it in place. */

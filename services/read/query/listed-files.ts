@@ -5,6 +5,7 @@ import { type FilePath, parentOf } from "../../model/paths/path.js";
 import { type BatonLocation, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import type { Heads } from "../../storage/protocol/heads.js";
+import { isUnchanged } from "../../volume/unchanged.js";
 import type { Stat, Volume } from "../../volume/volume.js";
 import { type Files, inSurveys, PEEK_PARALLEL } from "./files.js";
 import type { RecentChanges } from "./state/recent-changes.js";
@@ -166,11 +167,8 @@ const isRevision = (info: FileInfo | undefined): info is FileInfo => info?.type 
 
 /** A coarse clock may hide a change from the ctime, so all that a listing shows is compared, too. */
 const isSame = (one: Stat, other: Stat): boolean =>
-  one.inode === other.inode &&
-  one.ctimeNs === other.ctimeNs &&
-  one.mtimeNs === other.mtimeNs &&
+  isUnchanged(one, other) &&
   one.type === other.type &&
-  one.sizeBytes === other.sizeBytes &&
   one.mode === other.mode &&
   one.links === other.links &&
   one.owner?.uid === other.owner?.uid &&

@@ -5,9 +5,10 @@ import { sameBytes } from "../../model/content.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { ContentCorruptError, readHandle, type Store } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
+import { looksAlike } from "../../volume/unchanged.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { codeOf } from "../../volume/volume.js";
-import { type Files, isAsDescribed, type OpenFile } from "./files.js";
+import type { Files, OpenFile } from "./files.js";
 import type { Revisions } from "./revisions.js";
 
 export class ChangedDuringReadError extends ValidationError {
@@ -71,7 +72,8 @@ export class LiveBytes {
           if (!this.isProven) return await this.refuseDamaged();
         }
         // A write sets the time before it changes a byte, so the stat has to follow the read.
-        if (!this.isProven && !isAsDescribed(await handle.stat(), info)) return;
+        // The ctime also changes when the open file is renamed or replaced.
+        if (!this.isProven && !looksAlike(info, await handle.stat())) return;
         yield data;
       }
     } catch (error) {

@@ -7,6 +7,7 @@ import type { RevisionPeriod } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { Head } from "../../storage/protocol/heads.js";
+import { isSameWrite } from "../../volume/unchanged.js";
 import type { Volume } from "../../volume/volume.js";
 import { RevisionLostError } from "./lost.js";
 import type { PointCaptures } from "./point-captures.js";
@@ -160,8 +161,7 @@ export class Timeline {
   private async publishedMs({ revision }: RevisionInfo, head: Head | undefined): Promise<number | undefined> {
     if (!head?.change.content || head.change.revision !== revision) return undefined;
     const stats = await this.volume?.peek(head.change.path).catch(() => undefined);
-    const isHead = stats?.inode === head.change.inode && stats.mtimeNs === head.change.mtimeNs;
-    const madeMs = isHead ? Number(stats.ctimeNs / 1_000_000n) : 0;
+    const madeMs = stats && isSameWrite(head.change, stats) ? Number(stats.ctimeNs / 1_000_000n) : 0;
     return madeMs >= FIRST_MS ? madeMs : undefined;
   }
 

@@ -1,6 +1,7 @@
 import { sameStatFields } from "../../model/attributes/file-metadata.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { Disk } from "../../volume/disk.js";
+import { isUnwritten } from "../../volume/unchanged.js";
 import type { Name, Stat } from "../../volume/volume.js";
 
 /**
@@ -29,10 +30,6 @@ export function isYoung({ ctimeNs }: Stat): boolean {
   const stepMs = TICK_MS + (ctimeNs % 1_000_000_000n === 0n ? 1_000 : 0);
   return Math.abs(Date.now() - Number(ctimeNs / 1_000_000n)) < stepMs;
 }
-
-/** Whether the file has the same bytes. It ignores the ctime, which a rename or a lost name changes, too. */
-export const isUnwritten = (before: Stat, now: Stat): boolean =>
-  now.inode === before.inode && now.sizeBytes === before.sizeBytes && now.mtimeNs === before.mtimeNs;
 
 /** Whether the live entry with the stat `now` is as expected. A new directory is left to the rename, which fails. */
 export function isAsExpected({ stat, keepsInode }: Expected, now: Stat | undefined): boolean {

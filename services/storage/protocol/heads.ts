@@ -11,6 +11,7 @@ import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/o
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
 import { untilFresh } from "../../volume/network/stale-names.js";
+import { isSameWrite } from "../../volume/unchanged.js";
 import { ignoreNotPlain, type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { ChangeKey, Journals } from "../journal/journals.js";
 import { type Gap, gapAt, HistoryDamagedError, type Packed, type RevisionPeriod } from "../journal/packed.js";
@@ -194,7 +195,7 @@ export class Heads {
     while (before !== undefined && before.record.leader === record.operation) before = await baseOf(before.change);
     const content = before?.change.content;
     if (!stats || !content) return !stats && !content;
-    return before?.change.inode === stats.inode && before.change.mtimeNs === stats.mtimeNs;
+    return isSameWrite(before?.change, stats);
   }
 
   /** Remembers how the file of `operation` looked right after it was published. */
@@ -256,7 +257,7 @@ export class Heads {
     // Compare the xattrs and the ACL, which a stat does not include. An unchanged ctime would prove them unchanged, but
     // the cache has no verified ctime for this file.
     if (!sameMetadata(content, metadataOf(stats, await this.volume.extended(live)))) return false;
-    const isOther = seen?.operation === operation || inode !== stats.inode || mtimeNs !== stats.mtimeNs;
+    const isOther = seen?.operation === operation || !isSameWrite({ inode, mtimeNs }, stats);
     const isTouched = isOther || (await this.isTouched(head, stats));
     if (isTouched ?? needsProof) {
       const sha256 = await unless(
@@ -317,8 +318,8 @@ const headIn = (record: OperationRecord): Head => ({ record, change: record.chan
 export const bridged = ({ record, change }: Head, before: Head | undefined): OperationRecord =>
   withoutBytes({ ...record, changes: [{ ...change, baseRevision: before?.change.revision ?? 0 }] });
 
-const isOf = (seen: Seen, operation: OperationId, { inode, ctimeNs, mtimeNs }: Stat): boolean =>
-  seen.operation === operation && seen.inode === inode && seen.ctimeNs === ctimeNs && seen.mtimeNs === mtimeNs;
+const isOf = (seen: Seen, operation: OperationId, stats: Stat): boolean =>
+  seen.operation === operation && isSameWrite(seen, stats) && seen.ctimeNs === stats.ctimeNs;
 
 /** A baton or a record names an operation that no journal holds. */
 export class MissingRecordError extends Error {

@@ -6,6 +6,7 @@ import { ulid } from "ulid";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { linkOnce } from "../../volume/network/repeats.js";
+import { isUnwritten } from "../../volume/unchanged.js";
 import {
   codeOf,
   type HeldFile,
@@ -18,7 +19,6 @@ import {
   vacant,
 } from "../../volume/volume.js";
 import { copyBytes } from "./copy-bytes.js";
-import { isUnwritten } from "./expected.js";
 import { type DoubtError, FOUND, makeFound, SetAsideError } from "./found.js";
 import { hold } from "./hold.js";
 import { NO_LINK } from "./moved-files.js";

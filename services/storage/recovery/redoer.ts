@@ -4,13 +4,13 @@ import { isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/ope
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import type { Left } from "../../model/record.js";
 import { appendWithHoles } from "../../volume/holes.js";
+import { isUnwritten } from "../../volume/unchanged.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
 import { addedBytes } from "../protocol/append-publisher.js";
 import { absentBaton } from "../protocol/baton.js";
 import type { Claim } from "../protocol/baton-files.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../protocol/batons.js";
-import { isUnwritten } from "../protocol/expected.js";
 import { type Extension, extendFile, isInPlace } from "../protocol/extend-file.js";
 import type { Head, Heads } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";

@@ -27,11 +27,9 @@ import { PosixHandle } from "../handle.js";
 import { pool } from "../pool.js";
 import { isNearlyAllHoles, sparseReader } from "../sparse-reader.js";
 import { threadVolumes } from "../thread/thread.js";
+import { hasGrown, isUnchanged, isUnchangedOrGrown } from "../unchanged.js";
 import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume } from "../volume.js";
 import {
-  hasGrown,
-  isUnchanged,
-  isUnchangedOrGrown,
   type Missing,
   type ProbeResult,
   READS_MAX,

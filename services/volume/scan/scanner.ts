@@ -102,19 +102,6 @@ export interface Scanner {
   probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]>;
 }
 
-export const isUnchanged = (before: Stat, after: Stat | undefined): boolean =>
-  before.inode === after?.inode &&
-  before.ctimeNs === after.ctimeNs &&
-  before.mtimeNs === after.mtimeNs &&
-  before.sizeBytes === after.sizeBytes;
-
-/** Whether the same inode has become larger. To confirm a pure append, the caller hashes the original range again. */
-export const hasGrown = (before: Stat, after: Stat | undefined): boolean =>
-  before.inode === after?.inode && before.sizeBytes < after.sizeBytes;
-
-export const isUnchangedOrGrown = (before: Stat, after: Stat | undefined): boolean =>
-  isUnchanged(before, after) || hasGrown(before, after);
-
 /** Escapes a name from the disk. Input and result are latin1, one character per byte. */
 export const keyOfName = (name: string): string =>
   /^[ -~]*$/.test(name) ? name : Buffer.from(spelled(Buffer.from(name, "latin1"))).toString("latin1");

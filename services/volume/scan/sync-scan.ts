@@ -13,13 +13,11 @@ import { trueMode } from "../overridden-mode.js";
 import { toRights } from "../rights.js";
 import { statAt } from "../thread/survey.js";
 import { readAtSync, releaseSync } from "../thread/sync-calls.js";
+import { hasGrown, isUnchanged, isUnchangedOrGrown } from "../unchanged.js";
 import { codeOf, type Stat } from "../volume.js";
 import { NONE_FOUND, xattrsOfSync } from "../xattrs.js";
 import {
-  hasGrown,
   isOwnName,
-  isUnchanged,
-  isUnchangedOrGrown,
   joinNames,
   keyOfName,
   type Missing,

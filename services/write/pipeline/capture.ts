@@ -5,7 +5,7 @@ import type { OperationId } from "../../model/operation.js";
 import { digestOf, type Store } from "../../storage/objects/store.js";
 import { mayUseReserve } from "../../volume/reserve/reserve-use.js";
 import { type Outside, readAnyway } from "../../volume/scan/consistent-read.js";
-import { isUnchanged } from "../../volume/scan/scanner.js";
+import { isUnchanged } from "../../volume/unchanged.js";
 import { type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
 
 /**

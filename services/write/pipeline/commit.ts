@@ -16,6 +16,7 @@ import { type Clock, timeAfter } from "../../storage/protocol/clock.js";
 import type { Heads } from "../../storage/protocol/heads.js";
 import { deniedAt } from "../../volume/denied.js";
 import type { VolumeKind } from "../../volume/kind.js";
+import { looksAlike } from "../../volume/unchanged.js";
 import { codeOf, type Stat } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
 import { beginsAgain, expectedOf, RestlessError } from "./disturbances.js";
@@ -105,7 +106,7 @@ export class Commit {
    * would hide the modification.
    */
   private remember({ base, content, mtimeNs }: StagedFile, operation: OperationId, published?: Stat): void {
-    if (published?.mtimeNs === mtimeNs && published.sizeBytes === content.sizeBytes)
+    if (published && looksAlike({ mtimeNs, sizeBytes: content.sizeBytes }, published))
       this.heads.remember(base.intent.path, operation, published);
   }
 

@@ -1,9 +1,10 @@
 import { asHint } from "../../../model/async/hint.js";
 import type { FilePath } from "../../../model/paths/path.js";
 import type { Disk, DiskFile, DiskHeld, DiskLive } from "../../../volume/disk.js";
+import { isUnwritten } from "../../../volume/unchanged.js";
 import { type Name, NotPlainError, vacant } from "../../../volume/volume.js";
 import { passCommitPoint } from "../commit-point.js";
-import { type Expected, isAsExpected, isTakenAsExpected, isUnwritten, mayCommit } from "../expected.js";
+import { type Expected, isAsExpected, isTakenAsExpected, mayCommit } from "../expected.js";
 import type { CommitTarget, Published, PublishJob } from "./jobs.js";
 
 /** Ends the job. `Attempt` and `Resolver` know what to do about a file that another program has changed. */

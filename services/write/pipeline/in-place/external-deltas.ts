@@ -8,7 +8,7 @@ import { spend } from "../../../model/spent-buffers.js";
 import { ContentCorruptError, readHandle, type Store } from "../../../storage/objects/store.js";
 import type { Head } from "../../../storage/protocol/heads.js";
 import type { Outside } from "../../../volume/scan/consistent-read.js";
-import { isUnchangedOrGrown } from "../../../volume/scan/scanner.js";
+import { isUnchangedOrGrown } from "../../../volume/unchanged.js";
 import { ignoreNotPlain, type LiveName, type Stat, unless, type Volume } from "../../../volume/volume.js";
 import type { LogDigests } from "./log-digests.js";
 

@@ -7,6 +7,7 @@ import { until } from "../../../model/async/waiting.js";
 import type { Intent, Operation } from "../../../model/operation-request.js";
 import type { FilePath } from "../../../model/paths/path.js";
 import type { Head } from "../../../storage/protocol/heads.js";
+import { hasGrown } from "../../../volume/unchanged.js";
 import { type Name, type Stat, unless, type Volume } from "../../../volume/volume.js";
 import { RestartAppend } from "./restart-append.js";
 
@@ -33,15 +34,13 @@ interface Found {
 }
 
 /** Whether another program has appended to the file since its last revision. */
-function hasGrown({ head, stat }: Found): boolean {
-  const { inode, content } = head?.change ?? {};
-  return stat !== undefined && content !== undefined && stat.inode === inode && stat.sizeBytes > content.sizeBytes;
-}
+const isAppendedTo = ({ head, stat }: Found): boolean =>
+  hasGrown({ inode: head?.change.inode, sizeBytes: head?.change.content?.sizeBytes }, stat);
 
 /** Throws if a program has the file open for writing. `reason` says why the change cannot be made in place. */
 export async function assertClosed(volume: Volume, path: FilePath, found: Found, reason: string): Promise<void> {
   await using live = await unless(["ENOENT"], volume.locate(path));
-  const isGrowing = hasGrown(found) && Number((found.stat?.mtimeNs ?? 0n) / 1_000_000n) > Date.now() - GROWING_MS;
+  const isGrowing = isAppendedTo(found) && Number((found.stat?.mtimeNs ?? 0n) / 1_000_000n) > Date.now() - GROWING_MS;
   if (live && ((await staysOpen(volume, live)) ?? isGrowing)) throw new OpenForWritingError({ path, reason });
 }
 
@@ -78,7 +77,7 @@ export async function checkWriters(
       { head, stat },
       intent.obstacle ?? "the append is part of a transaction",
     );
-  if (hasGrown({ head, stat })) throw new RestartAppend();
+  if (isAppendedTo({ head, stat })) throw new RestartAppend();
   await using live = await volume.locate(intent.path);
   const isOpen = await (isOwn ? staysOpen(volume, live) : volume.isOpenForWriting(live));
   // If the kernel does not tell, the program that has made or grown the file may still have it open.
