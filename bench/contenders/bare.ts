@@ -1,7 +1,7 @@
 /** Bare grpc-js calls that do nothing, served by another process: the most that any service can reach over gRPC. */
 import { once } from "node:events";
 import * as grpc from "@grpc/grpc-js";
-import { widenWindows } from "../../services/api/grpc/windows.js";
+import { widenWindows } from "../../services/admission/windows.js";
 import { schema } from "../../services/config/config.js";
 import { CHUNK_BYTES, type Contender, chunksOf, contentOf, type Environment } from "../contender.js";
 import { rawMethod, serve, startServer } from "./serving.js";

@@ -1,6 +1,7 @@
 /** Generates docs/internals/background.md from the tables of the scheduler and of the memory budget. */
-import { QUOTAS, type Quota } from "../../services/access/quotas.js";
+
 import { rpcsWhere } from "../../services/access/rpc-table.js";
+import { QUOTAS, type Quota } from "../../services/admission/quotas.js";
 import { BACKGROUND, CACHES, CALLS, type CacheKind, PROCESS, type WorkKind } from "../../services/memory/consumers.js";
 import { TASKS, type TaskRow, WAITS } from "../../services/scheduler/table.js";
 import type { Page } from "./page.js";
@@ -65,21 +66,21 @@ tree jobs before their transactions, verification, and shipping to the mirror. T
 
 const SHARES = `## Quotas
 
-Each resource below has a quota (\`services/access/quotas.ts\`). A call takes a slot of a quota only after it is
+Each resource below has a quota (\`services/admission/quotas.ts\`). A call takes a slot of a quota only after it is
 authorized, and an identity's share is half of the limit. A \`strict\` quota caps each identity at its share. A \`lent\`
 quota lets an identity use the unused shares of others; at the limit, a reserve of an eighth serves only identities
 within their share. Anonymous callers have no strict share, and two identities together can exhaust a quota.
 \`pendingOperationsMax\` is \`operationsMax\` plus 10,240. \`callsMax\` adds \`operationsMax\`, \`readsMax\`, \`watchersMax\` and
 \`lockWaitersMax\` to that.
 
-Operations, reads and queries wait for a slot while their queue moves (\`access/quota-queue.ts\`). All other quotas refuse
-at once. An operation that waits for a lock gives its slots up (\`write/pipeline/operation-slots.ts\`). The bytes of large
-requests wait in the client, by flow control (\`api/grpc/intake.ts\`). Idle uploads narrow no window.
+Operations, reads and queries wait for a slot while their queue moves (\`admission/quota-queue.ts\`). All other quotas refuse
+at once. An operation that waits for a lock gives its slots up (\`admission/operation-slots.ts\`). The bytes of large
+requests wait in the client, by flow control (\`admission/intake.ts\`). Idle uploads narrow no window.
 
 [Rate limits](../security.md#limit-each-caller) apply before quotas. A caller may use one second's worth in a burst, and
 callers take turns with their bursts. Renewals and releases of locks are counted separately, so that a busy caller keeps
 its locks. Checks of signatures have the same rate for each address, so a flood of forged tokens costs few of them.
-Tokens that were refused, and those of their subjects, count apart from all others (\`access/credential-rates.ts\`). An
+Tokens that were refused, and those of their subjects, count apart from all others (\`admission/credential-rates.ts\`). An
 expired token needs no check. A request may have 200,000 fields, and the maps and string lists of one message 20,000
 entries.`;
 

@@ -39,7 +39,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["storage/protocol/baton-files.ts"],
   ["storage/protocol/birth.ts"],
   ["storage/protocol/baton.ts"],
-  ["storage/journal", "storage/objects"],
+  ["storage/journal", "storage/objects", "admission"],
   ["volume", "access"],
   ["config"],
   ["memory"],

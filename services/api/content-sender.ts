@@ -8,8 +8,8 @@ import {
   type ContentTrailer,
   OwnershipSchema,
 } from "#gen/common_pb.js";
-import { awaitMemory } from "../access/call-memory.js";
-import { OWN_WORK } from "../access/shares.js";
+import { awaitMemory } from "../admission/call-memory.js";
+import { OWN_WORK } from "../admission/shares.js";
 import { LinkRevisionError, RevisionCorruptError } from "../errors/index.js";
 import { SELINUX, selinuxTypeOf } from "../model/attributes/xattrs.js";
 import { sameBytes } from "../model/content.js";

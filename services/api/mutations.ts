@@ -1,5 +1,5 @@
 import type { MutationResult } from "#gen/common_pb.js";
-import { drawFor } from "../access/call-memory.js";
+import { drawFor } from "../admission/call-memory.js";
 import type { Config } from "../config/config.js";
 import { ContentRejectedError, DrainingError, LockEndedError, type SafeOperationError } from "../errors/index.js";
 import type { ClientLocks, NamedLocks } from "../locks/client-locks/client-locks.js";

@@ -1,4 +1,4 @@
-import { type Permit, Shares } from "../access/shares.js";
+import { type Permit, Shares } from "../admission/shares.js";
 import type { JobOrder } from "../jobs/job.js";
 import { Jobs } from "../jobs/jobs.js";
 import { isFull } from "../volume/reserve/reserve-use.js";

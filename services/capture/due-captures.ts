@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { OWN_WORK } from "../access/shares.js";
+import { OWN_WORK } from "../admission/shares.js";
 import { hasEnded } from "../jobs/job.js";
 import { storedError } from "../jobs/stored-error.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";

@@ -1,4 +1,4 @@
-import { OWN_WORK, Shares } from "../access/shares.js";
+import { OWN_WORK, Shares } from "../admission/shares.js";
 import { BackupVersionError, LimitExceededError, SnapshotNotFoundError } from "../errors/index.js";
 import { Emitter } from "../model/async/emitter.js";
 import { mapInSlices } from "../model/async/event-loop.js";
@@ -20,8 +20,8 @@ import type { CopyOf } from "./compaction/rewrite.js";
 import { Barrier, BarrierHeldError } from "./coordination/barrier.js";
 import { Retirement } from "./coordination/retirement.js";
 import type { HistoryDependencies, PackWanted } from "./dependencies.js";
-import { beginHistory } from "./manifest/first-manifest.js";
 import { withDue } from "./manifest/due.js";
+import { beginHistory } from "./manifest/first-manifest.js";
 import type { PackCounts } from "./manifest/manifest.js";
 import type { Manifests } from "./manifest/manifests.js";
 import { DEFAULT_POLICY, type Policy } from "./manifest/policy.js";

@@ -7,7 +7,7 @@ import { hash } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import { monotonicFactory } from "ulid";
-import type { Permit, Shares } from "../access/shares.js";
+import type { Permit, Shares } from "../admission/shares.js";
 import { DrainingError, RequestIdReusedError } from "../errors/index.js";
 import { pause, waitFor } from "../model/async/waiting.js";
 import { ownedId } from "../model/owned-id.js";

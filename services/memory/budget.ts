@@ -73,7 +73,7 @@ export class Budget {
   }
 
   /**
-   * Reserves memory without checking any limit. Client calls use `drawFor` (access/call-memory.ts), which checks first.
+   * Reserves memory without checking any limit. Client calls use `drawFor` (admission/call-memory.ts), which checks first.
    */
   draw(name: keyof typeof WORK, units = 1): Drawn {
     let heldBytes = 0;

@@ -81,10 +81,10 @@ const waits = { atLimit: "waits, and is refused when none has ended for 30 s" } 
 
 /**
  * The kinds of call and job that reserve memory. Their total is limited, and is divided among identities so that none
- * can starve the others (access/call-memory.ts).
+ * can starve the others (admission/call-memory.ts).
  */
 export const CALLS = {
-  // The first 256 calls of each kind are not counted (api/grpc/crowd.ts).
+  // The first 256 calls of each kind are not counted (admission/crowd.ts).
   bursts: {
     what: "a short call in a burst",
     unit: "byte of a small request, and of 16 KiB more",

@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
-import type { Permit } from "../access/shares.js";
+import type { Permit } from "../admission/shares.js";
 import { yieldIfDue } from "../model/async/event-loop.js";
 import { baseNameOf, type FilePath } from "../model/paths/path.js";
 import { bytesOfSpelling, hasEscapes } from "../model/paths/spelling.js";

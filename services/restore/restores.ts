@@ -1,4 +1,4 @@
-import { Shares } from "../access/shares.js";
+import { Shares } from "../admission/shares.js";
 import { ArgumentInvalidError } from "../errors/index.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { FilePath } from "../model/paths/path.js";

@@ -3,7 +3,7 @@
  * (ownership record) for each path. A large transaction instead reserves its trees by a claim, an entry in the volume's
  * manifest. After its commit it is published, which renames its files into the user-visible tree.
  */
-import { permitOf } from "../access/shares.js";
+import { permitOf } from "../admission/shares.js";
 import { IndexUnavailableError, NotPublishedError, RequestIdReusedError } from "../errors/index.js";
 import { isClosed } from "../history/coordination/members.js";
 import { hotAmong } from "../history/coordination/reservation.js";

@@ -2,8 +2,8 @@
  * Limits the memory of large transactions. Memory is measured in paths, and all transactions of a replica share a
  * quota.
  */
-import { drawFor } from "../access/call-memory.js";
-import { type Permit, Shares } from "../access/shares.js";
+import { drawFor } from "../admission/call-memory.js";
+import { type Permit, Shares } from "../admission/shares.js";
 import { TreeLimitError } from "../errors/index.js";
 import { type Load, TREE_NAMES_MAX, TREE_PATHS_MAX } from "../model/large-change.js";
 

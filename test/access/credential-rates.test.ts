@@ -3,11 +3,11 @@ import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { Callers, type Credentials } from "../../services/access/callers.js";
-import { CredentialRates } from "../../services/access/credential-rates.js";
 import { Identities } from "../../services/access/identities.js";
 import { Issuer } from "../../services/access/jwt-issuer.js";
 import { KeyServers } from "../../services/access/key-servers.js";
-import { Rate } from "../../services/access/rate.js";
+import { CredentialRates } from "../../services/admission/credential-rates.js";
+import { Rate } from "../../services/admission/rate.js";
 import type { SafeOperationError } from "../../services/errors/index.js";
 import { DependencyLog } from "../support/dependency-log.js";
 

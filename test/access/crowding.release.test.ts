@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FileOpsService, SnapshotService, TreeService } from "@safefile/client";
-import type { Permit } from "../../services/access/shares.js";
+import type { Permit } from "../../services/admission/shares.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { Cleanup } from "../support/cleanup.js";
 import { World } from "../support/core.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuotaQueue } from "../../services/access/quota-queue.js";
-import { OWN_WORK, Shares } from "../../services/access/shares.js";
+import { QuotaQueue } from "../../services/admission/quota-queue.js";
+import { OWN_WORK, Shares } from "../../services/admission/shares.js";
 
 function oneSlot() {
   const shares = new Shares("reads", { readsMax: 1 });

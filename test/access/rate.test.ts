@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Rate } from "../../services/access/rate.js";
+import { Rate } from "../../services/admission/rate.js";
 import { CallerLimitError } from "../../services/errors/index.js";
 
 function rateOf(limit: number) {

@@ -13,9 +13,9 @@ import { ROOT } from "../../scripts/test/files.js";
 import { NO_NAME } from "../../services/access/caller.js";
 import type { Credentials } from "../../services/access/callers.js";
 import { Policies } from "../../services/access/policy-set.js";
-import { QUOTAS, type Quota, type QuotaName } from "../../services/access/quotas.js";
 import { rpcsWhere } from "../../services/access/rpc-table.js";
-import { type Permit, Shares } from "../../services/access/shares.js";
+import { QUOTAS, type Quota, type QuotaName } from "../../services/admission/quotas.js";
+import { type Permit, Shares } from "../../services/admission/shares.js";
 import { Calls } from "../../services/api/grpc/call.js";
 import { streamsRequests } from "../../services/api/grpc/method-kind.js";
 import { CallerRights, rowOf } from "../../services/api/grpc/rights.js";
@@ -177,5 +177,5 @@ test("identities take turns at the parsers", async () => {
 test("only the check of rights makes permits", () => {
   const read = (file: string) => readFileSync(path.join(ROOT, file), "utf8");
   const makers = globSync("services/**/*.ts", { cwd: ROOT }).filter((file) => /\bas Permit\b/.test(read(file)));
-  assert.deepEqual(makers.sort(), ["services/access/shares.ts", "services/api/grpc/rights.ts"]);
+  assert.deepEqual(makers.sort(), ["services/admission/shares.ts", "services/api/grpc/rights.ts"]);
 });

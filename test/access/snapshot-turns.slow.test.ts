@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { test } from "node:test";
 import { SafefileClient } from "@safefile/client";
-import { permitOf } from "../../services/access/shares.js";
+import { permitOf } from "../../services/admission/shares.js";
 import { Diffs } from "../../services/read/diff/diffs.js";
 import { Cleanup } from "../support/cleanup.js";
 import { until } from "../support/eventually.js";

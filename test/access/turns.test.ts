@@ -5,7 +5,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { FileOpsService } from "#gen/file_ops_service_pb.js";
 import { StatusSchema } from "#rpc/status_pb.js";
 import type { Credentials } from "../../services/access/callers.js";
-import { Turns } from "../../services/access/turns.js";
+import { Turns } from "../../services/admission/turns.js";
 import { Calls } from "../../services/api/grpc/call.js";
 import { Undecoded } from "../../services/api/grpc/definition.js";
 import { toServiceError, toStatus } from "../../services/api/grpc/status.js";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { HeavyReads } from "../../services/access/heavy-reads.js";
-import { Work } from "../../services/access/work.js";
+import { HeavyReads } from "../../services/admission/heavy-reads.js";
+import { Work } from "../../services/admission/work.js";
 import { type LoopOwner, loopOwners, yieldIfDue } from "../../services/model/async/event-loop.js";
 import { until } from "../support/eventually.js";
 

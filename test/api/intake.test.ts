@@ -3,7 +3,7 @@ import { once } from "node:events";
 import http2 from "node:http2";
 import type { AddressInfo } from "node:net";
 import { describe, type TestContext, test } from "node:test";
-import { Intake } from "../../services/api/grpc/intake.js";
+import { Intake } from "../../services/admission/intake.js";
 import { eventually } from "../support/eventually.js";
 
 const KIB = 1024;

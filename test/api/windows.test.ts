@@ -4,7 +4,7 @@ import { type ClientHttp2Session, connect, createServer, type Http2Server } from
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { widenWindows } from "../../services/api/grpc/windows.js";
+import { widenWindows } from "../../services/admission/windows.js";
 
 const NARROW = 65_535;
 const WIDE = 300_000;

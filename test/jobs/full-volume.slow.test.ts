@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { pino } from "pino";
-import { OWN_WORK } from "../../services/access/shares.js";
+import { OWN_WORK } from "../../services/admission/shares.js";
 import { type Config, schema } from "../../services/config/config.js";
 import type { JobLogEntry, JobRequest } from "../../services/jobs/job.js";
 import type { Jobs } from "../../services/jobs/jobs.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { pino } from "pino";
-import { OWN_WORK } from "../../services/access/shares.js";
+import { OWN_WORK } from "../../services/admission/shares.js";
 import { type Config, schema } from "../../services/config/config.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { buildRestores } from "../../services/replica/wiring/restore-jobs.js";

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { pino } from "pino";
-import { OWN_WORK } from "../../services/access/shares.js";
+import { OWN_WORK } from "../../services/admission/shares.js";
 import { type Config, schema } from "../../services/config/config.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { buildRestores } from "../../services/replica/wiring/restore-jobs.js";

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { OWN_WORK } from "../../services/access/shares.js";
+import { OWN_WORK } from "../../services/admission/shares.js";
 import { DrainingError, SafeOperationError } from "../../services/errors/index.js";
 import { pathTarget } from "../../services/locks/leases/target.js";
 import type { LeaseId } from "../../services/model/operation.js";

@@ -1,5 +1,5 @@
-import { awaitMemory } from "../../access/call-memory.js";
-import type { Permit, QuotaGrant } from "../../access/shares.js";
+import { awaitMemory } from "../../admission/call-memory.js";
+import type { Permit, QuotaGrant } from "../../admission/shares.js";
 import { OverloadedError } from "../../errors/index.js";
 import { retry } from "../../model/async/waiting.js";
 import { ENTRIES_MAX, tooManyEntries } from "../../read/query/state/entries.js";

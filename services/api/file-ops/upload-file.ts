@@ -1,7 +1,7 @@
 import { crc32c } from "@node-rs/crc32";
 import type { ContentChunk, MutationResult } from "#gen/common_pb.js";
 import type { UploadFileRequest, UploadHeader } from "#gen/file_ops_service_pb.js";
-import { awaitMemory } from "../../access/call-memory.js";
+import { awaitMemory } from "../../admission/call-memory.js";
 import type { Config } from "../../config/config.js";
 import {
   AlreadyExistsError,

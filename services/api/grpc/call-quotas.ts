@@ -1,13 +1,13 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
-import { QuotaQueue } from "../../access/quota-queue.js";
-import { type LimitOf, QUOTAS, type Quota } from "../../access/quotas.js";
 import type { RPC_TABLE, RpcName } from "../../access/rpc-table.js";
-import { Shares } from "../../access/shares.js";
+import { Crowd } from "../../admission/crowd.js";
+import { QuotaQueue } from "../../admission/quota-queue.js";
+import { type LimitOf, QUOTAS, type Quota } from "../../admission/quotas.js";
+import { Shares } from "../../admission/shares.js";
 import { CallerLimitError } from "../../errors/index.js";
 import { WRITE_BYTES_MIN } from "../../memory/consumers.js";
 import { sessionOf } from "./connection.js";
-import { Crowd } from "./crowd.js";
 import { Undecoded } from "./definition.js";
 import type { Ended } from "./ended.js";
 import { type Rights, rowOf } from "./rights.js";

@@ -1,5 +1,5 @@
-/** What a call costs its caller, in the units of access/work.ts. The figures are rough, since they only order callers. */
-import { work } from "../../access/work.js";
+/** What a call costs its caller, in the units of admission/work.ts. The figures are rough, since they only order callers. */
+import { work } from "../../admission/work.js";
 import { loopOwners } from "../../model/async/event-loop.js";
 import { sessionOf } from "./connection.js";
 import { Encoded } from "./frames.js";

@@ -1,6 +1,6 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
-import type { CallWork } from "../../access/work.js";
+import type { CallWork } from "../../admission/work.js";
 import { CallEndedError } from "../../errors/index.js";
 import { pause } from "../../model/async/waiting.js";
 import type { RpcSpan } from "../../monitoring/telemetry/rpc.js";

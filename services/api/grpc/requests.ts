@@ -1,9 +1,9 @@
 import type { DescMessage } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
+import { ReadAhead } from "../../admission/read-ahead.js";
 import { ArgumentInvalidError, CallEndedError, LimitExceededError } from "../../errors/index.js";
 import { readInSlices, UndecodableRequest, Undecoded } from "./definition.js";
-import { ReadAhead } from "./read-ahead.js";
 
 export function readableOne(request: object): object {
   if (!(request instanceof UndecodableRequest)) return request;

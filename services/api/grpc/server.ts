@@ -2,23 +2,23 @@ import type { DescService } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { keepPingingAfterGoAway } from "@safefile/client/internal/keepalive";
 import type { TlsFiles } from "../../access/access.js";
+import { Intake } from "../../admission/intake.js";
+import { widenWindows } from "../../admission/windows.js";
 import type { Config } from "../../config/config.js";
 import type { Reloaded } from "../../config/named-files.js";
 import { DrainingError } from "../../errors/index.js";
 import { waitFor } from "../../model/async/waiting.js";
 import { ConsoleServer, type Route } from "../web/console-server.js";
 import { ANSWER_BYTES_MAX } from "./answer-size.js";
+import { bind, PLAIN } from "./bind.js";
 import type { AnyHandler, Calls, Handlers } from "./call.js";
 import { definitionOf } from "./definition.js";
 import { type OnStream, serveDirectly } from "./direct.js";
 import { Health } from "./health.js";
-import { Intake } from "./intake.js";
-import { bind, PLAIN } from "./bind.js";
 import { streamsRequests } from "./method-kind.js";
 import { addReflection } from "./reflection.js";
 import { SERVICE_BY_KEY, type Services } from "./services.js";
 import { TlsCredentials } from "./tls-credentials.js";
-import { widenWindows } from "./windows.js";
 
 /** How long a shutdown waits for the final responses to be sent before it cuts the connections. */
 const DISCONNECT_MS = 50;

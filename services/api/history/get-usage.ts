@@ -1,4 +1,4 @@
-import { drawFor } from "../../access/call-memory.js";
+import { drawFor } from "../../admission/call-memory.js";
 import { overheadOf } from "../../history/usage.js";
 import { batchesOf } from "../../model/async/each.js";
 import { TreeUsage, type UsageRow } from "../../past/tree-usage.js";

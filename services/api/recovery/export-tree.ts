@@ -1,4 +1,4 @@
-import { drawFor } from "../../access/call-memory.js";
+import { drawFor } from "../../admission/call-memory.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { redirected, resolve } from "../deployed/resolution.js";

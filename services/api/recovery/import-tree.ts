@@ -2,7 +2,7 @@ import { createHash, hash } from "node:crypto";
 import { create, toJson } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { type ImportHeader, type ImportTreeRequest, StartRestoreRequestSchema } from "#gen/recovery_service_pb.js";
-import { drawFor } from "../../access/call-memory.js";
+import { drawFor } from "../../admission/call-memory.js";
 import { ChecksumMismatchError } from "../../errors/index.js";
 import { volumeUser } from "../../volume/user.js";
 import type { ApiDependencies } from "../dependencies.js";

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { SnapshotProgressSchema } from "#gen/snapshot_service_pb.js";
-import { CallerQueues } from "../../access/caller-queues.js";
-import type { Permit } from "../../access/shares.js";
+import { CallerQueues } from "../../admission/caller-queues.js";
+import type { Permit } from "../../admission/shares.js";
 import type { LeftOutEntry } from "../../capture/engine/difference.js";
 import type { CaptureProgress, CaptureRequest, CaptureSummary, CompleteState } from "../../capture/engine/outcome.js";
 import { refuseGone } from "../../capture/gone.js";

@@ -1,5 +1,5 @@
-import { drawFor } from "../../access/call-memory.js";
-import { OWN_WORK } from "../../access/shares.js";
+import { drawFor } from "../../admission/call-memory.js";
+import { OWN_WORK } from "../../admission/shares.js";
 import { memory } from "../../memory/budget.js";
 import type { Items } from "../../model/async/sequences.js";
 import { SPILL_LIMITS } from "../../volume/spill/limits.js";

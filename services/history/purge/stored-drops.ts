@@ -4,8 +4,8 @@
  * newest revision.
  */
 
-import { drawFor } from "../../access/call-memory.js";
-import { OWN_WORK } from "../../access/shares.js";
+import { drawFor } from "../../admission/call-memory.js";
+import { OWN_WORK } from "../../admission/shares.js";
 import { keyOf, type RevisionId } from "../../model/delta.js";
 import { mayLoseRevisions } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";

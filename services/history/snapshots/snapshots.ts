@@ -1,5 +1,5 @@
-import { CallerQueues } from "../../access/caller-queues.js";
-import { type Permit, Shares } from "../../access/shares.js";
+import { CallerQueues } from "../../admission/caller-queues.js";
+import { type Permit, Shares } from "../../admission/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
 import { bytesWithoutLongLists } from "../../model/patterns/long-excludes.js";
 import type { Snapshot } from "../../model/snapshot.js";

@@ -1,5 +1,5 @@
 import { ulid } from "ulid";
-import { type Permit, Shares } from "../../access/shares.js";
+import { type Permit, Shares } from "../../admission/shares.js";
 import {
   CallerLimitError,
   LockEndedError,

@@ -27,7 +27,7 @@ const GIVING_WAY_PART = 1 / 16;
 /** How many items `sortedInSlices` sorts or merges before it checks whether to yield. */
 const RUN_ITEMS = 1_024;
 
-/** The call that a loop works for (access/work.ts). Background work and changes have none. */
+/** The call that a loop works for (admission/work.ts). Background work and changes have none. */
 export interface LoopOwner {
   /** Whether a caller with much less work has a call under way. */
   readonly givesWay: boolean;

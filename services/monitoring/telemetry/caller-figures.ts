@@ -4,7 +4,7 @@ const STORED_MAX = 20;
 const KEPT_MAX = 2_000;
 
 export interface CallerFigure {
-  /** An estimate of the replica's time in microseconds (access/work.ts). */
+  /** An estimate of the replica's time in microseconds (admission/work.ts). */
   work: number;
   /** The refused calls, by reason. */
   readonly refusals: Record<string, number>;

@@ -1,6 +1,6 @@
 import { metrics } from "@opentelemetry/api";
 import { rowNamed } from "../../access/rpc-table.js";
-import { work } from "../../access/work.js";
+import { work } from "../../admission/work.js";
 import { SafeOperationError } from "../../errors/index.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import { drawFor } from "../../access/call-memory.js";
-import { type Permit, Shares } from "../../access/shares.js";
+import { drawFor } from "../../admission/call-memory.js";
+import { type Permit, Shares } from "../../admission/shares.js";
 import { retry } from "../../model/async/waiting.js";
 import { announceBuild } from "../../model/build.js";
 import { type Pair, type UnifiedDiff, unified } from "./unified.js";

@@ -1,4 +1,4 @@
-import { heavyReads } from "../../access/heavy-reads.js";
+import { heavyReads } from "../../admission/heavy-reads.js";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/async/each.js";
 import {

@@ -1,6 +1,6 @@
 import type { Logger } from "pino";
 import type { Access } from "../../access/access.js";
-import { callsMaxOf } from "../../access/quotas.js";
+import { callsMaxOf } from "../../admission/quotas.js";
 import { adminService } from "../../api/admin/service.js";
 import { captureService } from "../../api/capture/service.js";
 import { ContentSender } from "../../api/content-sender.js";

@@ -1,5 +1,5 @@
-import { drawFor } from "../../access/call-memory.js";
-import { permitOf } from "../../access/shares.js";
+import { drawFor } from "../../admission/call-memory.js";
+import { permitOf } from "../../admission/shares.js";
 import { LimitExceededError, SnapshotNotFoundError } from "../../errors/index.js";
 import { JobDamagedError } from "../../jobs/job-files.js";
 import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";

@@ -1,4 +1,4 @@
-import { Shares } from "../../access/shares.js";
+import { Shares } from "../../admission/shares.js";
 import { Jobs } from "../../jobs/jobs.js";
 import type { TreeJobDependencies } from "./dependencies.js";
 import type { TreeJobEntry, TreeJobRequest, TreeJobView } from "./job.js";

@@ -1,4 +1,4 @@
-import { work } from "../../access/work.js";
+import { work } from "../../admission/work.js";
 import { type ParserLimits, ParserProcess } from "./parser-process.js";
 
 export interface ParsersLimits extends ParserLimits {

@@ -1,4 +1,6 @@
+import { OperationSlots } from "../../admission/operation-slots.js";
 import { RequestIdReusedError, SafeOperationError } from "../../errors/index.js";
+import { namesLocks } from "../../locks/client-locks/client-locks.js";
 import { sameBytes } from "../../model/content.js";
 import type { Operation } from "../../model/operation-request.js";
 import type { Receipt, StageName, StageTiming } from "../../model/receipt.js";
@@ -8,7 +10,6 @@ import { completingLeaseWaits } from "../../volume/kernel-lease.js";
 import type { Base } from "./base.js";
 import { GroupFollower } from "./group.js";
 import type { LockedOperation } from "./locked-operation.js";
-import { OperationSlots } from "./operation-slots.js";
 import type { Plan } from "./plan.js";
 import type { Prepared } from "./prepare.js";
 import type { Staged } from "./staged.js";
@@ -92,11 +93,12 @@ export class Pipeline {
   }
 
   async run(operation: Operation): Promise<Finished> {
-    using slot = this.slots.enter(operation);
+    using slot = this.slots.enter(operation, namesLocks(operation) || operation.standing !== undefined);
     this.operations += 1;
     const timings: StageTiming[] = [];
     const observed = observedStages(this.observer, operation, timings);
-    const stage: Stage = (name, call) => observed(name, name === "lock" ? () => slot.whileLocking(call) : call);
+    const stage: Stage = (name, call) =>
+      observed(name, name === "lock" ? () => slot.whileLocking(call, isFollower) : call);
     try {
       const waiting = slot.take();
       if (waiting) await waiting.catch(untouched);
@@ -108,6 +110,8 @@ export class Pipeline {
     }
   }
 }
+
+const isFollower = (turn: unknown): boolean => turn instanceof GroupFollower;
 
 /** Wraps the stages for one operation: calls the observer, and measures how long each stage takes. */
 export function observedStages(observer: Observer, operation: Operation, timings: StageTiming[]): Stage {

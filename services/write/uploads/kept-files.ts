@@ -3,7 +3,7 @@
  * new stream. Each stream has a data file and a `.state` file. All streams of one upload share a `key`.
  */
 import { z } from "zod";
-import { type Permit, Shares } from "../../access/shares.js";
+import { type Permit, Shares } from "../../admission/shares.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { closedName, uploadName } from "../../storage/protocol/names.js";
 import { renameOnce } from "../../volume/network/repeats.js";

@@ -1,5 +1,5 @@
 import { createHash, type Hash } from "node:crypto";
-import type { Permit } from "../../access/shares.js";
+import type { Permit } from "../../admission/shares.js";
 import { SafeOperationError, UploadDiffersError, UploadOffsetError, UploadTakenOverError } from "../../errors/index.js";
 import type { OperationId } from "../../model/operation.js";
 import { readHandle } from "../../storage/objects/store.js";

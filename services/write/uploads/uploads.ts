@@ -1,4 +1,4 @@
-import type { Permit } from "../../access/shares.js";
+import type { Permit } from "../../admission/shares.js";
 import { CallEndedError, DrainingError, SafeOperationError } from "../../errors/index.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { givenId } from "../../model/owned-id.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import { after, test } from "node:test";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { batonAt } from "../../support/batons.js";

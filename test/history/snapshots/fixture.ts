@@ -1,6 +1,6 @@
 /** What the tests of snapshots do and look at. */
 
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import type { SnapshotSpec } from "../../../services/history/snapshots/snapshots.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";

@@ -1,7 +1,7 @@
 /** A leader's change whose replica freezes at one of its calls to the volume, while the lock passes on. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { releaseAll } from "../../../services/locks/client-locks/lease-queries.js";
 import type { LockRecord } from "../../../services/locks/client-locks/record.js";
 import { pathTarget, type Target } from "../../../services/locks/leases/target.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { after, test } from "node:test";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { ClientLocks } from "../../../services/locks/client-locks/client-locks.js";
 import { Dependents } from "../../../services/locks/client-locks/dependents.js";
 import { LockRecords } from "../../../services/locks/client-locks/records.js";

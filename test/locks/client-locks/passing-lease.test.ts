@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { leasePassingLocks } from "../../../services/locks/client-locks/passing-lease.js";
 import { waitGraph } from "../../../services/locks/deadlocks/graph.js";
 import { pathTarget, subtreeTarget } from "../../../services/locks/leases/target.js";

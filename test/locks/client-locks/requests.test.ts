@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { releaseAll } from "../../../services/locks/client-locks/lease-queries.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/paths/path.js";

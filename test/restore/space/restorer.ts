@@ -1,7 +1,7 @@
 /** Restores with `--make-room` at a core in the test's process. */
 import assert from "node:assert/strict";
 import { pino } from "pino";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { type Config, schema } from "../../../services/config/config.js";
 import { Verification } from "../../../services/integrity/verify/verification.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";

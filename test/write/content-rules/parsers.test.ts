@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { work } from "../../../services/access/work.js";
+import { work } from "../../../services/admission/work.js";
 import { schema } from "../../../services/config/config.js";
 import { Parsers } from "../../../services/write/content-rules/parsers.js";
 

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { OperationSlots } from "../../../services/admission/operation-slots.js";
 import type { Operation } from "../../../services/model/operation-request.js";
-import { OperationSlots } from "../../../services/write/pipeline/operation-slots.js";
 
 const BURST = 128;
 
 function afterBurst() {
   const slots = new OperationSlots(1_024);
-  const enter = (more = {}) =>
-    slots.enter({ intents: [{}], checks: [], identity: "", ...more } as unknown as Operation);
+  const enter = (isHolder = false) =>
+    slots.enter({ intents: [{}], checks: [], identity: "" } as unknown as Operation, isHolder);
   const running = Array.from({ length: BURST }, () => enter());
   for (const slot of running) assert.equal(slot.take(), undefined);
   const next = enter().take();
@@ -19,7 +19,7 @@ function afterBurst() {
 test("a burst is paced, and the holder of a lock passes it", async () => {
   const { enter, running, next } = afterBurst();
   {
-    using holder = enter({ underLock: "held" });
+    using holder = enter(true);
     assert.equal(holder.take(), undefined);
   }
   running[0]![Symbol.dispose]();

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { operationId } from "../../../services/model/operation.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../../services/volume/posix.js";

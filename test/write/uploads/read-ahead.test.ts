@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { ReadAhead } from "../../../services/api/grpc/read-ahead.js";
+import { ReadAhead } from "../../../services/admission/read-ahead.js";
 
 /** How many messages `count` endless streams hold, once each has handed on one. */
 async function heldBy(count: number): Promise<number> {

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { readdir, rm, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { overheadOf, storeBytesOf } from "../../../services/history/usage.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { closedName } from "../../../services/storage/protocol/names.js";

@@ -3,7 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { readdir, readFile, utimes } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { SafeOperationError } from "../../../services/errors/index.js";
 import { operationId } from "../../../services/model/operation.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { heavyReads } from "../../../access/heavy-reads.js";
+import { heavyReads } from "../../../admission/heavy-reads.js";
 import {
   LimitExceededError,
   PathNotFoundError,

@@ -1,3 +1,18 @@
+/**
+ * This folder has the limits on calls. A call meets them in this order, and may wait at each one marked with a star:
+ *
+ *  1. * `Intake`: the bytes of its connection's requests, by flow control. `ReadAhead` does the same for uploads.
+ *  2.   `CredentialRates`: the checks of signatures from its address.
+ *  3.   `Rate`: the calls and bytes a second of its caller.
+ *  4.   `Shares`: the quotas below that refuse at once. From here on the call is authorized, and has a `Permit`.
+ *  5. * `Turns`: spreads a burst that the rate has let through.
+ *  6. * `Crowd`: the memory of many open calls of one kind, and their start.
+ *  7. * `QuotaQueue`: the quota of reads or of queries.
+ *  8. * In its handler, as it needs them: memory (call-memory.ts), `OperationSlots` for a change, `HeavyReads` for each
+ *       batch of many paths, and `CallerQueues` for a snapshot. work.ts ranks the callers that are served.
+ *
+ * api/grpc/caller-limits.ts and call-quotas.ts apply 2 to 7 by the row of the RPC.
+ */
 import { TREE_PATHS_MAX } from "../model/large-change.js";
 
 /** A limit on a resource that callers could exhaust, such as concurrent reads. One unit of the resource is a *slot*. */

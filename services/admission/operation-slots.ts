@@ -1,10 +1,8 @@
-import { QuotaQueue } from "../../access/quota-queue.js";
-import { QUOTAS, WAITING_OPERATIONS_MAX } from "../../access/quotas.js";
-import { OWN_WORK, permitOf, Shares } from "../../access/shares.js";
-import { OverloadedError } from "../../errors/index.js";
-import { namesLocks } from "../../locks/client-locks/client-locks.js";
-import type { Operation } from "../../model/operation-request.js";
-import { GroupFollower } from "./group.js";
+import { OverloadedError } from "../errors/index.js";
+import type { Operation } from "../model/operation-request.js";
+import { QuotaQueue } from "./quota-queue.js";
+import { QUOTAS, WAITING_OPERATIONS_MAX } from "./quotas.js";
+import { OWN_WORK, permitOf, Shares } from "./shares.js";
 
 /** An operation that has waited this long for its lease gives its slots to operations that can run. */
 const BLOCKED_MS = 100;
@@ -20,7 +18,7 @@ export interface OperationSlot extends Disposable {
   /** Takes the slots. Returns a promise if it has to wait for them. */
   take(): Promise<void> | undefined;
   /** Runs the stage `lock`, during which the slots may go to others. */
-  whileLocking<Turn>(lock: () => Promise<Turn>): Promise<Turn>;
+  whileLocking<Turn>(lock: () => Promise<Turn>, isFollower: (turn: Turn) => boolean): Promise<Turn>;
 }
 
 /**
@@ -42,14 +40,13 @@ export class OperationSlots {
     this.pending = new Shares("pendingOperations", { pendingOperationsMax: operationsMax + WAITING_OPERATIONS_MAX });
   }
 
-  /** Throws LIMIT_EXCEEDED when too many operations wait. */
-  enter(operation: Operation): OperationSlot {
+  /** `isHolder` says that its caller holds a lock or lease. Throws LIMIT_EXCEEDED when too many operations wait. */
+  enter(operation: Operation, isHolder: boolean): OperationSlot {
     // One slot for each path, but at most half of all, so that other operations can run beside a large one.
     const paths = Math.min(operation.intents.length + operation.checks.length, this.running.share);
     // The slots of a restore do not count towards its caller's quota. Restores already limit themselves to a quarter of
     // all slots.
     const permit = operation.isRestore ? OWN_WORK : permitOf(operation);
-    const isHolder = namesLocks(operation) || operation.standing !== undefined;
     const pending = this.pending.take(permit, 0);
     // The others leave enough for the holder of a lock, for whom they may be waiting.
     if (!isHolder) pending.resize(paths + Math.ceil(this.running.share / 2));
@@ -79,12 +76,12 @@ export class OperationSlots {
     };
     return {
       take: () => wait(isHolder, operation),
-      whileLocking: async (lock) => {
+      whileLocking: async (lock, isFollower) => {
         this.locking.set(release, performance.now());
         const turn = await lock();
         this.locking.delete(release);
         // The leader of the group does a follower's work, and may need its slot.
-        if (turn instanceof GroupFollower) release();
+        if (isFollower(turn)) release();
         // Only the later stages can end the lease and the group, so the operation goes on even if it is refused here.
         else if (!held) await wait(true)?.catch(() => undefined);
         return turn;

@@ -1,10 +1,10 @@
 import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
+import type { Caller } from "../access/caller.js";
+import type { Callers, Credentials } from "../access/callers.js";
+import type { UncheckedToken } from "../access/identities.js";
 import { UnauthenticatedError } from "../errors/index.js";
 import { entriesAtMost } from "../model/cache-limit.js";
-import type { Caller } from "./caller.js";
-import type { Callers, Credentials } from "./callers.js";
-import type { UncheckedToken } from "./identities.js";
 import type { Rate } from "./rate.js";
 
 /** The size of each memory below. They are separate, so that a flood of refusals evicts no subject that has passed. */

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
-import { drawFor } from "../../access/call-memory.js";
-import type { Permit } from "../../access/shares.js";
-import { Semaphore } from "../../model/async/serial.js";
+import { Semaphore } from "../model/async/serial.js";
+import { drawFor } from "./call-memory.js";
+import type { Permit } from "./shares.js";
 
 /** This many calls of a kind always fit. Only the others draw on the memory budget, and wait for their start. */
 const FREE_CALLS = 256;

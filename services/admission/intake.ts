@@ -1,9 +1,10 @@
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
-import { memory } from "../../memory/budget.js";
-import { HEAD_BYTES } from "./frames.js";
+import { memory } from "../memory/budget.js";
 import { WIDE_STREAMS_MAX } from "./windows.js";
 
 const KIB = 1024;
+/** A gRPC message begins with a flag byte and its size. */
+const HEAD_BYTES = 5;
 /** A request up to this size never waits here. It fits the narrowest window. */
 const SMALL_BYTES_MAX = 4 * KIB;
 /** The total size of the larger requests that a connection receives and serves at once. */
