@@ -37,7 +37,7 @@ import type { CopySources } from "./file-ops/copies.js";
 import type { Mutations } from "./mutations.js";
 
 /** What became of the changes that were under way when a replica began to drain. */
-export interface Drained {
+export interface DrainCounts {
   readonly finished: number;
   readonly aborted: number;
 }
@@ -46,7 +46,7 @@ export interface Drained {
 export interface Drains {
   readonly id: string;
   /** Drains the replica within a bounded time. Further calls wait for the first one. */
-  drain(drainMs: number): Promise<Drained>;
+  drain(drainMs: number): Promise<DrainCounts>;
   /** Called once the replica drains, with the reason that the caller gave. Ends the process afterwards. */
   onDrain(reason: string): void;
 }

@@ -44,7 +44,7 @@ interface ChangeRunner {
 }
 
 /** The change that a request asks for. Each *intent* describes the change of one path. */
-export interface Change {
+export interface RequestedChange {
   readonly intents: readonly Intent[];
   /** Paths that are not changed, but must be as the caller says when the change commits. */
   readonly checks?: readonly Check[];
@@ -144,7 +144,12 @@ export class Mutations {
   }
 
   /** Carries out a change, and answers with the file and revision at `path`. */
-  async runAbout(path: FilePath, change: Change, options: Options, context: CallContext): Promise<MutationResult> {
+  async runAbout(
+    path: FilePath,
+    change: RequestedChange,
+    options: Options,
+    context: CallContext,
+  ): Promise<MutationResult> {
     return this.resultOf(path, await this.finish(change, options, context), context);
   }
 
@@ -163,7 +168,7 @@ export class Mutations {
    * Submits a change, and waits for its result. With `validate_only`, it changes nothing, and only checks the
    * preconditions, without locking the paths.
    */
-  async finish(change: Change, options: Options, context: CallContext): Promise<Finished> {
+  async finish(change: RequestedChange, options: Options, context: CallContext): Promise<Finished> {
     try {
       return await this.carryOut(change, options, context);
     } catch (error) {
@@ -183,7 +188,7 @@ export class Mutations {
     return this.locks.assertLasts({ ...locks, identity: caller.identity }, facts.get("path") ?? "");
   }
 
-  private async carryOut(change: Change, options: Options, context: CallContext): Promise<Finished> {
+  private async carryOut(change: RequestedChange, options: Options, context: CallContext): Promise<Finished> {
     if (change.large) await context.rights.confirmSeries();
     this.enter();
     const finished = await this.submit(change, options, context);
@@ -200,7 +205,7 @@ export class Mutations {
   }
 
   private submit(
-    change: Change,
+    change: RequestedChange,
     options: Options,
     { caller, rights, audit, signal, traceId, spanId, facts, markRepeatable, deadlineMs }: CallContext,
   ): Promise<Finished> {
@@ -227,7 +232,7 @@ export class Mutations {
 
   /** Checks the conditions for `validate_only`. Nothing is locked, so the answer may be out of date at once. */
   private async checkUnlocked(
-    { intents, checks = [] }: Change,
+    { intents, checks = [] }: RequestedChange,
     { caller, rights, signal }: CallContext,
   ): Promise<void> {
     for (const intent of intents) {

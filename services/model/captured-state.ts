@@ -5,7 +5,7 @@
 import type { OperationId } from "./operation.js";
 
 /** The parts of its tree that a capture has not recorded. */
-export interface Lacking {
+export interface UncapturedPaths {
   /**
    * The files and subtrees that the capture has skipped. Their state on disk may have differed from their history. The
    * capture has seen the rest of the tree, so a path there that has no revision did not exist.
@@ -25,7 +25,7 @@ export interface Lacking {
  *   change found later is dated by when it was found.
  * - `lastMs`: when the last capture of the run ended.
  */
-export interface CapturedState extends Lacking {
+export interface CapturedState extends UncapturedPaths {
   readonly beginMs: number;
   readonly timeMs: number;
   readonly endMs: number;

@@ -1,4 +1,4 @@
-import type { Lacking } from "./captured-state.js";
+import type { UncapturedPaths } from "./captured-state.js";
 import { type FilePath, isWithin } from "./paths/path.js";
 import { shellWord } from "./shell-word.js";
 
@@ -95,7 +95,7 @@ export function restoreCommandOf({ path, name }: { path: string; name: string })
 export const datedName = (prefix: string, timeMs: number, id: string): string =>
   `${prefix}-${new Date(timeMs).toISOString().replace(/[-:]|\.\d+/g, "")}-${id.slice(-6).toLowerCase()}`;
 
-export const isCaptured = ({ uncaptured }: Lacking, path: string): boolean =>
+export const isCaptured = ({ uncaptured }: UncapturedPaths, path: string): boolean =>
   !uncaptured.some((tree) => isWithin(path, tree));
 
 /**

@@ -9,7 +9,7 @@ import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
 import type { EntryType } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, type Node, type WalkObstacle } from "./directory-merge.js";
+import { isObstacle, type PathNode, type WalkObstacle } from "./directory-merge.js";
 import { FoundDirectories } from "./found-directories.js";
 import { ignoreUnknown } from "./past-tree.js";
 import { positionIn, type TreeWalk } from "./tree-walk.js";
@@ -20,7 +20,7 @@ import { positionIn, type TreeWalk } from "./tree-walk.js";
  */
 const WALKED_MAX = 256;
 
-export interface Deleted {
+export interface DeletedPath {
   readonly type: EntryType;
   /** The newest kept revision with content. */
   readonly last: RevisionInfo | undefined;
@@ -31,7 +31,7 @@ export interface Deleted {
 /** A scanned path that the caller may read. It can serve as the cursor of a page, even if it is not deleted. */
 export interface ScannedPath {
   readonly path: FilePath;
-  readonly deleted: Deleted | undefined;
+  readonly deleted: DeletedPath | undefined;
 }
 
 /**
@@ -65,11 +65,11 @@ export class DeletedPaths {
     }
   }
 
-  private readable(found: readonly (Node | WalkObstacle)[]): Node[] {
-    return found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
+  private readable(found: readonly (PathNode | WalkObstacle)[]): PathNode[] {
+    return found.filter((each): each is PathNode => !isObstacle(each) && this.reader.rights.mayRead(each.path));
   }
 
-  private async probeOne(nodes: readonly Node[]): Promise<ScannedPath[]> {
+  private async probeOne(nodes: readonly PathNode[]): Promise<ScannedPath[]> {
     const gone = nodes.flatMap(({ path, live }) => (live ? [] : (path as FilePath)));
     // If the batch read fails, each path reads its own records below.
     const changes = await this.newestChanges(gone).catch(() => undefined);
@@ -80,7 +80,7 @@ export class DeletedPaths {
       if (live || lives?.get(path)) return { path, deleted: undefined };
       // If the records of a path are damaged, list the path without details, so that the scan goes on. The user gets
       // the error when reading that path's revisions.
-      const deleted = await this.deletedAt(path, hasBelow, changes?.get(path)).catch((error: unknown): Deleted => {
+      const deleted = await this.deletedAt(path, hasBelow, changes?.get(path)).catch((error: unknown): DeletedPath => {
         ignoreUnknown(error);
         return { type: hasBelow ? "directory" : "file", last: undefined, deletion: undefined };
       });
@@ -112,7 +112,7 @@ export class DeletedPaths {
     path: FilePath,
     hasBelow: boolean,
     [newest, base]: Head[] = [],
-  ): Promise<Deleted | undefined> {
+  ): Promise<DeletedPath | undefined> {
     const head = newest ?? (await this.parts.revisions.head(path));
     if (!head && !hasBelow) return undefined;
     let deletion: RevisionInfo | undefined;

@@ -9,7 +9,7 @@ import type { EntryType } from "../volume/volume.js";
 import type { KnownEntry } from "./known-paths.js";
 
 /** A path that is live, has revisions, or lies above one that has. */
-export interface Node {
+export interface PathNode {
   readonly path: FilePath | "";
   /** The type of the live entry; undefined for none, and in a walk without the live tree. */
   readonly live: EntryType | undefined;
@@ -38,11 +38,11 @@ export interface WalkObstacle {
   readonly error?: unknown;
 }
 
-export const isObstacle = (found: Node | WalkObstacle): found is WalkObstacle => "why" in found;
+export const isObstacle = (found: PathNode | WalkObstacle): found is WalkObstacle => "why" in found;
 
-export const pathOf = ({ path }: Node): FilePath => path as FilePath;
+export const pathOf = ({ path }: PathNode): FilePath => path as FilePath;
 
-export const liveNode = (path: FilePath, live: EntryType): Node => ({
+export const liveNode = (path: FilePath, live: EntryType): PathNode => ({
   path,
   live,
   hasBelow: false,
@@ -55,15 +55,15 @@ export const liveNode = (path: FilePath, live: EntryType): Node => ({
  * advanced until the caller has consumed all that could be merged.
  */
 export async function* mergeDirectory(
-  lives: AsyncIterator<readonly (Node | WalkObstacle)[]> | undefined,
+  lives: AsyncIterator<readonly (PathNode | WalkObstacle)[]> | undefined,
   knowns: AsyncIterator<readonly KnownEntry[]> | undefined,
-): AsyncGenerator<(Node | WalkObstacle)[]> {
+): AsyncGenerator<(PathNode | WalkObstacle)[]> {
   const live = new Cursor(lives);
   const known = new Cursor(knowns);
   for (;;) {
     await live.fill();
     await known.fill();
-    const run: (Node | WalkObstacle)[] = [];
+    const run: (PathNode | WalkObstacle)[] = [];
     while (!live.needsFill && !known.needsFill && (live.item || known.item)) {
       const order = !live.item ? 1 : !known.item ? -1 : compare(live.item, known.item);
       const found = order <= 0 ? live.take() : undefined;
@@ -75,10 +75,10 @@ export async function* mergeDirectory(
   }
 }
 
-const compare = ({ path }: Node | WalkObstacle, known: KnownEntry): number =>
+const compare = ({ path }: PathNode | WalkObstacle, known: KnownEntry): number =>
   path === known.path ? 0 : byText(headKeyOf(path), known.key);
 
-function joined(found: Node | WalkObstacle | undefined, { path, hasBelow, isManaged, row }: KnownEntry): Node {
+function joined(found: PathNode | WalkObstacle | undefined, { path, hasBelow, isManaged, row }: KnownEntry): PathNode {
   return { path, live: found && !isObstacle(found) ? found.live : undefined, hasBelow, isManaged, row };
 }
 

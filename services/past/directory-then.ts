@@ -1,6 +1,6 @@
 import { changeOf } from "../model/record.js";
-import type { Then } from "../read/query/timeline.js";
-import type { SourceRevision } from "./held.js";
+import type { RevisionAtPoint } from "../read/query/timeline.js";
+import type { SourceRevision } from "./past-content.js";
 import { storedRights } from "./stored-rights.js";
 
 /** File timestamps come from a coarse kernel clock, which lags by up to one tick: at most 10 ms. */
@@ -20,7 +20,7 @@ export const TICK_MS = 10;
  * - `isThere`: the path is a directory now.
  */
 export function directoryThen(
-  { revision, next }: Then,
+  { revision, next }: RevisionAtPoint,
   { timeMs, isSeen }: { readonly timeMs: number; readonly isSeen: boolean },
   isNeeded: boolean,
   isThere = false,

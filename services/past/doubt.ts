@@ -1,6 +1,6 @@
 import type { FileInfo } from "../model/file-info.js";
-import type { Point, Then } from "../read/query/timeline.js";
-import type { SourceRevision } from "./held.js";
+import type { Point, RevisionAtPoint } from "../read/query/timeline.js";
+import type { SourceRevision } from "./past-content.js";
 
 const BACKDATED =
   "Another program changed it after that point, and dated it earlier. It gets the last content that is known for certain.";
@@ -12,7 +12,7 @@ const BACKDATED =
 export function doubtOf(
   source: SourceRevision,
   outside: FileInfo | undefined,
-  { next, undated }: Then,
+  { next, undated }: RevisionAtPoint,
   point: Point | undefined,
 ): string | undefined {
   if (point?.snapshot) return undefined;

@@ -3,7 +3,7 @@
  * point (a past time or a snapshot), this file finds the relevant captures and their missed paths, and builds the
  * warnings for the user.
  */
-import type { CapturedTree, Lacking } from "../model/captured-state.js";
+import type { CapturedTree, UncapturedPaths } from "../model/captured-state.js";
 import { isWithin } from "../model/paths/path.js";
 import { isWhole } from "../model/snapshot.js";
 import { type LastCapture, PointCaptures } from "../read/query/point-captures.js";
@@ -30,7 +30,7 @@ export const isWholeAt = (point: Point | undefined): boolean =>
 /** The paths in `tree` that were not captured; `tree` itself if it lies below such a path. */
 export async function uncapturedIn(tree: string, point: Point | undefined): Promise<string[]> {
   const { snapshot, captures } = point ?? {};
-  const near = ({ uncaptured }: Lacking): string[] =>
+  const near = ({ uncaptured }: UncapturedPaths): string[] =>
     uncaptured.flatMap((each) => (isWithin(each, tree) ? each : isWithin(tree, each) ? tree : []));
   const paths = new Set(snapshot && near(snapshot));
   for (const last of captures?.all ?? [])

@@ -3,7 +3,7 @@ import type { FilePath } from "../model/paths/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { isProven } from "../volume/unchanged.js";
 import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";
-import type { Node } from "./directory-merge.js";
+import type { PathNode } from "./directory-merge.js";
 
 const PARALLEL = 32;
 /**
@@ -31,14 +31,14 @@ export async function statsOf(volume: Volume, paths: readonly FilePath[]): Promi
  */
 export async function untouchedAmong(
   volume: Volume,
-  heads: ReadonlyMap<Node, HeadEntry>,
+  heads: ReadonlyMap<PathNode, HeadEntry>,
   /** Whether the walk has listed the directories on disk. If not, `node.live` is unset even for files that exist. */
   isListed = true,
-): Promise<Map<Node, Stat | undefined>> {
-  const untouched = new Map<Node, Stat | undefined>();
+): Promise<Map<PathNode, Stat | undefined>> {
+  const untouched = new Map<PathNode, Stat | undefined>();
   // A stat on a network volume may come from a stale cache, and so proves nothing.
   if (volume.kind !== "local") return untouched;
-  const captured: [Node, HeadEntry][] = [];
+  const captured: [PathNode, HeadEntry][] = [];
   for (const [node, head] of heads) {
     if (head.type === "nothing" && !node.live) untouched.set(node, undefined);
     if (head.type !== "nothing" && (node.live || !isListed) && head.ctimeNs) captured.push([node, head]);

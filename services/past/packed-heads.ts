@@ -10,7 +10,7 @@ import { FIRST_MS, type Point } from "../read/query/timeline.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import type { PastDependencies } from "./dependencies.js";
-import type { Node } from "./directory-merge.js";
+import type { PathNode } from "./directory-merge.js";
 import { isPackedBy } from "./snapshot-states.js";
 
 const OPERATIONS_MAX = 10_000;
@@ -53,9 +53,9 @@ export class PackedHeads {
    * Returns each node's head entry, if that entry was the path's revision at every one of `points`. Other nodes are
    * omitted. An undefined point means now.
    */
-  async validAt(nodes: readonly Node[], points: readonly (Point | undefined)[]): Promise<Map<Node, HeadEntry>> {
+  async validAt(nodes: readonly PathNode[], points: readonly (Point | undefined)[]): Promise<Map<PathNode, HeadEntry>> {
     const unpacked = await this.unpacked;
-    const heads = new Map<Node, HeadEntry>();
+    const heads = new Map<PathNode, HeadEntry>();
     // Without a scan of the journals, any head entry may be outdated.
     if (!unpacked && !points.every((point) => point?.snapshot)) return heads;
     await forEachInSlices(nodes, (node) => {
@@ -104,7 +104,7 @@ export class PackedHeads {
   }
 
   /** Whether the path itself held nothing at `point`. */
-  async heldNothing({ path, live }: Node, point: Point): Promise<boolean> {
+  async heldNothing({ path, live }: PathNode, point: Point): Promise<boolean> {
     const entry = await this.entryOf(path);
     return entry !== undefined && !(live && entry.type === "nothing") && (await this.leftNothing(entry, point));
   }
@@ -112,7 +112,7 @@ export class PackedHeads {
   /**
    * Whether a directory was provably empty at `point`. Scans the head tables, and stops at the first entry in doubt.
    */
-  async heldNothingBelow({ path, live }: Node, point: Point, signal: AbortSignal): Promise<boolean> {
+  async heldNothingBelow({ path, live }: PathNode, point: Point, signal: AbortSignal): Promise<boolean> {
     const { archive, journals } = this.parts;
     // A live directory may contain files without a history. The head tables lack those, so they cannot prove it empty.
     if (live) return false;

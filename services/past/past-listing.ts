@@ -2,7 +2,7 @@ import { allOf } from "../model/async/each.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Point } from "../read/query/timeline.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, type Node, type WalkObstacle } from "./directory-merge.js";
+import { isObstacle, type PathNode, type WalkObstacle } from "./directory-merge.js";
 import { NothingThenError } from "./errors.js";
 import { noteOn } from "./lacking.js";
 import { PackedHeads } from "./packed-heads.js";
@@ -83,7 +83,7 @@ export class PastListing {
   }
 
   /** What `node` held; undefined for nothing. For a listing of depth 0. */
-  async stateOf(node: Node): Promise<PastState | undefined> {
+  async stateOf(node: PathNode): Promise<PastState | undefined> {
     for await (const { states } of this.visit(node, await this.ownOf(node), 0)) if (states[0]) return states[0];
     return undefined;
   }
@@ -105,7 +105,7 @@ export class PastListing {
   }
 
   private async *visit(
-    node: Node,
+    node: PathNode,
     found: PastState | undefined,
     depth: number,
     inside?: readonly Buffer[],
@@ -136,7 +136,11 @@ export class PastListing {
     yield await this.step(node.path, own ?? (saysDoubt ? { path: node.path, why: IN_DOUBT } : undefined), depth, false);
   }
 
-  private async *entries(directory: Node, depth: number, position?: readonly Buffer[]): AsyncGenerator<ListingStep> {
+  private async *entries(
+    directory: PathNode,
+    depth: number,
+    position?: readonly Buffer[],
+  ): AsyncGenerator<ListingStep> {
     const isOver = () => depth > this.depthMax && (this.open.length === 0 || this.open.at(-1)!.doubts! > DOUBTS_MAX);
     if (isOver()) return;
     const children = this.walk.children(directory, position);
@@ -191,13 +195,16 @@ export class PastListing {
     return isEntry(state) && this.open.some(({ own }) => isEntry(own) && own.timeMs >= state.timeMs);
   }
 
-  private async ownOf(node: Node): Promise<PastState | undefined> {
+  private async ownOf(node: PathNode): Promise<PastState | undefined> {
     return node.path === "" ? ROOT : (await this.ownsOf([node], false))[0];
   }
 
   /** The state of each path, regardless of its descendants. Undefined also for a path that the caller may not read. */
-  private async ownsOf(found: readonly (Node | WalkObstacle)[], isSearch: boolean): Promise<(PastState | undefined)[]> {
-    const nodes = found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
+  private async ownsOf(
+    found: readonly (PathNode | WalkObstacle)[],
+    isSearch: boolean,
+  ): Promise<(PastState | undefined)[]> {
+    const nodes = found.filter((each): each is PathNode => !isObstacle(each) && this.reader.rights.mayRead(each.path));
     // If a search has checked many paths and found none that existed, the rest probably did not exist either. From then
     // on, first try to rule each path out by the head tables (the index of newest revisions), which is cheaper than
     // reading records.

@@ -2,7 +2,7 @@ import { WINDOW } from "../history/store/window.js";
 import { BATCH, mapBatches, rebatched } from "../model/async/batches.js";
 import { allOf } from "../model/async/each.js";
 import { yieldIfDue } from "../model/async/event-loop.js";
-import type { Lacking } from "../model/captured-state.js";
+import type { UncapturedPaths } from "../model/captured-state.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
 import { type FilePath, needsExactTrees } from "../model/paths/path.js";
@@ -11,27 +11,27 @@ import { isCaptured } from "../model/snapshot.js";
 import { RevisionLostError } from "../read/query/lost.js";
 import type { LastCapture } from "../read/query/point-captures.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
-import { isOutside, type Point, type Then } from "../read/query/timeline.js";
+import { isOutside, type Point, type RevisionAtPoint } from "../read/query/timeline.js";
 import { isDamage, outsideSinceMs } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
 import { unless } from "../volume/volume.js";
 import type { PastParts } from "./dependencies.js";
-import { isObstacle, type Node, pathOf, type WalkObstacle } from "./directory-merge.js";
+import { isObstacle, type PathNode, pathOf, type WalkObstacle } from "./directory-merge.js";
 import { directoryThen } from "./directory-then.js";
 import { doubtOf } from "./doubt.js";
 import { FoundDirectories } from "./found-directories.js";
-import { fileOf, type Held, NOTHING, type PastPath, plainOf, type SourceRevision } from "./held.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
 import { liveStampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
 import { PackedHeads } from "./packed-heads.js";
+import { fileOf, NOTHING, type PastContent, type PastPath, plainOf, type SourceRevision } from "./past-content.js";
 import { recentPast } from "./recent-past.js";
 import { type ScopeRequest, ScopeWalk } from "./scope-walk.js";
 import { SnapshotStates, type States, thenIn } from "./snapshot-states.js";
 import { storedRights } from "./stored-rights.js";
 import { unchangedAmong } from "./unchanged-paths.js";
 
-const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefined };
+const NO_HISTORY: RevisionAtPoint = { revision: undefined, next: undefined, undated: undefined };
 export const WRITTEN_LATER =
   "was written by another program later, so what it held and whether it existed then is not known";
 const OUT_OF_REACH = "lies in a directory that the service may not enter";
@@ -42,7 +42,7 @@ const PATHS_MAX = 256;
  * The evidence of what a whole tree held: a snapshot, or the last capture before the requested time that scanned the
  * entire tree. It "covers" all paths of the tree except those that it lists as uncaptured.
  */
-type Whole = Lacking | LastCapture;
+type Whole = UncapturedPaths | LastCapture;
 
 export type { PastPath };
 
@@ -51,7 +51,7 @@ export type { PastPath };
  * the snapshot's revisions, prefetched for this path and its neighbours.
  */
 interface Prepared {
-  readonly found: Node | WalkObstacle;
+  readonly found: PathNode | WalkObstacle;
   readonly answer: PastPath | undefined;
   readonly states: States | undefined;
 }
@@ -121,7 +121,7 @@ export class PastTree {
     const heads = this.isInPlace && (snapshot || point?.captures) ? new PackedHeads(parts) : undefined;
     await heads?.prepare([point, undefined]);
     for await (const window of rebatched(walk.runs(), WINDOW)) {
-      const seen: Node[] = [];
+      const seen: PathNode[] = [];
       for (const each of window) {
         const whole = snapshot ?? (await this.wholeOf(each.path));
         if (!isObstacle(each) && whole && this.hasSeen(whole, each.path)) seen.push(each);
@@ -147,7 +147,7 @@ export class PastTree {
 
   private async answersFor(batch: readonly Prepared[]): Promise<PastPath[]> {
     const open = batch.flatMap(({ found, answer }) => (answer || isObstacle(found) ? [] : found));
-    const answers = new Map<Node | WalkObstacle, PastPath>();
+    const answers = new Map<PathNode | WalkObstacle, PastPath>();
     for (const [isHistoryFirst, nodes] of Map.groupBy(open, ({ isManaged }) => this.isInPlace && isManaged))
       for (const [at, answer] of (await this.of(nodes.map(pathOf), isHistoryFirst, batch[0]?.states)).entries())
         answers.set(nodes[at]!, answer);
@@ -224,7 +224,7 @@ export class PastTree {
    * Whether another program wrote `live` between the last capture and the point. A restore must not revert such a file
    * to the older, captured state.
    */
-  private async isAhead(live: FileInfo, { head, next }: Then, whole: Whole | undefined): Promise<boolean> {
+  private async isAhead(live: FileInfo, { head, next }: RevisionAtPoint, whole: Whole | undefined): Promise<boolean> {
     const { point } = this;
     if (point?.isRebuild) return false;
     if (!point || !whole || !("isAt" in whole) || whole.isAt || !whole.isNewest || live.revision > 0 || next)
@@ -238,7 +238,10 @@ export class PastTree {
    * Reads the history of many paths in bulk. After a failure the caller reads each alone, so damage affects only its
    * own paths.
    */
-  private async recent(paths: readonly FilePath[], packed?: States): Promise<Map<FilePath, Then | undefined>> {
+  private async recent(
+    paths: readonly FilePath[],
+    packed?: States,
+  ): Promise<Map<FilePath, RevisionAtPoint | undefined>> {
     const { point, parts, snapshot } = this;
     const seen = snapshot ? paths.filter((path) => this.hasSeen(snapshot, path)) : [];
     const states = packed ?? (snapshot && (await new SnapshotStates(parts.archive, snapshot).of(seen)));
@@ -249,16 +252,16 @@ export class PastTree {
     return thens;
   }
 
-  private async thenOf(path: FilePath): Promise<Then> {
+  private async thenOf(path: FilePath): Promise<RevisionAtPoint> {
     return this.point ? await this.parts.timeline.at(path, this.point) : NO_HISTORY;
   }
 
   private async heldAt(
     path: FilePath,
     live: FileInfo | undefined,
-    then: Then,
+    then: RevisionAtPoint,
     whole: Whole | undefined,
-  ): Promise<Held> {
+  ): Promise<PastContent> {
     const { revision, next, undated } = then;
     if (whole && !undated && (this.hasSeen(whole, path) || isWrittenSince(revision, whole)))
       return revision ? await this.heldIn(revision, live, then) : NOTHING;
@@ -290,19 +293,23 @@ export class PastTree {
     return { is: "unknown", why };
   }
 
-  private async heldIn(revision: RevisionInfo, live: FileInfo | undefined, then: Then): Promise<Held> {
+  private async heldIn(
+    revision: RevisionInfo,
+    live: FileInfo | undefined,
+    then: RevisionAtPoint,
+  ): Promise<PastContent> {
     const source = fileOf(revision) ?? (await this.directory(revision.path, live, then, false));
     return source ? { is: "content", source } : NOTHING;
   }
 
   /** The time since which an entry without a revision is unchanged; undefined unless that is at or before the point. */
-  private async sinceMs(live: FileInfo, { head }: Then): Promise<number | undefined> {
+  private async sinceMs(live: FileInfo, { head }: RevisionAtPoint): Promise<number | undefined> {
     if (!this.point) return 0;
     if (this.point.isRebuild && head && !(await this.point.captures?.excludes(live.path))) return undefined;
     return (await this.wholeOf(live.path)) ? undefined : await this.unchangedMs(live, head, this.point);
   }
 
-  private async unchangedMs(live: FileInfo, head: Then["head"], point: Point): Promise<number | undefined> {
+  private async unchangedMs(live: FileInfo, head: RevisionAtPoint["head"], point: Point): Promise<number | undefined> {
     const { ctimeNs } = live.ctimeNs === undefined ? ((await this.statOf(live)) ?? live) : live;
     const sinceMs = ctimeNs === undefined ? 0 : outsideSinceMs({ ctimeNs }, head);
     return sinceMs > 0 && sinceMs <= point.timeMs ? sinceMs : undefined;
@@ -312,7 +319,7 @@ export class PastTree {
     return unless(["ENOENT", "ENOTDIR"], this.parts.volume.peek(path as FilePath));
   }
 
-  private async stillThere(live: FileInfo, then: Then, timeMs: number): Promise<Held> {
+  private async stillThere(live: FileInfo, then: RevisionAtPoint, timeMs: number): Promise<PastContent> {
     const { type, etag, ctimeNs = 0n } = live;
     if (hasContent(type))
       return { is: "content", source: { ...plainOf(live), timeMs, stamp: liveStampOf(etag, ctimeNs) } };
@@ -323,7 +330,7 @@ export class PastTree {
   /**
    * The past state of a directory that may have changed since the point. `isParent` says that an entry lay in it then.
    */
-  private async directory(path: FilePath, live: FileInfo | undefined, then: Then, isParent: boolean) {
+  private async directory(path: FilePath, live: FileInfo | undefined, then: RevisionAtPoint, isParent: boolean) {
     const isThere = live?.type === "directory";
     const whole = await this.wholeOf(path);
     const isSeen = whole !== undefined && !isWrittenSince(then.revision, whole);
@@ -341,7 +348,7 @@ export class PastTree {
    * after MakeDirectory, and a restore must not revert that. They are trusted only if a later capture has confirmed
    * them, or if the last change, which followed the point, looks like a chmod (the ctime differs from the mtime).
    */
-  private async hadRecordedRights(live: FileInfo, { revision }: Then): Promise<boolean> {
+  private async hadRecordedRights(live: FileInfo, { revision }: RevisionAtPoint): Promise<boolean> {
     const made = revision && changeOf(revision.record, revision.path);
     if (made?.captured || made?.directoryBefore) return true;
     const whole = await this.wholeOf(live.path);
@@ -350,7 +357,7 @@ export class PastTree {
     return stat !== undefined && stat.ctimeNs !== stat.mtimeNs;
   }
 
-  private async liveDirectory(live: FileInfo, { revision }: Then, timeMs: number): Promise<SourceRevision> {
+  private async liveDirectory(live: FileInfo, { revision }: RevisionAtPoint, timeMs: number): Promise<SourceRevision> {
     const rights = this.isInPlace ? undefined : storedRights(await this.parts.volume.rights(live.path));
     const made = revision?.kind === "MAKE_DIRECTORY" ? revision.revision : 0;
     return { ...plainOf(live), type: "directory", revision: made, timeMs, ...(rights && { rights }) };

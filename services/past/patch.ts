@@ -7,7 +7,7 @@ import { bytesOfSpelling, hasEscapes } from "../model/paths/spelling.js";
 import { Diffs, SIDE_BYTES_MAX } from "../read/diff/diffs.js";
 import type { PastDependencies } from "./dependencies.js";
 import { literalHunk } from "./git-binary.js";
-import { type Side, sideOf } from "./side.js";
+import { type DiffSide, sideOf } from "./side.js";
 import type { PastEntry } from "./state.js";
 import { type TreeDifference, whyUnread } from "./tree-diff.js";
 
@@ -26,7 +26,7 @@ const GIT_MODULES = /(^|[/\\])(\.gitmodules|gitmod~[1-4])[. ]*($|[/\\:])/i;
 
 /** One side of a difference, as a git blob. */
 interface Blob {
-  readonly side: Side;
+  readonly side: DiffSide;
   readonly mode: "100644" | "100755" | "120000";
   readonly id: string;
   /** Its bytes, unless it is large. */

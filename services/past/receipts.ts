@@ -20,13 +20,13 @@ const MINUTE_MS = 60_000;
  * A position in the log of operations, which is sorted newest first. Without `operation`, the position comes after all
  * operations at `timeMs`.
  */
-export interface Dated {
+export interface LogPosition {
   readonly timeMs: number;
   readonly operation?: OperationId | undefined;
 }
 
 /** The order of the log. Within a millisecond, the operations of one replica keep their order. */
-export function newestFirst(left: Dated, right: Dated): number {
+export function newestFirst(left: LogPosition, right: LogPosition): number {
   if (left.timeMs !== right.timeMs) return right.timeMs - left.timeMs;
   if (!left.operation || !right.operation) return Number(!left.operation) - Number(!right.operation);
   const one = partsOf(left.operation);
@@ -35,19 +35,19 @@ export function newestFirst(left: Dated, right: Dated): number {
 }
 
 /** A top-k selection: keeps the newest `count` operations after the cursor `after`, from items added in any order. */
-export class NewestOperations<Item extends Dated> {
+export class NewestOperations<Item extends LogPosition> {
   private items: Item[] = [];
   /** The cutoff: the oldest of the `count` items that the last sort kept. */
   private bar: Item | undefined;
 
   constructor(
     private readonly count: number,
-    readonly after: Dated | undefined,
+    readonly after: LogPosition | undefined,
     /** Merges two items of the same operation. */
     private readonly join: (one: Item, other: Item) => Item,
   ) {}
 
-  wants(dated: Dated): boolean {
+  wants(dated: LogPosition): boolean {
     return (!this.after || newestFirst(this.after, dated) < 0) && (!this.bar || newestFirst(dated, this.bar) <= 0);
   }
 
@@ -71,7 +71,7 @@ export class NewestOperations<Item extends Dated> {
   }
 }
 
-export interface Search<Item extends Dated> {
+export interface Search<Item extends LogPosition> {
   readonly tree: string;
   readonly newest: NewestOperations<Item>;
   /** Undefined for an operation that the search should skip. */
@@ -96,7 +96,7 @@ export class Receipts {
    * Adds the packed operations to `search.newest`, and returns undefined when done. If the deadline passes first, it
    * returns the position up to which no operation is missing.
    */
-  async search<Item extends Dated>(search: Search<Item>): Promise<Dated | undefined> {
+  async search<Item extends LogPosition>(search: Search<Item>): Promise<LogPosition | undefined> {
     const { archive } = this;
     await archive.refresh();
     return await archive.withManifestRetry(async ({ packs, generation }) => {
@@ -121,7 +121,7 @@ export class Receipts {
     });
   }
 
-  private async read<Item extends Dated>(
+  private async read<Item extends LogPosition>(
     pack: ListedPack,
     isDated: boolean,
     { tree, newest, itemOf, signal }: Search<Item>,

@@ -2,7 +2,7 @@ import { allOf } from "../model/async/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/paths/path.js";
 import { type Revisions, revisionsOf } from "../read/query/revisions.js";
-import { isFound, isPossible, type Point, type Then } from "../read/query/timeline.js";
+import { isFound, isPossible, type Point, type RevisionAtPoint } from "../read/query/timeline.js";
 import type { Head } from "../storage/protocol/heads.js";
 
 /**
@@ -31,8 +31,8 @@ export async function recentPast(
   revisions: Pick<Revisions, "headsOf" | "basesOf" | "numberIn">,
   paths: readonly FilePath[],
   point: Point,
-): Promise<(Then | undefined)[]> {
-  const thens: (Then | undefined)[] = paths.map(() => undefined);
+): Promise<(RevisionAtPoint | undefined)[]> {
+  const thens: (RevisionAtPoint | undefined)[] = paths.map(() => undefined);
   if (point.operation) return thens;
   let found = await revisions.headsOf(paths);
   const { snapshot } = point;
@@ -61,7 +61,7 @@ export async function recentPast(
  * Searches the revisions of one change. Returns "older" if all follow the point, and undefined at an implausible
  * timestamp.
  */
-function passed(walk: Walk, from: Head, point: Point): Then | "older" | undefined {
+function passed(walk: Walk, from: Head, point: Point): RevisionAtPoint | "older" | undefined {
   const { head, named, foundMs } = walk;
   for (const revision of revisionsOf(from.change.path, from).reverse()) {
     if (named === undefined && !isPossible(revision, point.askedMs)) return undefined;

@@ -8,7 +8,7 @@ import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
 import { DIFFERENCE_MS_MAX } from "../storage/protocol/clock.js";
 import { isDenied } from "../volume/denied.js";
 import type { PastParts } from "./dependencies.js";
-import { isObstacle, liveNode, mergeDirectory, type Node, type WalkObstacle } from "./directory-merge.js";
+import { isObstacle, liveNode, mergeDirectory, type PathNode, type WalkObstacle } from "./directory-merge.js";
 import type { FoundDirectories } from "./found-directories.js";
 import { managedPager, packedPager } from "./known-pages.js";
 import { KnownPaths } from "./known-paths.js";
@@ -42,7 +42,7 @@ export class ScopeWalk {
   private readonly globs: readonly TreeGlobs[];
   /** The paths of `leftOut` that the walk has not reached yet, in reverse order. */
   private readonly unmet: string[];
-  private readonly run: (Node | WalkObstacle)[] = [];
+  private readonly run: (PathNode | WalkObstacle)[] = [];
 
   constructor(
     private readonly parts: PastParts,
@@ -61,10 +61,10 @@ export class ScopeWalk {
    * Yields the selected paths in batches. A directory that cannot be listed appears twice: as a node, then as an
    * obstacle.
    */
-  async *runs(): AsyncGenerator<(Node | WalkObstacle)[]> {
+  async *runs(): AsyncGenerator<(PathNode | WalkObstacle)[]> {
     const { scope, point, isInPlace } = this.request;
     const live = isInPlace || !isWholeAt(point) ? "directory" : undefined;
-    const top: Node = { path: scope.path, live, hasBelow: true, isManaged: true };
+    const top: PathNode = { path: scope.path, live, hasBelow: true, isManaged: true };
     if (top.path !== "") await this.add(top);
     yield* this.below(top, true);
     await this.addLeftOut(undefined);
@@ -72,7 +72,7 @@ export class ScopeWalk {
   }
 
   /** `isParentListed` is false below a directory whose listing has failed. */
-  private async *below(directory: Node, isParentListed: boolean): AsyncGenerator<(Node | WalkObstacle)[]> {
+  private async *below(directory: PathNode, isParentListed: boolean): AsyncGenerator<(PathNode | WalkObstacle)[]> {
     let isListed = isParentListed;
     const isLive = directory.live === "directory";
     const lives = isLive ? this.liveIn(directory.path, () => (isListed = false)) : undefined;
@@ -93,7 +93,7 @@ export class ScopeWalk {
     }
   }
 
-  private async *liveIn(directory: FilePath | "", onFailure: () => void): AsyncGenerator<(Node | WalkObstacle)[]> {
+  private async *liveIn(directory: FilePath | "", onFailure: () => void): AsyncGenerator<(PathNode | WalkObstacle)[]> {
     const { scope, isInPlace } = this.request;
     const isTop = directory === scope.path;
     let refreshed: Promise<void> | undefined;
@@ -102,7 +102,7 @@ export class ScopeWalk {
       if (isTop && directory !== "" && (await this.directories.at(directory))?.type !== "directory") return;
       for await (const listed of this.parts.listing.runsBelow(directory, false, NO_NAME)) {
         await refresh();
-        const run: (Node | WalkObstacle)[] = [];
+        const run: (PathNode | WalkObstacle)[] = [];
         for (const each of listed) {
           if (!isLeftOut(each)) {
             run.push(liveNode(each.path, each.type));
@@ -145,7 +145,7 @@ export class ScopeWalk {
     if (!stat || Number(stat.ctimeNs / 1_000_000n) >= point.askedMs - DIFFERENCE_MS_MAX) this.known?.refresh();
   }
 
-  private async add(found: Node | WalkObstacle): Promise<void> {
+  private async add(found: PathNode | WalkObstacle): Promise<void> {
     if (!isObstacle(found)) {
       this.request.onPath?.();
       if (!(await this.selects(found.path))) return;

@@ -13,13 +13,13 @@ import type { PastEntry } from "./state.js";
  * One side of a diff: the attributes and bytes of a file or link. They come from a stored revision, or from the live
  * file if it has no revision.
  */
-export interface Side extends Omit<Content, "sha256" | "body"> {
+export interface DiffSide extends Omit<Content, "sha256" | "body"> {
   sha256(): Promise<Uint8Array>;
   /** Throws OvertakenReadError or RevisionCorruptError. */
   read(): AsyncIterable<Uint8Array>;
 }
 
-export async function sideOf({ volume, revisions, store }: PastDependencies, entry: PastEntry): Promise<Side> {
+export async function sideOf({ volume, revisions, store }: PastDependencies, entry: PastEntry): Promise<DiffSide> {
   const { file, stamp = "" } = entry;
   const path = entry.path as FilePath;
   if (file.revision === 0 && !file.link) {

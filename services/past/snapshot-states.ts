@@ -9,7 +9,7 @@ import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 import { revisionsOf } from "../read/query/revisions.js";
-import type { Then } from "../read/query/timeline.js";
+import type { RevisionAtPoint } from "../read/query/timeline.js";
 import type { Head } from "../storage/protocol/heads.js";
 
 /**
@@ -74,7 +74,7 @@ export class SnapshotStates {
  * Converts a state to the form that `Timeline.at` returns, but without `next`, the following revision. Use it only for
  * a path that the snapshot has captured. For other paths, callers need `next` to infer the past state.
  */
-export function thenIn(state: SnapshotState): Then | undefined {
+export function thenIn(state: SnapshotState): RevisionAtPoint | undefined {
   if (!state) return undefined;
   if (state === "none") return { revision: undefined, next: undefined, undated: undefined };
   const { path, kind, captured } = state.change;

@@ -5,7 +5,7 @@ import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
 import { etagOf, externalEtagOf } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
-import type { SourceRevision } from "./held.js";
+import type { SourceRevision } from "./past-content.js";
 import { isUnknown, type PastPath } from "./past-tree.js";
 import { rightsOf } from "./stored-rights.js";
 

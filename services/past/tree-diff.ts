@@ -6,7 +6,7 @@ import type { FilePath } from "../model/paths/path.js";
 import type { Point } from "../read/query/timeline.js";
 import { isDenied } from "../volume/denied.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, type Node, pathOf, type WalkObstacle } from "./directory-merge.js";
+import { isObstacle, type PathNode, pathOf, type WalkObstacle } from "./directory-merge.js";
 import { OvertakenReadError } from "./errors.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
 import { untouchedAmong } from "./live-stats.js";
@@ -102,7 +102,7 @@ export class TreeDiff {
    * Yields the paths below `top` that may differ, in batches. It yields empty batches too: the consumer reads ahead,
    * and would otherwise hold back finished results during a long series of unchanged paths.
    */
-  private async *candidates(top: Node): AsyncGenerator<(Node | WalkObstacle)[]> {
+  private async *candidates(top: PathNode): AsyncGenerator<(PathNode | WalkObstacle)[]> {
     for await (const walked of rebatched(this.walk.below(top), WALKED_MAX)) {
       const same = await this.sameAmong(this.readable(walked));
       const open = walked.filter((each) => isObstacle(each) || !same.has(each) || this.leftOut.has(each.path));
@@ -111,15 +111,15 @@ export class TreeDiff {
     }
   }
 
-  private readable(found: readonly (Node | WalkObstacle)[]): Node[] {
-    return found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
+  private readable(found: readonly (PathNode | WalkObstacle)[]): PathNode[] {
+    return found.filter((each): each is PathNode => !isObstacle(each) && this.reader.rights.mayRead(each.path));
   }
 
-  private async compareAll(batch: readonly (Node | WalkObstacle)[]): Promise<(TreeDifference | undefined)[]> {
+  private async compareAll(batch: readonly (PathNode | WalkObstacle)[]): Promise<(TreeDifference | undefined)[]> {
     const nodes = this.readable(batch);
     const bases = await this.statesOf(nodes, this.points[0]);
     const targets = await this.statesOf(nodes, this.points[1]);
-    const found = new Map<Node, TreeDifference | undefined>();
+    const found = new Map<PathNode, TreeDifference | undefined>();
     // One at a time: each may read a large file.
     for (const [at, node] of nodes.entries()) found.set(node, await this.compare(node.path, bases[at], targets[at]));
     return batch.map((each) => {
@@ -135,7 +135,7 @@ export class TreeDiff {
    * The paths that cannot differ: their newest revision was current at both points, and no other program has touched
    * them.
    */
-  private async sameAmong(nodes: readonly Node[]): Promise<Pick<ReadonlySet<Node>, "has">> {
+  private async sameAmong(nodes: readonly PathNode[]): Promise<Pick<ReadonlySet<PathNode>, "has">> {
     const { parts, points } = this;
     const heads = await this.heads.validAt(nodes, points);
     if (points.every((point) => point?.snapshot)) return heads;
@@ -150,7 +150,7 @@ export class TreeDiff {
     return same;
   }
 
-  private async statesOf(nodes: readonly Node[], point: Point | undefined): Promise<(PastState | undefined)[]> {
+  private async statesOf(nodes: readonly PathNode[], point: Point | undefined): Promise<(PastState | undefined)[]> {
     if (nodes.length === 0) return [];
     const paths = nodes.map(pathOf);
     const states = (await new PastTree(this.parts, point, false).of(paths, false)).map(pastStateOf);

@@ -10,7 +10,7 @@ import { RevisionLostError } from "../read/query/lost.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import { isDamage } from "../storage/protocol/heads.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { type Dated, NewestOperations, newestFirst, type Receipts } from "./receipts.js";
+import { type LogPosition, NewestOperations, newestFirst, type Receipts } from "./receipts.js";
 
 /** The most revisions that one log entry lists as examples of what its operation changed. */
 export const NAMED_MAX = 5;
@@ -24,7 +24,7 @@ const PARALLEL = 16;
 const PAGE_MS_MAX = 10_000;
 
 /** One entry of a tree's log: a single operation, or all operations of one capture merged together. */
-export interface Logged extends Dated {
+export interface TreeLogEntry extends LogPosition {
   readonly operation: OperationId;
   readonly identity: string;
   readonly labels: OperationRecord["labels"];
@@ -39,7 +39,7 @@ export interface Logged extends Dated {
  * A summary of what an operation changed in the tree. It is kept instead of the operation's record, because the records
  * of a whole page might not fit into memory (I14).
  */
-interface Summary extends Pick<Logged, "identity" | "kinds"> {
+interface Summary extends Pick<TreeLogEntry, "identity" | "kinds"> {
   readonly first: readonly Pick<PathChange, "path" | "revision">[];
   readonly paths: number;
 }
@@ -48,7 +48,7 @@ interface Summary extends Pick<Logged, "identity" | "kinds"> {
  * An operation that may become a log entry. One from a pack is committed. One from a journal may be uncommitted, and
  * its `summaries` are empty, because its record is read only later.
  */
-interface Candidate extends Dated {
+interface Candidate extends LogPosition {
   readonly operation: OperationId;
   /**
    * A pack stores a "receipt" for each operation, which lists the changed paths. A large transaction's receipt is split
@@ -83,13 +83,13 @@ export class TreeLog {
    * log.
    */
   async page(
-    after: Dated | undefined,
+    after: LogPosition | undefined,
     count: number,
-    fits: (logged: Logged) => boolean,
-  ): Promise<{ entries: Logged[]; next: Dated | undefined }> {
+    fits: (logged: TreeLogEntry) => boolean,
+  ): Promise<{ entries: TreeLogEntry[]; next: LogPosition | undefined }> {
     const untilMs = performance.now() + PAGE_MS_MAX;
-    const entries: Logged[] = [];
-    const captures = new Map<string, Logged>();
+    const entries: TreeLogEntry[] = [];
+    const captures = new Map<string, TreeLogEntry>();
     for (let next = after; ; ) {
       const { candidates, end } = await this.candidates(next, Math.max(count + 1, PARALLEL), untilMs);
       for (let at = 0; at < candidates.length; at += PARALLEL) {
@@ -111,7 +111,7 @@ export class TreeLog {
   }
 
   /** The next operations on the tree. `end` is "log" if no more follow, or the position at which time ran out. */
-  private async candidates(after: Dated | undefined, count: number, untilMs: number) {
+  private async candidates(after: LogPosition | undefined, count: number, untilMs: number) {
     const newest = new NewestOperations<Candidate>(count, after, (one, other) => ({
       ...one,
       summaries: new Map([...one.summaries, ...other.summaries]),
@@ -145,7 +145,7 @@ export class TreeLog {
   /**
    * Builds the log entry of a candidate. Undefined if the operation did not commit, or none of its revisions is kept.
    */
-  private async describe({ operation, timeMs, summaries }: Candidate): Promise<Logged | undefined> {
+  private async describe({ operation, timeMs, summaries }: Candidate): Promise<TreeLogEntry | undefined> {
     const known = summaries.size > 0 ? sumOf([...summaries.values()]) : undefined;
     const record = known ? undefined : await this.parts.journals.find(operation).catch((error) => this.passOver(error));
     const summary = known ?? (record && this.summaryOf(record));
@@ -192,7 +192,7 @@ export class TreeLog {
 
 const kindOf = (record: OperationRecord, change: PathChange): RevisionKind => entriesOf(record, change).at(-1)!.kind;
 
-function addKinds(sum: Logged["kinds"], more: Logged["kinds"]): void {
+function addKinds(sum: TreeLogEntry["kinds"], more: TreeLogEntry["kinds"]): void {
   for (const [kind, paths] of more) sum.set(kind, (sum.get(kind) ?? 0) + paths);
 }
 
@@ -208,7 +208,7 @@ function sumOf(parts: readonly Summary[]): Summary {
  * Merges an earlier operation of the same capture into its log entry. The entry keeps the id of the newest operation,
  * because only the state after that operation includes the whole capture.
  */
-function join(capture: Logged, earlier: Logged): void {
+function join(capture: TreeLogEntry, earlier: TreeLogEntry): void {
   addKinds(capture.kinds, earlier.kinds);
   const all = [...earlier.revisions, ...capture.revisions];
   capture.revisions = all.sort((left, right) => byBytes(left.path, right.path)).slice(0, NAMED_MAX);

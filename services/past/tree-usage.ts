@@ -12,7 +12,7 @@ import { type FilePath, isWithin, parentOf } from "../model/paths/path.js";
 import type { PathChange } from "../model/record.js";
 import { objectNameOf } from "../storage/objects/store.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, type Node } from "./directory-merge.js";
+import { isObstacle, type PathNode } from "./directory-merge.js";
 import { statsOf } from "./live-stats.js";
 import { TreeWalk } from "./tree-walk.js";
 
@@ -83,7 +83,7 @@ export class TreeUsage {
     const { parts, reader, request } = this;
     const walk = new TreeWalk(parts, request.tree, [], reader);
     const top = await walk.nodeAt(request.tree);
-    const add = async (nodes: readonly Node[]): Promise<void> => {
+    const add = async (nodes: readonly PathNode[]): Promise<void> => {
       const files = nodes.filter(({ live }) => live === "file").map(({ path }) => path as FilePath);
       const stats = await statsOf(parts.volume, files);
       for (const { path, live } of nodes) {
@@ -96,7 +96,7 @@ export class TreeUsage {
     await add([top]);
     for await (const batch of rebatched(walk.below(top), BATCH)) {
       this.leftOut += batch.filter(isObstacle).length;
-      await add(batch.filter((each): each is Node => !isObstacle(each) && this.shows(each.path)));
+      await add(batch.filter((each): each is PathNode => !isObstacle(each) && this.shows(each.path)));
     }
     return true;
   }

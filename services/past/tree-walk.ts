@@ -8,7 +8,7 @@ import type { Point } from "../read/query/timeline.js";
 import type { TreeGlobs } from "../read/query/tree-globs.js";
 import { isDenied } from "../volume/denied.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, liveNode, mergeDirectory, type Node, type WalkObstacle } from "./directory-merge.js";
+import { isObstacle, liveNode, mergeDirectory, type PathNode, type WalkObstacle } from "./directory-merge.js";
 import { managedPager, packedPager } from "./known-pages.js";
 import { KnownPaths } from "./known-paths.js";
 import { isWholeAt } from "./lacking.js";
@@ -21,7 +21,7 @@ const NO_NAME = Buffer.alloc(0);
  * the entry down to the cursor.
  */
 export interface Child {
-  readonly found: Node | WalkObstacle;
+  readonly found: PathNode | WalkObstacle;
   readonly inside?: readonly Buffer[];
 }
 
@@ -55,14 +55,14 @@ export class TreeWalk {
   }
 
   /** The node of the tree itself, or of a path in it. */
-  async nodeAt(path: FilePath | ""): Promise<Node> {
+  async nodeAt(path: FilePath | ""): Promise<PathNode> {
     if (path === "") return { path, live: this.isLive ? "directory" : undefined, hasBelow: true, isManaged: false };
     const stat = this.isLive ? await statOf(this.parts.volume, path) : undefined;
     return { path, live: stat?.type, hasBelow: (await this.known?.hasBelow(path)) ?? false, isManaged: true };
   }
 
   /** Whether the caller may see anything below `node`. */
-  hasEntries({ path, live, hasBelow }: Node): boolean {
+  hasEntries({ path, live, hasBelow }: PathNode): boolean {
     return (hasBelow || live === "directory") && this.reader.rights.mayReadIn(path);
   }
 
@@ -71,14 +71,14 @@ export class TreeWalk {
    * directories that `enters` accepts.
    */
   async *below(
-    directory: Node,
+    directory: PathNode,
     position: readonly Buffer[] = [],
-    enters: (directory: Node) => boolean = () => true,
-  ): AsyncGenerator<(Node | WalkObstacle)[]> {
+    enters: (directory: PathNode) => boolean = () => true,
+  ): AsyncGenerator<(PathNode | WalkObstacle)[]> {
     const resumed = await this.resumedIn(directory, position);
     if (resumed && enters(resumed) && this.hasEntries(resumed)) yield* this.below(resumed, position.slice(1), enters);
     for await (const entries of this.entriesIn(directory, position[0])) {
-      const run: (Node | WalkObstacle)[] = [];
+      const run: (PathNode | WalkObstacle)[] = [];
       for (const found of entries) {
         run.push(found);
         if (isObstacle(found) || !this.hasEntries(found) || !enters(found)) continue;
@@ -92,27 +92,30 @@ export class TreeWalk {
   /**
    * The entries of `directory` from a cursor on. `position` has the cursor's path components, relative to `directory`.
    */
-  async *children(directory: Node, position: readonly Buffer[] = []): AsyncGenerator<Child> {
+  async *children(directory: PathNode, position: readonly Buffer[] = []): AsyncGenerator<Child> {
     const resumed = await this.resumedIn(directory, position);
     if (resumed) yield { found: resumed, inside: position.slice(1) };
     for await (const entries of this.entriesIn(directory, position[0])) for (const found of entries) yield { found };
   }
 
   /** The entry of `directory` that contains the cursor; undefined if the cursor does not lie below any entry. */
-  private async resumedIn(directory: Node, [name = NO_NAME, ...inside]: readonly Buffer[]): Promise<Node | undefined> {
+  private async resumedIn(
+    directory: PathNode,
+    [name = NO_NAME, ...inside]: readonly Buffer[],
+  ): Promise<PathNode | undefined> {
     const path = `${prefixOf(directory.path)}${name}` as FilePath;
     const isInside = inside.length > 0 && isUtf8(name) && !problemOfPath(path) && (await this.selects(path, true));
     return isInside ? await this.nodeAt(path) : undefined;
   }
 
   private async *entriesIn(
-    { path, live, hasBelow }: Node,
+    { path, live, hasBelow }: PathNode,
     after: Buffer = NO_NAME,
-  ): AsyncGenerator<(Node | WalkObstacle)[]> {
+  ): AsyncGenerator<(PathNode | WalkObstacle)[]> {
     const lives = live === "directory" ? this.liveIn(path, after) : undefined;
     for await (const entries of mergeDirectory(lives, hasBelow ? this.known?.entriesIn(path, after) : undefined)) {
       this.reader.signal.throwIfAborted();
-      const run: (Node | WalkObstacle)[] = [];
+      const run: (PathNode | WalkObstacle)[] = [];
       for (const found of entries)
         if (this.scopes.length === 0 || isObstacle(found) || (await this.selects(found.path, isDirectory(found))))
           run.push(found);
@@ -120,11 +123,11 @@ export class TreeWalk {
     }
   }
 
-  private async *liveIn(path: FilePath | "", afterName: Buffer): AsyncGenerator<(Node | WalkObstacle)[]> {
+  private async *liveIn(path: FilePath | "", afterName: Buffer): AsyncGenerator<(PathNode | WalkObstacle)[]> {
     const after = Buffer.concat([Buffer.from(prefixOf(path)), afterName]);
     try {
       for await (const listed of this.parts.listing.runsBelow(path, false, after, this.listingId)) {
-        const run: (Node | WalkObstacle)[] = [];
+        const run: (PathNode | WalkObstacle)[] = [];
         for (const each of listed)
           if (!isLeftOut(each)) run.push(liveNode(each.path, each.type));
           else if (await this.shows(each)) run.push(unnamed(each));
@@ -152,7 +155,7 @@ export class TreeWalk {
   }
 }
 
-const isDirectory = ({ live, hasBelow }: Node): boolean => hasBelow || live === "directory";
+const isDirectory = ({ live, hasBelow }: PathNode): boolean => hasBelow || live === "directory";
 
 const prefixOf = (directory: string): string => directory && `${directory}/`;
 

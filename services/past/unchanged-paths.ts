@@ -2,9 +2,9 @@ import { untouchedFile } from "../read/query/files.js";
 import type { Point } from "../read/query/timeline.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import type { Stat, Volume } from "../volume/volume.js";
-import type { Node } from "./directory-merge.js";
-import { NOTHING, type PastPath } from "./held.js";
+import type { PathNode } from "./directory-merge.js";
 import { untouchedAmong } from "./live-stats.js";
+import { NOTHING, type PastPath } from "./past-content.js";
 
 /**
  * The fast path of a restore in place: finds the paths that are unchanged since `point` by `lstat` alone, without
@@ -21,9 +21,9 @@ import { untouchedAmong } from "./live-stats.js";
 export async function unchangedAmong(
   volume: Volume,
   point: Point,
-  heads: ReadonlyMap<Node, HeadEntry>,
-): Promise<Map<Node, PastPath>> {
-  const answers = new Map<Node, PastPath>();
+  heads: ReadonlyMap<PathNode, HeadEntry>,
+): Promise<Map<PathNode, PastPath>> {
+  const answers = new Map<PathNode, PastPath>();
   for (const [node, stat] of await untouchedAmong(volume, heads)) {
     const head = heads.get(node)!;
     if (stat && isPlainFile(head, stat) && hasTimeOf(point, head)) answers.set(node, fileAnswer(head, stat));

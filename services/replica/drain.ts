@@ -1,5 +1,5 @@
 import type { Logger } from "pino";
-import type { Drained } from "../api/dependencies.js";
+import type { DrainCounts } from "../api/dependencies.js";
 import type { Config } from "../config/config.js";
 import { DrainingError } from "../errors/index.js";
 import { until, within } from "../model/async/waiting.js";
@@ -45,7 +45,7 @@ export class Drain {
     return this.changes === 0 && this.copies.areComplete;
   }
 
-  async run(drainMs: number, phases: DrainPhases): Promise<Drained> {
+  async run(drainMs: number, phases: DrainPhases): Promise<DrainCounts> {
     const { server, restores, capturing, treeJobs, watches, notices, engine } = this.components;
     const graceMs = this.config.drainGraceMs / 2;
     const underWay = this.changes;

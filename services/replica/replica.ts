@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import type { RpcRow } from "../access/rpc-table.js";
-import type { Drained } from "../api/dependencies.js";
+import type { DrainCounts } from "../api/dependencies.js";
 import type { Config } from "../config/config.js";
 import {
   DrainingError,
@@ -66,7 +66,7 @@ export class Replica implements ReplicaState {
    */
   private unfinished: UnfinishedReplayError | undefined;
   private takesChanges = false;
-  private drained: Promise<Drained> | undefined;
+  private drained: Promise<DrainCounts> | undefined;
   private shutdown!: Drain;
   /** The newest note of a barrier for which another replica has woken this one. */
   private noting: Promise<void> | undefined;
@@ -302,12 +302,12 @@ export class Replica implements ReplicaState {
     this.onDrained();
   }
 
-  drain(drainMs: number): Promise<Drained> {
+  drain(drainMs: number): Promise<DrainCounts> {
     this.drained ??= this.finishOrAbort(drainMs);
     return this.drained;
   }
 
-  private async finishOrAbort(drainMs: number): Promise<Drained> {
+  private async finishOrAbort(drainMs: number): Promise<DrainCounts> {
     const { draining, stopping } = this;
     await this.availability.sendCallersAway();
     const endBackground = async (): Promise<void> => {

@@ -3,13 +3,17 @@ import { NO_XATTRS, sameSystemXattrs } from "../model/attributes/xattrs.js";
 import type { Receipt } from "../model/receipt.js";
 import { rightsOf } from "../past/stored-rights.js";
 import type { Volume } from "../volume/volume.js";
-import { type Step, unowned } from "./step.js";
+import { type RestoreStep, unowned } from "./step.js";
 
 /**
  * Returns the completed restore step, with `isUnowned` or `isStripped` set if the restored entry did not get its owner
  * or all of its attributes.
  */
-export async function withLosses(volume: Pick<Volume, "rights">, step: Step, receipt: Receipt): Promise<Step> {
+export async function withLosses(
+  volume: Pick<Volume, "rights">,
+  step: RestoreStep,
+  receipt: Receipt,
+): Promise<RestoreStep> {
   const done = receipt.unowned?.has(step.path) ? unowned(step) : step;
   const isStripped = receipt.stripped?.has(step.path) || (await hasOtherAttributes(volume, step));
   return isStripped ? { ...done, isStripped: true } : done;
@@ -19,7 +23,7 @@ export async function withLosses(volume: Pick<Volume, "rights">, step: Step, rec
  * Whether a restored directory lacks some of its wanted attributes. The result of the commit (`Receipt`) cannot tell,
  * because some attributes are set only after the commit. So they are read back from disk.
  */
-async function hasOtherAttributes(volume: Pick<Volume, "rights">, { path, change }: Step): Promise<boolean> {
+async function hasOtherAttributes(volume: Pick<Volume, "rights">, { path, change }: RestoreStep): Promise<boolean> {
   const wanted = rightsOf(change?.rights);
   if (!wanted || !(change?.keepsDirectory || hasExtendedAttributes(wanted))) return false;
   // Ignore errors: the step has already succeeded, even if the directory has been removed since.

@@ -7,7 +7,7 @@ import { allOf } from "../model/async/each.js";
 import { sameBytes } from "../model/content.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, problemOfPath } from "../model/paths/path.js";
-import type { SourceRevision } from "../past/held.js";
+import type { SourceRevision } from "../past/past-content.js";
 import type { PastTree } from "../past/past-tree.js";
 import type { Files } from "../read/query/files.js";
 import { globsOf } from "../read/query/snapshot-scope.js";

@@ -9,7 +9,7 @@ import type { Spill, SpillSet } from "../volume/spill/spill.js";
 import { ignoreNotPlain, succeeded, unless } from "../volume/volume.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreProgress } from "./job.js";
-import type { DirectoryState, Step } from "./step.js";
+import type { DirectoryState, RestoreStep } from "./step.js";
 
 /** Error codes that mean that a directory is gone or inaccessible. Its mtime is then neither recorded nor restored. */
 const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "EACCES", "EPERM"];
@@ -46,7 +46,7 @@ export async function statesBefore(
 }
 
 /** The directories whose time a step changes. */
-export const directoriesOf = ({ path, type, change }: Step): string[] =>
+export const directoriesOf = ({ path, type, change }: RestoreStep): string[] =>
   change ? [parentOf(path), ...(type === "directory" ? [path] : [])] : [];
 
 /** Whether `path` is a directory that the service can look up. */

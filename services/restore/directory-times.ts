@@ -6,7 +6,7 @@ import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { directoriesOf } from "./directory-states.js";
 import type { RestoreJob } from "./job.js";
-import type { DirectoryState, Step } from "./step.js";
+import type { DirectoryState, RestoreStep } from "./step.js";
 
 /**
  * The mtimes to set on directories at the end of a job with `keepTimes`. A directory that the job creates always gets
@@ -18,7 +18,7 @@ export async function timesAfter(
   job: RestoreJob,
   spill: Spill,
   directories: FoundDirectories,
-  steps: Items<Step>,
+  steps: Items<RestoreStep>,
   times: SpillMap<FilePath, bigint>,
   timeOf?: (directory: FilePath) => Promise<bigint | undefined>,
 ): Promise<Items<DirectoryState>> {

@@ -11,7 +11,7 @@ import type { Head } from "../storage/protocol/heads.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreJob } from "./job.js";
 import { switchIntent } from "./release-switch.js";
-import type { Step, StepChange } from "./step.js";
+import type { RestoreStep, StepChange } from "./step.js";
 
 const precondition = { etag: undefined, ifRevision: undefined };
 
@@ -33,7 +33,7 @@ export class RestoreIntents {
    * Throws PERMISSION_DENIED unless the caller may run the step. A step that creates a missing parent is checked
    * against the path that needs the parent (`serves`).
    */
-  permit({ path, change, discards, serves = path }: Step): void {
+  permit({ path, change, discards, serves = path }: RestoreStep): void {
     const { dependencies, job } = this;
     const { target, archive, undo } = job.request;
     if (!change) return;
@@ -49,7 +49,7 @@ export class RestoreIntents {
   }
 
   /** Like `permit`, but returns false instead of throwing. */
-  allows(step: Step): boolean {
+  allows(step: RestoreStep): boolean {
     try {
       this.permit(step);
       return true;
@@ -62,7 +62,7 @@ export class RestoreIntents {
    * Builds a file's intent from the metadata in its step; undefined if the step lacks that metadata. Unlike `of`, it
    * does not read the source revision's record. The transaction does that later, together with its other reads.
    */
-  planned({ path, type, sizeBytes, sourceRevision: revision, change }: Step): Intent | undefined {
+  planned({ path, type, sizeBytes, sourceRevision: revision, change }: RestoreStep): Intent | undefined {
     if (!change?.operation || type !== "file" || change.mode === undefined) return undefined;
     const { kind, mode, operation, hardLink, from = path } = change;
     if (this.job.request.keepTimes && change.mtimeNs === undefined) return undefined;
@@ -77,7 +77,7 @@ export class RestoreIntents {
   }
 
   /** Reads the records of the steps' source revisions in one batch. Some results may be missing. */
-  sourcesOf(steps: readonly Step[]): Promise<(Head | undefined)[]> {
+  sourcesOf(steps: readonly RestoreStep[]): Promise<(Head | undefined)[]> {
     return this.dependencies.heads.headsAt(
       steps.map(
         ({ path, sourceRevision: revision, change }) =>
@@ -90,7 +90,7 @@ export class RestoreIntents {
    * Builds the intent of a step, without a precondition. If the caller has already read the source revision's record
    * (see `sourcesOf`), it passes that as `made`, which saves a read.
    */
-  async of(step: Step, change: StepChange, made?: Head): Promise<Intent> {
+  async of(step: RestoreStep, change: StepChange, made?: Head): Promise<Intent> {
     if (change.switchText) return switchIntent(step, change.switchText);
     const intent = await this.plainOf(step, change, made);
     if (change.kind === "MAKE_DIRECTORY" && change.mtimeNs && this.job.request.keepTimes)
@@ -98,7 +98,11 @@ export class RestoreIntents {
     return change.hardLink ? { ...intent, hardLink: change.hardLink } : intent;
   }
 
-  private async plainOf({ path, sourceRevision: revision }: Step, change: StepChange, made?: Head): Promise<Intent> {
+  private async plainOf(
+    { path, sourceRevision: revision }: RestoreStep,
+    change: StepChange,
+    made?: Head,
+  ): Promise<Intent> {
     const { request } = this.job;
     const { archives } = this.dependencies;
     const { kind, mode, keepsDirectory = false, from = path } = change;

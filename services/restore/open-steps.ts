@@ -1,11 +1,11 @@
 import type { Items } from "../model/async/sequences.js";
 import { waveOf } from "./run/waves.js";
-import type { Step } from "./step.js";
+import type { RestoreStep } from "./step.js";
 import { BULK, type IndexedStep } from "./transactions.js";
 
 const WORD_BITS = 30;
 
-const groupOf = (step: Step) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);
+const groupOf = (step: RestoreStep) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);
 
 /**
  * The unfinished steps of a plan, in order. Keeps one bit per step in memory, and rereads the plan on each iteration.
@@ -13,7 +13,7 @@ const groupOf = (step: Step) => (step.group === undefined ? waveOf(step) : `tran
 export class OpenSteps implements AsyncIterable<IndexedStep> {
   private readonly done: number[] = [];
 
-  constructor(private readonly steps: Items<Step>) {}
+  constructor(private readonly steps: Items<RestoreStep>) {}
 
   has(position: number): boolean {
     return ((this.done[Math.floor(position / WORD_BITS)] ?? 0) & (1 << (position % WORD_BITS))) === 0;

@@ -11,7 +11,7 @@ import { releaseNote, releaseOf, releaseTarget } from "../model/paths/release.js
 import { bytesOfSpelling } from "../model/paths/spelling.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreRequest } from "./request.js";
-import { blank, left, type Step, stateOf } from "./step.js";
+import { blank, left, type RestoreStep, stateOf } from "./step.js";
 
 const INCOMPLETE = "The release has not come back whole, so the link was not switched to it.";
 
@@ -21,8 +21,8 @@ const INCOMPLETE = "The release has not come back whole, so the link was not swi
 export async function switchSteps(
   { files }: RestoreDependencies,
   request: RestoreRequest,
-  steps: Items<Step>,
-): Promise<Step[]> {
+  steps: Items<RestoreStep>,
+): Promise<RestoreStep[]> {
   if (!request.switchTo) return await noteSteps(files, request, steps);
   const { link, release } = request.switchTo;
   const note = `${request.path}.json` as FilePath;
@@ -33,12 +33,18 @@ export async function switchSteps(
   return liveNote ? [noted] : [stepOf(note, "file", "", releaseNote(), 1), noted];
 }
 
-function stepOf(path: FilePath, type: Step["type"], seen: string, switchText: string, round: number): Step {
+function stepOf(
+  path: FilePath,
+  type: RestoreStep["type"],
+  seen: string,
+  switchText: string,
+  round: number,
+): RestoreStep {
   return { ...blank, path, type, action: "RESTORED", seen, round, change: { kind: "RESTORE", switchText } };
 }
 
 /** A served release that was deleted needs no switch. But it is listed as a release only with its metadata file. */
-async function noteSteps(files: RestoreDependencies["files"], request: RestoreRequest, steps: Items<Step>) {
+async function noteSteps(files: RestoreDependencies["files"], request: RestoreRequest, steps: Items<RestoreStep>) {
   const { path, tree, target } = request;
   const link = /^(.+)\.releases\/\d+$/.exec(path)?.[1] as FilePath | undefined;
   if (!link || !tree || target !== undefined) return [];
@@ -50,7 +56,7 @@ async function noteSteps(files: RestoreDependencies["files"], request: RestoreRe
     : [];
 }
 
-async function isWhole(steps: Items<Step>): Promise<boolean> {
+async function isWhole(steps: Items<RestoreStep>): Promise<boolean> {
   let hasSteps = false;
   for await (const { action } of steps) {
     if (action === "FAILED" || action === "LEFT") return false;
@@ -63,10 +69,13 @@ async function isWhole(steps: Items<Step>): Promise<boolean> {
  * Prevents the switch to an incomplete release: if an earlier step failed or was skipped, returns the switch step as
  * LEFT (not carried out). Undefined if the step may run.
  */
-export const withheldSwitch = (step: Step, done: { filesFailed: number; filesLeft: number }): Step | undefined =>
+export const withheldSwitch = (
+  step: RestoreStep,
+  done: { filesFailed: number; filesLeft: number },
+): RestoreStep | undefined =>
   step.change?.switchText && done.filesFailed + done.filesLeft > 0 ? left(step, INCOMPLETE) : undefined;
 
-export function switchIntent({ path, type, seen }: Step, text: string): Intent {
+export function switchIntent({ path, type, seen }: RestoreStep, text: string): Intent {
   const source =
     type === "symlink"
       ? { from: "link" as const, target: bytesOfSpelling(text), sparesFile: true }
@@ -79,8 +88,8 @@ export function switchIntent({ path, type, seen }: Step, text: string): Intent {
  * Moves the step for `link` to the front of an undo's plan. Undoing such a restore may delete the release directory, so
  * the link must first point back to the previous release, or readers would see a half-deleted one.
  */
-export const withSwitchFirst = (steps: Items<Step>, link: FilePath): Items<Step> =>
-  chained<Step>(
+export const withSwitchFirst = (steps: Items<RestoreStep>, link: FilePath): Items<RestoreStep> =>
+  chained<RestoreStep>(
     mapped(steps, (step) => (step.path === link ? { ...step, round: -1 } : undefined)),
     mapped(steps, (step) => (step.path === link ? undefined : step)),
   );

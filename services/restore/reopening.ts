@@ -6,8 +6,8 @@ import type { FilePath } from "../model/paths/path.js";
 import { hasCapability } from "../volume/capabilities.js";
 import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import { volumeUser } from "../volume/user.js";
-import type { Restoring } from "./run/restoring.js";
-import { itemOf, left, type Step } from "./step.js";
+import type { StepExecutor } from "./run/step-executor.js";
+import { itemOf, left, type RestoreStep } from "./step.js";
 
 const LIST_AND_ENTER = 0o500;
 /**
@@ -33,7 +33,7 @@ export const reopens = (mode: number, uid: number | undefined, wanted: number): 
  * For a dry run: replaces the listing error of an inaccessible directory with a note, if the real job would first
  * restore that directory's mode.
  */
-export async function withoutListingErrors(spill: Spill, steps: Items<Step>): Promise<Items<Step>> {
+export async function withoutListingErrors(spill: Spill, steps: Items<RestoreStep>): Promise<Items<RestoreStep>> {
   const closed = await spill.setOf(steps, ({ path, change }) => (change?.reopens ? [path] : []));
   if (closed.size === 0) return steps;
   return mapped(steps, async (step) =>
@@ -46,10 +46,10 @@ export async function withoutListingErrors(spill: Spill, steps: Items<Step>): Pr
  * their contents, so this runs before the plan is stored, one directory level per round.
  */
 export class Reopening {
-  private readonly results: SpillMap<FilePath, Step>;
+  private readonly results: SpillMap<FilePath, RestoreStep>;
 
   constructor(
-    private readonly restoring: Restoring,
+    private readonly executor: StepExecutor,
     private readonly signal: AbortSignal,
     private readonly spill: Spill,
   ) {
@@ -57,15 +57,15 @@ export class Reopening {
   }
 
   /** Runs the steps that make a directory accessible. Returns false if all of them were tried before. */
-  async run(steps: Items<Step>): Promise<boolean> {
-    using closed = this.spill.list<Step>();
+  async run(steps: Items<RestoreStep>): Promise<boolean> {
+    using closed = this.spill.list<RestoreStep>();
     for await (const step of steps)
       if (step.change?.reopens && !(await this.results.has(step.path))) await closed.push(step);
-    const open = async (step: Step) => {
+    const open = async (step: RestoreStep) => {
       const position = POSITION_MIN + hash("sha256", step.path, "buffer").readUIntBE(0, 6);
       await this.results.set(
         step.path,
-        await this.restoring.carryOut({ ...step, note: undefined }, position, this.signal),
+        await this.executor.carryOut({ ...step, note: undefined }, position, this.signal),
       );
     };
     for await (const batch of batchesOf(closed, BATCH)) await eachOf(batch, BATCH, open);
@@ -78,7 +78,7 @@ export class Reopening {
    * step. The plan of a dry run has no such step for a directory below an inaccessible one, and at most reports it as
    * LEFT. The outcome is then added, in place of that report.
    */
-  async applyTo(steps: Items<Step>): Promise<Items<Step>> {
+  async applyTo(steps: Items<RestoreStep>): Promise<Items<RestoreStep>> {
     if (this.results.size === 0) return steps;
     const planned = await this.spill.setOf(steps, ({ path, type }) => (type === "directory" ? [path] : []));
     const added = mapped(this.results, async ([path, result]) =>
@@ -90,6 +90,6 @@ export class Reopening {
       if (step.type === "directory") return itemOf(result);
       return (await planned.has(step.path)) ? step : undefined;
     });
-    return chained<Step>(added, updated);
+    return chained<RestoreStep>(added, updated);
   }
 }

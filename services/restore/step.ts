@@ -30,7 +30,7 @@ export interface RestoreItem {
 }
 
 /** One entry of a plan: the expected result for a path, and the change that produces this result. */
-export interface Step extends RestoreItem {
+export interface RestoreStep extends RestoreItem {
   /**
    * The live state that the planner saw at the path: an etag, a type, or "" for nothing. Undefined if it does not
    * matter.
@@ -123,13 +123,13 @@ export const itemOf = ({
   round: _round,
   after: _after,
   ...item
-}: Step): RestoreItem => item;
-export const left = (step: Step, note: string): Step => ({ ...itemOf(step), action: "LEFT", note });
+}: RestoreStep): RestoreItem => item;
+export const left = (step: RestoreStep, note: string): RestoreStep => ({ ...itemOf(step), action: "LEFT", note });
 /** Adds a warning to a step if its `source` changed while it was captured. */
-export const marked = (step: Step, source: { readonly isUnsteady?: true | undefined }): Step =>
+export const marked = (step: RestoreStep, source: { readonly isUnsteady?: true | undefined }): RestoreStep =>
   source.isUnsteady ? { ...step, isUnsteady: true, note: `${step.note ? `${step.note} ` : ""}It ${UNSTEADY}.` } : step;
-export const unowned = (step: Step): Step => ({ ...step, isUnowned: true });
-export const failed = (step: Step, error: unknown): Step => ({
+export const unowned = (step: RestoreStep): RestoreStep => ({ ...step, isUnowned: true });
+export const failed = (step: RestoreStep, error: unknown): RestoreStep => ({
   ...itemOf(step),
   action: "FAILED",
   revision: 0,
@@ -184,7 +184,7 @@ export interface Drop {
  */
 export interface RestorePlan {
   /** The steps in execution order (see waves.ts). */
-  readonly steps: Items<Step>;
+  readonly steps: Items<RestoreStep>;
   /** The directories as the job found them, for its undo. */
   readonly before: Items<DirectoryState>;
   /** The times that directories get at the end. */

@@ -4,7 +4,7 @@ import { inSlices } from "../model/async/event-loop.js";
 import { repeatable } from "../model/async/sequences.js";
 import { weightOf } from "../volume/spill/weight.js";
 import type { RestoreStatus } from "./job.js";
-import type { DirectoryState, Drop, RestorePlan, Step } from "./step.js";
+import type { DirectoryState, Drop, RestorePlan, RestoreStep } from "./step.js";
 
 /** The limits of one page (file) of a plan, so that parsing it takes little memory and does not stall other calls. */
 export const PLAN_PAGE = { entries: 5_000, bytes: 4 * 1024 * 1024 };
@@ -22,7 +22,7 @@ const emptyPage = (): Required<Page> => ({ steps: [], before: [], after: [], dro
  * it can read the plans of any version.
  */
 export class StoredPlan implements RestorePlan {
-  readonly steps = repeatable(() => this.read<Step>("steps"));
+  readonly steps = repeatable(() => this.read<RestoreStep>("steps"));
   readonly before = repeatable(() => this.read<DirectoryState>("before"));
   readonly after = repeatable(() => this.read<DirectoryState>("after"));
   readonly drops = repeatable(() => this.read<Drop>("drops"));

@@ -3,7 +3,7 @@ import { type Items, runsOf } from "../model/async/sequences.js";
 import { NAMED_CHANGES_MAX, PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Intent } from "../model/operation-request.js";
 import type { Spill } from "../volume/spill/spill.js";
-import type { Step } from "./step.js";
+import type { RestoreStep } from "./step.js";
 
 const MIB = 1024 * 1024;
 
@@ -30,14 +30,14 @@ export const BULK: Size = { steps: NAMED_CHANGES_MAX, bytes: 256 * MIB, fileByte
 const CHARACTER_BYTES = 64;
 
 /** A step with its position in the plan. */
-export type IndexedStep = readonly [position: number, step: Step];
+export type IndexedStep = readonly [position: number, step: RestoreStep];
 
 /**
  * Names the phase of a step. A plan runs in rounds, and each round has a phase of deletions ("clear") and then one of
  * creations ("make"). Only steps of the same phase may share a transaction. Undefined for a step that must run
  * individually.
  */
-export function phaseOf({ change, round = 0 }: Step): string | undefined {
+export function phaseOf({ change, round = 0 }: RestoreStep): string | undefined {
   if (!change || change.keepsDirectory || change.hardLink?.of || change.switchText) return undefined;
   return `${round} ${change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY" ? "clear" : "make"}`;
 }
@@ -53,7 +53,7 @@ class Cutter {
    * Assigns the step at `position` to a transaction, and returns the position of that transaction's first step. It
    * starts a new transaction if the current one is full, or began before the position `from`.
    */
-  firstFor({ path, sizeBytes, change }: Step, position: number, from = 0): number {
+  firstFor({ path, sizeBytes, change }: RestoreStep, position: number, from = 0): number {
     const bytes = sizeBytes + CHARACTER_BYTES * (path.length + (change?.from?.length ?? 0));
     const { first = -1, size } = this;
     if (first < from || position - first === size.steps || this.bytes + bytes > size.bytes)
@@ -68,23 +68,23 @@ class Cutter {
  * directory and its entries fall into the same transaction, which can then move them into place with one rename.
  */
 export const orderIn = (phase: string | undefined) =>
-  phase?.endsWith("make") ? (one: Step, other: Step) => byText(one.path, other.path) : undefined;
+  phase?.endsWith("make") ? (one: RestoreStep, other: RestoreStep) => byText(one.path, other.path) : undefined;
 
 /** Groups the steps of a plan into transactions, in each phase that has at least `stepsMin` eligible steps. */
 export async function* withTransactions(
   spill: Spill,
-  steps: Items<Step>,
+  steps: Items<RestoreStep>,
   stepsMin: number,
   isBulk = false,
-): AsyncGenerator<Step> {
+): AsyncGenerator<RestoreStep> {
   const size = isBulk ? BULK : USUAL;
   let position = 0;
   for await (const [phase, all] of runsOf(steps, phaseOf)) {
-    const isSmall = ({ sizeBytes }: Step) => phase !== undefined && sizeBytes <= size.fileBytes;
+    const isSmall = ({ sizeBytes }: RestoreStep) => phase !== undefined && sizeBytes <= size.fileBytes;
     using small = spill.list(orderIn(phase));
     // The steps that run individually. Whether there are enough small steps for a transaction is known only after the
     // loop. So the first small steps go into both lists, and are skipped in this one if a transaction is used.
-    using single = spill.list<Step>();
+    using single = spill.list<RestoreStep>();
     for await (const step of all) {
       if (isSmall(step)) await small.push(step);
       if (!isSmall(step) || small.length < stepsMin) await single.push(step);

@@ -82,13 +82,13 @@ function equalsHead(entry: HeadEntry | undefined, { change: { content } }: Head,
  * A path to prefetch. `direction` says whether an entry will be renamed into or out of the path, so that the permission
  * for that can be checked in advance.
  */
-export interface Coming {
+export interface PathToPrefetch {
   readonly path: FilePath;
   readonly direction?: Direction;
   readonly isMissing?: boolean;
 }
 
-interface Ahead extends Coming, Pick<TreeBase, "entry" | "head"> {
+interface Ahead extends PathToPrefetch, Pick<TreeBase, "entry" | "head"> {
   probe?: LiveProbe | undefined;
 }
 
@@ -113,7 +113,7 @@ export class Bases {
   /**
    * Reads the heads of many paths, and probes their live entries in one batch where possible, for `of` and `dryRun`.
    */
-  async prefetch(coming: readonly Coming[], parallel: number): Promise<void> {
+  async prefetch(coming: readonly PathToPrefetch[], parallel: number): Promise<void> {
     const { ahead } = this;
     ahead.clear();
     this.verdicts.clear();

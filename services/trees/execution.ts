@@ -34,7 +34,7 @@ const OTHERS_MS = 1_000;
 const TRIP_BYTES = 2 * 1024 * 1024;
 
 /** A path that has passed the checks of `TreeSurvey`. */
-type Found = Omit<StagedUnit, "staged"> & StagingRequest;
+type SurveyedUnit = Omit<StagedUnit, "staged"> & StagingRequest;
 
 const deepestFirst = ([left]: readonly [string, ...unknown[]], [right]: readonly [string, ...unknown[]]): number =>
   left < right ? 1 : -1;
@@ -113,11 +113,11 @@ export class Execution {
    * Checks a batch, and reads the live files that the history lacks. An entry of the result is undefined if its intent
    * needs no separate change, as for the source of a move.
    */
-  private async survey(batch: readonly TreeIntent[], parallel: number): Promise<(Found | undefined)[]> {
+  private async survey(batch: readonly TreeIntent[], parallel: number): Promise<(SurveyedUnit | undefined)[]> {
     const { bases, survey, staging } = this.steps;
     const lacking = (of: TreeBase | undefined) =>
       of && isExternal(of) && hasContent(of.stat?.type) ? bases.holding(of) : undefined;
-    const found: (Found | undefined)[] = batch.map(() => undefined);
+    const found: (SurveyedUnit | undefined)[] = batch.map(() => undefined);
     await survey.prefetch(batch, parallel);
     await eachOf(batch, parallel, async (intent, at) => {
       const seen = await survey.unitOf(intent);
@@ -134,7 +134,7 @@ export class Execution {
     return found;
   }
 
-  private *tripsOf(batch: readonly (Found | undefined)[]): Generator<(Found | undefined)[]> {
+  private *tripsOf(batch: readonly (SurveyedUnit | undefined)[]): Generator<(SurveyedUnit | undefined)[]> {
     let from = 0;
     let sizeBytes = 0;
     for (const [at, each] of batch.entries()) {
@@ -149,7 +149,7 @@ export class Execution {
    * Starts staging a trip now, and packs it once the previous trip is packed (`before`). Even if staging fails, the
    * returned `packed` waits for `before`. So awaiting the last trip's `packed` ensures that no earlier trip still runs.
    */
-  private carry(trip: readonly (Found | undefined)[], parallel: number, before: Promise<void>) {
+  private carry(trip: readonly (SurveyedUnit | undefined)[], parallel: number, before: Promise<void>) {
     const { staging, packing } = this.steps;
     const held = new AsyncDisposableStack();
     const found = trip.filter((each) => each !== undefined);
@@ -159,7 +159,7 @@ export class Execution {
     return { staged, packed: packed.finally(() => held.disposeAsync()) };
   }
 
-  private async pack(trip: readonly Found[], entries: ReadonlyMap<Unit, StagedEntry>): Promise<void> {
+  private async pack(trip: readonly SurveyedUnit[], entries: ReadonlyMap<Unit, StagedEntry>): Promise<void> {
     for (const { unit, external, movedExternal, holding } of trip) {
       const { base, moved, targetDir } = unit;
       const made = entries.get(unit);

@@ -22,7 +22,7 @@ import { isProven } from "../volume/unchanged.js";
 import type { RestoredEntry, Stat, Volume } from "../volume/volume.js";
 import { checkCondition, checkPreconditions, foundOf } from "../write/pipeline/preconditions.js";
 import { checkType } from "../write/pipeline/validate.js";
-import type { Bases, Coming, TreeBase } from "./bases.js";
+import type { Bases, PathToPrefetch, TreeBase } from "./bases.js";
 import { makesEntry, type TreeIntents } from "./intents.js";
 import type { TargetDirectories, TargetDirectory } from "./target-directories.js";
 
@@ -79,10 +79,10 @@ export class TreeSurvey {
     await eachOf(parents, parallel, async (parent) => {
       if ((await this.targetDirs.of(parent)).staged !== undefined) staged.add(parent);
     });
-    const coming = intents.flatMap((intent): Coming[] => {
+    const coming = intents.flatMap((intent): PathToPrefetch[] => {
       const { path, source, movedFrom } = intent;
       if (!makesEntry(intent)) return intent.isMovedAway ? [] : [{ path, direction: "out" }];
-      const own: Coming = { path, direction: "in", isMissing: staged.has(parentOf(path)) };
+      const own: PathToPrefetch = { path, direction: "in", isMissing: staged.has(parentOf(path)) };
       if (movedFrom) return [own, { path: movedFrom.path, direction: "out" }];
       return source?.from === "held" ? [own, { path: source.path }] : [own];
     });

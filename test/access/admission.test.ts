@@ -6,7 +6,7 @@ import { Callers, type Credentials } from "../../services/access/callers.js";
 import { Identities } from "../../services/access/identities.js";
 import { KeyServers } from "../../services/access/key-servers.js";
 import { RPC_TABLE } from "../../services/access/rpc-table.js";
-import { Admission, identifying } from "../../services/api/grpc/admission.js";
+import { identifying, Reauthorization } from "../../services/api/grpc/reauthorization.js";
 import { Rights } from "../../services/api/grpc/rights.js";
 import type { SafeOperationError } from "../../services/errors/index.js";
 import { DependencyLog } from "../support/dependency-log.js";
@@ -30,7 +30,11 @@ for (const [kind, token] of Object.entries(TOKENS))
   test(`a call lasts as long as its ${kind} token, and no longer`, async (t) => {
     const read = async (_: string, file: string) => Buffer.from(JSON.stringify(FILES[file]));
     const identities = await Identities.read("/identities", read, new KeyServers(new DependencyLog()));
-    const admission = new Admission(await identities.callerOf(token), () => identities.callerOf(token), undefined);
+    const admission = new Reauthorization(
+      await identities.callerOf(token),
+      () => identities.callerOf(token),
+      undefined,
+    );
     const stops: SafeOperationError[] = [];
     admission.hold(new Rights(), (reason) => stops.push(reason as SafeOperationError));
     t.mock.timers.enable({ apis: ["Date"], now: endMs - 1_000 });

@@ -7,7 +7,7 @@ import { StatusSchema } from "#rpc/status_pb.js";
 import type { Credentials } from "../../services/access/callers.js";
 import { Turns } from "../../services/admission/turns.js";
 import { Calls } from "../../services/api/grpc/call.js";
-import { Undecoded } from "../../services/api/grpc/definition.js";
+import { UndecodedRequest } from "../../services/api/grpc/definition.js";
 import { toServiceError, toStatus } from "../../services/api/grpc/status.js";
 import type { Wire, WireStatus } from "../../services/api/grpc/wire.js";
 import { schema } from "../../services/config/config.js";
@@ -57,7 +57,7 @@ function start(t: TestContext) {
   const handler = async (request: unknown) => ({ count: begun.push((request as { path: string }).path) });
   const write = (path: string) => {
     const wire = {
-      request: new Undecoded(toBinary(writeFile.input, create(writeFile.input, { path }))),
+      request: new UndecodedRequest(toBinary(writeFile.input, create(writeFile.input, { path }))),
       metadata: { get: (name: string) => (name === "authorization" ? path.split("/") : []) },
       session: { socket: {} },
       on: () => undefined,
@@ -105,7 +105,7 @@ test("a call beyond the limit is decoded only for an entry of its own in the aud
     [...paths.slice(5, 105), 7].map((each) => ["greedy", "LIMIT_EXCEEDED", each]),
   );
   assert.deepEqual(
-    paths.filter((_, at) => sent[at]?.wire.request instanceof Undecoded),
+    paths.filter((_, at) => sent[at]?.wire.request instanceof UndecodedRequest),
     paths.slice(105),
   );
 });

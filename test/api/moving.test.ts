@@ -9,7 +9,7 @@ import { deleteFile } from "../../services/api/file-ops/delete-file.js";
 import { moveFile } from "../../services/api/file-ops/move-file.js";
 import type { CallContext } from "../../services/api/grpc/call.js";
 import { ALL_RIGHTS } from "../../services/api/grpc/rights.js";
-import type { Change, Mutations } from "../../services/api/mutations.js";
+import type { Mutations, RequestedChange } from "../../services/api/mutations.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import type { Outcomes } from "../../services/read/query/outcomes.js";
 import { Trees } from "../../services/read/query/tree.js";
@@ -43,14 +43,14 @@ async function start(t: TestContext, interfere: (root: string) => Promise<void>)
   const volume = await PosixVolume.open(root, "local", assert.fail);
   cleanup.defer(() => volume.close());
   await mkdir(path.join(root, "d/e"), { recursive: true });
-  const asked: Change[] = [];
+  const asked: RequestedChange[] = [];
   let looks = 0;
   const peek = async (at: FilePath) => {
     const found = await volume.peek(at);
     if (at === "d" && ++looks === 2) await interfere(root);
     return found;
   };
-  const finish = async (change: Change) => {
+  const finish = async (change: RequestedChange) => {
     asked.push(change);
     throw new Asked();
   };
@@ -61,7 +61,7 @@ async function start(t: TestContext, interfere: (root: string) => Promise<void>)
     inTrees: (_trees: unknown, _options: unknown, _context: unknown, work: (standing: undefined) => unknown) =>
       work(undefined),
     finish,
-    runAbout: (_path: unknown, change: Change) => finish(change),
+    runAbout: (_path: unknown, change: RequestedChange) => finish(change),
   };
   const parts = {
     mutations: mutations as unknown as Mutations,
@@ -104,7 +104,8 @@ test("the move of 65 to 1,000 entries is a large transaction only while it need 
   const files = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`d/${at}`, "cold"]));
   await submit(core, { intents: [], large: writing(files) }, "");
   const { parts } = await start(t, async () => undefined);
-  const finish = (change: Change) => Promise.reject(new Asked(change.large ? "large" : `${change.intents.length}`));
+  const finish = (change: RequestedChange) =>
+    Promise.reject(new Asked(change.large ? "large" : `${change.intents.length}`));
   const mutations = { ...parts.mutations, files: core.files, finish } as unknown as Mutations;
   const move = moveFile({ ...parts, mutations, trees: new Trees(core.volume, 1_000), large: core.large });
   const moving = (targetPath: string) => async () =>

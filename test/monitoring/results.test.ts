@@ -8,7 +8,7 @@ import { RecoveryService } from "#gen/recovery_service_pb.js";
 import type { Credentials } from "../../services/access/callers.js";
 import { toActivity, toCallers } from "../../services/api/admin/activity.js";
 import { type AnyHandler, Calls } from "../../services/api/grpc/call.js";
-import { Undecoded } from "../../services/api/grpc/definition.js";
+import { UndecodedRequest } from "../../services/api/grpc/definition.js";
 import type { Wire } from "../../services/api/grpc/wire.js";
 import { schema } from "../../services/config/config.js";
 import {
@@ -58,7 +58,7 @@ function start(t: TestContext) {
     const wire = Object.assign(
       new EventEmitter().on("error", () => undefined),
       {
-        request: new Undecoded(Buffer.alloc(0)),
+        request: new UndecodedRequest(Buffer.alloc(0)),
         metadata: { get: (name: string) => (name === "authorization" ? [identity] : []) },
         session: { socket: {} },
         getDeadline: () => Date.now() + timeoutMs,

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { recentPast } from "../../services/past/recent-past.js";
-import { type Then, Timeline } from "../../services/read/query/timeline.js";
+import { type RevisionAtPoint, Timeline } from "../../services/read/query/timeline.js";
 import { policy, prune } from "../history/kept.js";
 import { type Core, toWrite, World } from "../support/core.js";
 import { FIRST_SEED } from "../support/seed.js";
@@ -12,7 +12,7 @@ import { FIRST_SEED } from "../support/seed.js";
 const PATHS = ["a", "b", "c", "d", "never"] as FilePath[];
 const ACTS = ["write", "write", "write all", "remove", "edit", "lose"] as const;
 
-const canonicalFormOf = ({ head, revision, next, undated }: Then) =>
+const canonicalFormOf = ({ head, revision, next, undated }: RevisionAtPoint) =>
   [head?.change.revision, revision?.revision, revision?.operation, next?.revision, next?.kind, undated] as const;
 
 /** Compares each answer with that of `Timeline`, at each of `times`. Returns how many there were. */

@@ -294,7 +294,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a restore takes the refusal of a repetition for the outcome of the first attempt",
-    file: "services/restore/run/restoring.js",
+    file: "services/restore/run/step-executor.js",
     text: "doubt && !isConflict(error) ? doubt : error",
     planted: "error",
     suite: "restores in transactions",
@@ -302,8 +302,8 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a transaction that must replace nothing replaces a new file",
-    file: "services/restore/run/transacting.js",
-    text: "sparesNew: restoring.isGuarded",
+    file: "services/restore/run/transaction-executor.js",
+    text: "sparesNew: executor.isGuarded",
     planted: "sparesNew: false",
     suite: "restores in transactions",
     says: /not ok \d+ - a transaction that must replace nothing/,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Selected } from "../../services/restore/plan/selection.js";
+import type { SelectedPath } from "../../services/restore/plan/selection.js";
 import { selectionOf } from "../restore/selection.js";
 import { World } from "../support/core.js";
 
@@ -26,7 +26,7 @@ test("I14: files that wait to be restored keep no contents in memory", async (t)
   };
   // Another replica reads the records from the journal, so their decoded fields are views of larger buffers.
   const other = await world.core();
-  const selected: Selected[] = [];
+  const selected: SelectedPath[] = [];
   for await (const each of selectionOf(other, request).run()) selected.push(...each);
   assert.equal(selected.length, COUNT);
   assert.deepEqual(

@@ -7,12 +7,12 @@ import type { FilePath } from "../../services/model/paths/path.js";
 import { firstStatus, type RestoreJob, type RestoreLogEntry } from "../../services/restore/job.js";
 import { RestoreStore } from "../../services/restore/restore-store.js";
 import { RestoreRecorder, UNLOGGED_MAX } from "../../services/restore/run/recorder.js";
-import { blank, type Step } from "../../services/restore/step.js";
+import { blank, type RestoreStep } from "../../services/restore/step.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempVolume } from "../support/volume.js";
 
-const STEP: Step = { ...blank, path: "file" as FilePath, type: "file", action: "RESTORED" };
+const STEP: RestoreStep = { ...blank, path: "file" as FilePath, type: "file", action: "RESTORED" };
 const JOB = { id: "job", request: {} } as RestoreJob;
 const PLACES = Array.from({ length: 5 * UNLOGGED_MAX }, (_, place) => place);
 const PARALLEL = 4;

@@ -7,9 +7,9 @@ import type { FilePath } from "../../services/model/paths/path.js";
 import { resultOf } from "../../services/monitoring/telemetry/reason.js";
 import type { RestoreDependencies } from "../../services/restore/dependencies.js";
 import type { RestoreJob } from "../../services/restore/job.js";
-import { Restoring } from "../../services/restore/run/restoring.js";
-import { Transacting } from "../../services/restore/run/transacting.js";
-import { blank, type Step } from "../../services/restore/step.js";
+import { StepExecutor } from "../../services/restore/run/step-executor.js";
+import { TransactionExecutor } from "../../services/restore/run/transaction-executor.js";
+import { blank, type RestoreStep } from "../../services/restore/step.js";
 import { Spill } from "../../services/volume/spill/spill.js";
 import type { Submit } from "../../services/write/pipeline/submit.js";
 import { type Tamper, World } from "../support/core.js";
@@ -32,7 +32,7 @@ const refused: Submit = () =>
 async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamper: Tamper = {}, lockWaitMs = 400_000) {
   const world = await World.start(t);
   const core = await world.core({ tamper });
-  const steps: Step[] = [];
+  const steps: RestoreStep[] = [];
   for (const path of PATHS) {
     const { operation } = await core.write(path, path);
     const change = { kind: "RESTORE" as const, operation };
@@ -47,8 +47,8 @@ async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamp
     rights: { demand: () => undefined, allows: () => true },
     limits: { lockWaitMs, restoreGroupMin: 2 },
   } as unknown as RestoreDependencies;
-  const restoring = new Restoring(dependencies, JOB, undefined, true, new Spill(core.volume));
-  const transacting = new Transacting(dependencies, JOB, restoring, () => undefined);
+  const restoring = new StepExecutor(dependencies, JOB, undefined, true, new Spill(core.volume));
+  const transacting = new TransactionExecutor(dependencies, JOB, restoring, () => undefined);
   const carryOutTransaction = async () => [...(await transacting.carryOut(0, steps, NEVER)).values()];
   const revisions = () => Promise.all(PATHS.map(async (path) => (await core.revisions.head(path))?.change.revision));
   return { root: world.root, steps, restoring, transacting, carryOutTransaction, revisions };
@@ -86,7 +86,7 @@ test("I5, I6: a refusal of the repetition does not make an unknown outcome known
   const single = await lostTree(t, ways);
   const results = await Promise.all([
     transaction.carryOutTransaction(),
-    single.restoring.carryOut(single.steps[0] as Step, 0, NEVER),
+    single.restoring.carryOut(single.steps[0] as RestoreStep, 0, NEVER),
   ]);
   assert.deepEqual(
     results.flat().map((step) => step?.error?.reason),

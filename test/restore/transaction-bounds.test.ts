@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FilePath } from "../../services/model/paths/path.js";
-import { blank, type Step } from "../../services/restore/step.js";
+import { blank, type RestoreStep } from "../../services/restore/step.js";
 import { withTransactions } from "../../services/restore/transactions.js";
 import { Spill } from "../../services/volume/spill/spill.js";
 import type { Volume } from "../../services/volume/volume.js";
@@ -9,7 +9,7 @@ import { all } from "../support/all.js";
 
 const MIB = 1024 * 1024;
 
-const stepOf = (sizeBytes: number, more: Partial<Step> = {}): Step => ({
+const stepOf = (sizeBytes: number, more: Partial<RestoreStep> = {}): RestoreStep => ({
   ...blank,
   path: "file" as FilePath,
   type: "file",
@@ -20,11 +20,11 @@ const stepOf = (sizeBytes: number, more: Partial<Step> = {}): Step => ({
 });
 
 /** So few steps never reach the volume. */
-const grouped = (steps: readonly Step[], stepsMin: number, isBulk = false) =>
+const grouped = (steps: readonly RestoreStep[], stepsMin: number, isBulk = false) =>
   all(withTransactions(new Spill({} as Volume), steps, stepsMin, isBulk));
 
 test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has each directory before its entries", async () => {
-  const transactionsOf = async (steps: readonly Step[], stepsMin = 2) =>
+  const transactionsOf = async (steps: readonly RestoreStep[], stepsMin = 2) =>
     (await grouped(steps, stepsMin)).map(({ group }) => group);
   assert.deepEqual(await transactionsOf(Array(1_002).fill(stepOf(0))), [...Array(1_000).fill(0), 1_000, 1_000]);
   assert.deepEqual(await transactionsOf(Array(33).fill(stepOf(MIB - 1024))), [...Array(32).fill(0), 32]);
@@ -52,7 +52,7 @@ test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has e
 });
 
 test("a bulk transaction ends at 8,000 steps and at 256 MiB, and its parts end with it", async () => {
-  const firstsOf = async (steps: readonly Step[]) => {
+  const firstsOf = async (steps: readonly RestoreStep[]) => {
     const arranged = await grouped(steps, 2, true);
     return (["group", "part"] as const).map((field) => [...new Set(arranged.map((step) => step[field]))]);
   };

@@ -1,7 +1,7 @@
 import type { ApiDependencies } from "../dependencies.js";
 import { checkMode, checkSha256, refuse, sha256Of } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
-import { type Asked, checkDataSize, fromEdit } from "./edits.js";
+import { type AskedEdit, checkDataSize, fromEdit } from "./edits.js";
 
 export const appendFile =
   ({ mutations }: ApiDependencies): Handler<"appendFile"> =>
@@ -21,7 +21,7 @@ export const appendFile =
   };
 
 /** Reads what to append. Throws INVALID_ARGUMENT when it is empty. */
-export function fromAppend(data: Uint8Array, mode: number | undefined, field = "data"): Asked {
+export function fromAppend(data: Uint8Array, mode: number | undefined, field = "data"): AskedEdit {
   if (data.length === 0) refuse(field, "must not be empty: there is nothing to add");
   return { kind: "APPEND", source: { from: "append", bytes: data }, mode };
 }

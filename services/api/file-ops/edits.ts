@@ -6,7 +6,7 @@ import { canonicalPath, checkVolume, fromOptions, type Options, refuse } from ".
 import type { Mutations } from "../mutations.js";
 
 /** A change of one path, without the path itself and the precondition. `fromEdit` parses those two. */
-export type Asked = Omit<Intent, "path" | "precondition">;
+export type AskedEdit = Omit<Intent, "path" | "precondition">;
 
 /** The path and options of a request that changes one path. */
 export function fromEdit(

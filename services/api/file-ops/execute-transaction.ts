@@ -46,7 +46,7 @@ const OPERATIONS_MAX = 1000;
  * One operation of a transaction. `intents` are the changes that it makes, one per path. `checks` are its preconditions
  * on paths that it does not change.
  */
-interface Step {
+interface RequestedStep {
   readonly intents: readonly Intent[];
   readonly checks: readonly Check[];
   /** The path that the operation's item in the answer describes. */
@@ -110,7 +110,7 @@ export class ExecuteTransaction {
       refuse("operations", `must have 1 to ${OPERATIONS_MAX} entries`);
     using _held = this.mutations.hold(this.checkSize(operations), context);
     this.mutations.enter();
-    const steps: Step[] = [];
+    const steps: RequestedStep[] = [];
     for await (const [at, operation] of inSlices(operations.entries()))
       steps.push(await this.read(operation, `operations[${at}]`));
     const intents = steps.flatMap((step) => step.intents);
@@ -137,15 +137,18 @@ export class ExecuteTransaction {
     return sizeBytes;
   }
 
-  private itemOf({ intents, path }: Step, record: OperationRecord | undefined): TransactionItem {
+  private itemOf({ intents, path }: RequestedStep, record: OperationRecord | undefined): TransactionItem {
     const made = record && intents.length > 0 ? toMade(this.mutations.volumeName, record, path) : undefined;
     return create(TransactionItemSchema, made && { ...made });
   }
 
-  private async read({ path: text, precondition, action }: TransactionOperation, field: string): Promise<Step> {
+  private async read(
+    { path: text, precondition, action }: TransactionOperation,
+    field: string,
+  ): Promise<RequestedStep> {
     const path = canonicalPath(text, `${field}.path`);
     const condition = fromPrecondition(precondition, `${field}.precondition`);
-    const one = (asked: Omit<Intent, "path" | "precondition">): Step => ({
+    const one = (asked: Omit<Intent, "path" | "precondition">): RequestedStep => ({
       intents: [{ ...asked, path, precondition: condition }],
       checks: [],
       path,

@@ -2,11 +2,11 @@ import type { FilePath } from "../../model/paths/path.js";
 import type { HeldState, StatePosition } from "../../read/query/state/states.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
-import { Encoded } from "../grpc/frames.js";
+import { PreEncodedAnswer } from "../grpc/frames.js";
 import { stateMessages } from "./state-messages.js";
 import { TreeWatches } from "./tree-watches.js";
 
-const HEARTBEAT = new Encoded([], 0, 0);
+const HEARTBEAT = new PreEncodedAnswer([], 0, 0);
 
 interface Following {
   readonly tree: FilePath | "";
@@ -37,7 +37,10 @@ export function followTree(on: ApiDependencies) {
   };
 }
 
-async function* sent(volumeName: string, { state, memory }: HeldState): AsyncGenerator<Encoded, StatePosition> {
+async function* sent(
+  volumeName: string,
+  { state, memory }: HeldState,
+): AsyncGenerator<PreEncodedAnswer, StatePosition> {
   using _held = memory;
   yield* await stateMessages(volumeName, state);
   return state.position;

@@ -4,7 +4,7 @@ import type { FilePath } from "../../model/paths/path.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkPosition, checkSha256, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
-import { type Asked, checkDataSize, fromEdit } from "./edits.js";
+import { type AskedEdit, checkDataSize, fromEdit } from "./edits.js";
 
 const EDITS_MAX = 1000;
 
@@ -24,7 +24,7 @@ export function fromEdits(
   { edits, sha256 }: Pick<PatchFileRequest, "edits" | "sha256">,
   path: FilePath,
   within = "",
-): Asked {
+): AskedEdit {
   const field = `${within}edits`;
   if (edits.length === 0 || edits.length > EDITS_MAX) refuse(field, `must have 1 to ${EDITS_MAX} entries`);
   checkSha256(sha256, undefined, path, `${within}sha256`);

@@ -9,7 +9,7 @@ import { fromResumeToken } from "../../read/watch/token.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { AuditedCall } from "../grpc/audited-call.js";
 import { canonicalDirectory, canonicalPath, checkVolume, refuse } from "../grpc/fields.js";
-import type { Encoded } from "../grpc/frames.js";
+import type { PreEncodedAnswer } from "../grpc/frames.js";
 import type { Handler } from "../grpc/services.js";
 import { followTree } from "./follow-tree.js";
 import { stateMessages } from "./state-messages.js";
@@ -70,12 +70,16 @@ export function readFiles(on: ApiDependencies): Handler<"readFiles"> {
     held.use(memory);
     const messages = await stateMessages(volumeName, state);
     // Most deltas are one message, which leaves at once.
-    return messages.length === 1 ? (messages as [Encoded]) : holding(messages, held.move(), signal);
+    return messages.length === 1 ? (messages as [PreEncodedAnswer]) : holding(messages, held.move(), signal);
   };
 }
 
 /** Frees `memory` when the messages are sent or the call has ended, even if the first message was never asked for. */
-function holding(messages: readonly Encoded[], memory: DisposableStack, signal: AbortSignal): AsyncIterable<Encoded> {
+function holding(
+  messages: readonly PreEncodedAnswer[],
+  memory: DisposableStack,
+  signal: AbortSignal,
+): AsyncIterable<PreEncodedAnswer> {
   if (signal.aborted) memory.dispose();
   signal.addEventListener("abort", () => memory.dispose());
   return (async function* () {

@@ -2,7 +2,7 @@ import type { SetAttributesRequest } from "#gen/file_ops_service_pb.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkMode, checkUpdateTime, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
-import { type Asked, fromEdit } from "./edits.js";
+import { type AskedEdit, fromEdit } from "./edits.js";
 
 const XATTR_BYTES_MAX = 64 * 1024;
 /** The longest name of an extended attribute. Linux allows 255 bytes, of which the prefix "user." takes 5. */
@@ -21,7 +21,7 @@ export const setAttributes =
 export function fromAttributes(
   request: Pick<SetAttributesRequest, "mode" | "updateTime" | "setXattrs" | "removeXattrs">,
   within = "",
-): Asked {
+): AskedEdit {
   const { mode, updateTime, setXattrs, removeXattrs } = request;
   const set = Object.entries(setXattrs);
   if (mode === undefined && !updateTime && set.length === 0 && removeXattrs.length === 0)

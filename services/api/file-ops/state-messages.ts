@@ -5,7 +5,7 @@ import { ReadFilesResponseSchema, StateEntrySchema } from "#gen/file_ops_service
 import { forEachInSlices } from "../../model/async/event-loop.js";
 import type { State } from "../../read/query/state/states.js";
 import { toResumeToken } from "../../read/watch/token.js";
-import { Encoded } from "../grpc/frames.js";
+import { PreEncodedAnswer } from "../grpc/frames.js";
 import { toFileInfo } from "../grpc/messages.js";
 
 /** The most bytes of content in one entry. A message ends once it has this many bytes: each caller holds a copy of one. */
@@ -13,21 +13,21 @@ const PART_BYTES = 64 * 1024;
 const ENTRIES = ReadFilesResponseSchema.field.entries.number;
 const DATA = StateEntrySchema.field.data.number;
 
-const encoded = new WeakMap<State, Promise<Encoded[]>>();
+const encoded = new WeakMap<State, Promise<PreEncodedAnswer[]>>();
 
 /** The answer of ReadFiles. It is encoded once for all callers that share `state`, and refers to its contents. */
-export function stateMessages(volumeName: string, state: State): Promise<Encoded[]> {
+export function stateMessages(volumeName: string, state: State): Promise<PreEncodedAnswer[]> {
   const messages = encoded.get(state) ?? encode(volumeName, state);
   encoded.set(state, messages);
   return messages;
 }
 
-async function encode(volumeName: string, state: State): Promise<Encoded[]> {
-  const messages: Encoded[] = [];
+async function encode(volumeName: string, state: State): Promise<PreEncodedAnswer[]> {
+  const messages: PreEncodedAnswer[] = [];
   const emptyMessage = () => ({ pieces: [] as Uint8Array[], entries: 0, contentBytes: 0, sizeBytes: 0 });
   let next = emptyMessage();
   const endMessage = (): void => {
-    messages.push(new Encoded(next.pieces, next.entries, next.contentBytes));
+    messages.push(new PreEncodedAnswer(next.pieces, next.entries, next.contentBytes));
     next = emptyMessage();
   };
   await forEachInSlices(partsOf(volumeName, state), ({ fields, data }) => {

@@ -59,7 +59,7 @@ export class WriteFiles {
     let failure: unknown;
     let isOpen = true;
     let isGrouped = false;
-    const { caller, admission, traceId, spanId } = context;
+    const { caller, reauthorization, traceId, spanId } = context;
     const signal = AbortSignal.any([context.signal, this.aborting]);
     const stopAll = (): void => {
       for (const stopped of inFlight.values()) stopped?.abort(signal.reason);
@@ -69,11 +69,11 @@ export class WriteFiles {
     const answer = async (write: WriteFileRequest, requestId: string, isShort: boolean): Promise<void> => {
       const rights = context.rights.forOneOfMany();
       const audit = context.audit?.forOneOfMany(rights);
-      const stopped = admission && !signal.aborted ? new AbortController() : undefined;
+      const stopped = reauthorization && !signal.aborted ? new AbortController() : undefined;
       inFlight.set(requestId, stopped);
-      const call = { caller, rights, admission, audit, traceId, spanId, signal: stopped?.signal ?? signal };
+      const call = { caller, rights, reauthorization, audit, traceId, spanId, signal: stopped?.signal ?? signal };
       answers.push(await this.answer(write, requestId, call, isShort, (reason) => stopped?.abort(reason)));
-      admission?.release(rights);
+      reauthorization?.release(rights);
       inFlight.delete(requestId);
       wake.resolve();
     };
@@ -135,7 +135,7 @@ export class WriteFiles {
     const facts = new Map([["trace_id", call.traceId]]);
     try {
       call.audit?.note({ write });
-      call.admission?.hold(call.rights, stop);
+      call.reauthorization?.hold(call.rights, stop);
       call.rights.admit({ write });
       const { result } = withoutUnread(await this.write(write, { ...call, facts }), call.rights);
       call.audit?.succeeded({ result });

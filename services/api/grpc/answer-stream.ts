@@ -1,10 +1,10 @@
 import { LimitExceededError } from "../../errors/index.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import { within } from "../../model/async/waiting.js";
-import type { Admission } from "./admission.js";
 import type { Allowance } from "./caller-limits.js";
 import type { CallerWait } from "./caller-wait.js";
 import type { Ended } from "./ended.js";
+import type { Reauthorization } from "./reauthorization.js";
 import type { Wire } from "./wire.js";
 
 /** The messages of a streamed response. An array means that all are available already, and are sent in one write. */
@@ -15,7 +15,7 @@ const isComplete = <T>(messages: Several<T>): messages is readonly [T, ...T[]] =
 interface Sending {
   readonly ended: Ended;
   readonly wait?: CallerWait;
-  readonly admission: Admission | undefined;
+  readonly reauthorization: Reauthorization | undefined;
   readonly idleMs: number | undefined;
   readonly onSent: (message: object) => void;
 }
@@ -24,7 +24,7 @@ interface Sending {
 export async function sendStream(
   output: Several<object>,
   call: Wire,
-  { ended, wait, admission, idleMs, onSent }: Sending,
+  { ended, wait, reauthorization, idleMs, onSent }: Sending,
 ): Promise<void> {
   if (isComplete(output)) {
     if (ended.reason !== undefined) throw ended.reason;
@@ -36,7 +36,7 @@ export async function sendStream(
   const stalled = () => new LimitExceededError({ field: "stream", limit: `${idleMs} ms without taking a message` });
   for await (const message of output) {
     await yieldIfDue();
-    const verifying = admission?.check();
+    const verifying = reauthorization?.check();
     if (verifying) await verifying;
     signal.throwIfAborted();
     onSent(message);

@@ -1,7 +1,7 @@
 /** A call that is a watch because its request asks for that, as ReadFiles does with `follow`. */
 import type { DescMethod } from "@bufbuild/protobuf";
 import { type RpcRow, rowNamed } from "../../access/rpc-table.js";
-import { readRequest, Undecoded } from "./definition.js";
+import { readRequest, UndecodedRequest } from "./definition.js";
 
 /** The request is read before its caller is known. One that asks for a watch has only a path and a token. */
 const REQUEST_BYTES_MAX = 16 * 1024;
@@ -21,7 +21,7 @@ export const isAskedWatch = (method: DescMethod): method is AskedWatch => "plain
 export function methodOf(plain: DescMethod, request: object): DescMethod {
   const row = rowNamed(plain.name);
   const { asWatch } = row;
-  if (!asWatch || !(request instanceof Undecoded) || request.bytes.length > REQUEST_BYTES_MAX) return plain;
+  if (!asWatch || !(request instanceof UndecodedRequest) || request.bytes.length > REQUEST_BYTES_MAX) return plain;
   if (!asWatch.isAsked(readRequest(plain.input, request.bytes, FIELDS_MAX))) return plain;
   const watch = watches.get(plain) ?? { ...plain, plain, row: { ...row, quotas: asWatch.quotas, traffic: "watch" } };
   watches.set(plain, watch);

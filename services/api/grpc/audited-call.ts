@@ -24,7 +24,7 @@ import type { Peer } from "./connection.js";
 import { hasManyChanges, isWatch, shortNameOf, worksWithoutVolume } from "./method-kind.js";
 import { ALL_RIGHTS, type Rights, rowOf } from "./rights.js";
 
-export interface Auditing {
+export interface AuditDependencies {
   readonly trail: Trail;
   readonly auditReads: boolean;
 }
@@ -70,7 +70,7 @@ export class AuditedCall {
   private hasCommitted = false;
 
   constructor(
-    private readonly auditing: Auditing,
+    private readonly auditing: AuditDependencies,
     private readonly method: DescMethod,
     private readonly peer: Peer,
     private readonly span: { readonly traceId: string },

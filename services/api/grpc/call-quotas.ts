@@ -8,7 +8,7 @@ import { Shares } from "../../admission/shares.js";
 import { CallerLimitError } from "../../errors/index.js";
 import { WRITE_BYTES_MIN } from "../../memory/consumers.js";
 import { sessionOf } from "./connection.js";
-import { Undecoded } from "./definition.js";
+import { UndecodedRequest } from "./definition.js";
 import type { Ended } from "./ended.js";
 import { type Rights, rowOf } from "./rights.js";
 import type { Session, Wire } from "./wire.js";
@@ -71,7 +71,7 @@ export class CallQuotas {
     if (!this.ofRpcs.has(method)) this.ofRpcs.set(method, this.quotasOf(method));
     const { refusing, queueing, crowd } = this.ofRpcs.get(method)!;
     for (const each of refusing) each.checkShare(identity);
-    const sizeBytes = wire.request instanceof Undecoded ? wire.request.bytes.length : 0;
+    const sizeBytes = wire.request instanceof UndecodedRequest ? wire.request.bytes.length : 0;
     const held: Disposable[] = [];
     const hold = (slot: Disposable): undefined => void held.push(slot);
     const release = (): void => {

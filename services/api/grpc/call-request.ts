@@ -4,7 +4,7 @@
  */
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { AuditedCall } from "./audited-call.js";
-import { readBeginning, readInSlices, readRequest, UndecodableRequest, Undecoded } from "./definition.js";
+import { readBeginning, readInSlices, readRequest, UndecodableRequest, UndecodedRequest } from "./definition.js";
 import type { Ended } from "./ended.js";
 import { streamsRequests } from "./method-kind.js";
 import type { Wire } from "./wire.js";
@@ -28,11 +28,11 @@ interface Call {
  */
 function decodeUpTo({ method, wire, audit }: Call, fieldsMax?: number): object | undefined {
   if (streamsRequests(method)) return undefined;
-  if (wire.request instanceof Undecoded) wire.request = readRequest(method.input, wire.request.bytes, fieldsMax);
+  if (wire.request instanceof UndecodedRequest) wire.request = readRequest(method.input, wire.request.bytes, fieldsMax);
   if (wire.request instanceof UndecodableRequest) return undefined;
   // The request has too many fields to decode now. Return its raw bytes as `data`, so that the byte rate limit counts
   // the whole message as file content.
-  if (wire.request instanceof Undecoded) return { data: wire.request.bytes };
+  if (wire.request instanceof UndecodedRequest) return { data: wire.request.bytes };
   audit?.note(wire.request);
   return wire.request;
 }
@@ -49,7 +49,7 @@ export const decodeEarly = (call: Call): object | undefined => decodeUpTo(call, 
 export function noteFailed(call: Call): void {
   const { method, wire, audit } = call;
   decodeEarly(call);
-  if (!audit || !(wire.request instanceof Undecoded)) return;
+  if (!audit || !(wire.request instanceof UndecodedRequest)) return;
   const beginning = readBeginning(method.input, wire.request, EARLY_FIELDS_MAX);
   if (!(beginning instanceof UndecodableRequest)) audit.note(beginning);
 }
@@ -61,7 +61,7 @@ export function noteFailed(call: Call): void {
 export function decode(call: Call): Promise<void> | undefined {
   const { method, wire, ended } = call;
   decodeUpTo(call);
-  if (!(wire.request instanceof Undecoded)) return undefined;
+  if (!(wire.request instanceof UndecodedRequest)) return undefined;
   return readInSlices(method.input, wire.request).then((request) => {
     if (ended.reason !== undefined) throw ended.reason;
     if (request instanceof UndecodableRequest) noteFailed(call);

@@ -2,7 +2,7 @@
 import { work } from "../../admission/work.js";
 import { loopOwners } from "../../model/async/event-loop.js";
 import { sessionOf } from "./connection.js";
-import { Encoded } from "./frames.js";
+import { PreEncodedAnswer } from "./frames.js";
 import { isWatch } from "./method-kind.js";
 import type { OpenCall } from "./open-call.js";
 import { rowOf } from "./rights.js";
@@ -31,7 +31,8 @@ export async function countingRead<T>({ caller, wire }: OpenCall, read: () => Pr
 /** Counts the entries and the content of a message. They lie in its own fields, or in those of its `part`. */
 export function unitsOf(message: object | undefined): number {
   if (!message) return 0;
-  if (message instanceof Encoded) return MESSAGE_UNITS + message.entryCount + message.contentBytes / BYTES_PER_UNIT;
+  if (message instanceof PreEncodedAnswer)
+    return MESSAGE_UNITS + message.entryCount + message.contentBytes / BYTES_PER_UNIT;
   const { part } = message as { part?: { value?: unknown } };
   let units = MESSAGE_UNITS;
   for (const field of Object.values(part?.value instanceof Object ? part.value : message))

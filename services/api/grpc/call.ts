@@ -18,10 +18,9 @@ import { type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
 import type { Scheduler } from "../../scheduler/scheduler.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { cancellingLeaseWaits } from "../../volume/kernel-lease.js";
-import { Admission, identifying } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { type AskedWatch, isAskedWatch, methodOf } from "./asked-watch.js";
-import { AuditedCall, type Auditing } from "./audited-call.js";
+import { type AuditDependencies, AuditedCall } from "./audited-call.js";
 import { traceIdsIn } from "./call-ids.js";
 import { type CallQuotaLimits, CallQuotas } from "./call-quotas.js";
 import { decode, decodeEarly, noteFailed } from "./call-request.js";
@@ -33,6 +32,7 @@ import type { Request } from "./definition.js";
 import { Ended } from "./ended.js";
 import { hasManyChanges, isWatch, streamsAnswers, streamsRequests, worksWithoutVolume } from "./method-kind.js";
 import { cancellationOf, endReasonOf, isChange, type OpenCall, turnOf } from "./open-call.js";
+import { identifying, Reauthorization } from "./reauthorization.js";
 import { countRefusal } from "./refusals.js";
 import { readable, readableOne } from "./requests.js";
 import { ALL_RIGHTS, CallerRights, type Rights, rowOf } from "./rights.js";
@@ -48,7 +48,7 @@ export interface CallContext {
   /** Undefined when the replica keeps no audit trail. */
   readonly audit?: AuditedCall | undefined;
   /** Checks the rights again while the call lasts. Undefined when they cannot change. */
-  readonly admission?: Admission | undefined;
+  readonly reauthorization?: Reauthorization | undefined;
   /** Aborted when the caller has gone or lost its rights, or its deadline has passed. */
   readonly signal: AbortSignal;
   /** When the caller stops waiting, in milliseconds since 1970. */
@@ -104,7 +104,7 @@ export interface CallsDependencies {
   /** The access policies. Undefined when every caller may do everything. */
   readonly policies: Policies | undefined;
   /** Undefined when the replica keeps no audit trail. */
-  readonly auditing: Auditing | undefined;
+  readonly auditing: AuditDependencies | undefined;
   /** Whether the volume responds. If not, calls that need it are refused, because they would hang. */
   readonly volumeAnswers: boolean;
   /**
@@ -146,7 +146,7 @@ export class Calls {
    * certificates, identities or policies.
    */
   recheck(): void {
-    for (const { admission } of this.open) void admission?.check();
+    for (const { reauthorization } of this.open) void reauthorization?.check();
   }
 
   /** Called when the time for draining is over. Stops all changes that have not reached the journal. */
@@ -268,7 +268,7 @@ export class Calls {
       holdings: undefined,
       work: undefined,
       rights: ALL_RIGHTS,
-      admission: undefined,
+      reauthorization: undefined,
       withdrawal: undefined,
     };
     this.open.add(call);
@@ -303,8 +303,8 @@ export class Calls {
   private keepAuthorized(call: OpenCall, identify: (() => Caller | Promise<Caller>) | undefined): void {
     const { policies } = this.dependencies;
     if (!identify && !policies) return;
-    call.admission = new Admission(call.caller, identify, policies);
-    call.admission.hold(call.rights, (reason) => {
+    call.reauthorization = new Reauthorization(call.caller, identify, policies);
+    call.reauthorization.hold(call.rights, (reason) => {
       call.withdrawal = reason;
       call.drained?.abort(reason);
       // A WriteFiles stream carries many independent writes. Each is stopped separately, and the stream must stay open
@@ -341,14 +341,14 @@ export class Calls {
   }
 
   private async answerWithStream(call: OpenCall, messages: Several<object>): Promise<void> {
-    const { method, wire, ended, wait, admission } = call;
+    const { method, wire, ended, wait, reauthorization } = call;
     const isDownload = isAskedWatch(method) || (!streamsRequests(method) && !isWatch(method));
     const pace = isDownload ? call.allowance?.pace : undefined;
     const idleMs = isDownload ? this.limits.readIdleMs : undefined;
     await sendStream(pace ? paced(messages, pace, call) : messages, wire, {
       ended,
       wait,
-      admission,
+      reauthorization,
       idleMs,
       onSent: (message) => {
         call.holdings?.progress();
@@ -386,7 +386,7 @@ export class Calls {
 }
 
 const contextOf = (
-  { caller, rights, admission, audit, span, facts, ended, wire }: OpenCall,
+  { caller, rights, reauthorization, audit, span, facts, ended, wire }: OpenCall,
   markRepeatable: () => void,
   inTurn: CallContext["inTurn"],
 ): CallContext => ({
@@ -394,7 +394,7 @@ const contextOf = (
   markRepeatable,
   caller,
   rights,
-  admission,
+  reauthorization,
   audit,
   get traceId() {
     return span.traceId;
@@ -416,7 +416,7 @@ const behindAbort = (error: unknown): unknown =>
 
 /** The one request of the call, or its stream of requests. Each message of a stream is admitted as it arrives. */
 function inputOf(call: OpenCall): unknown {
-  const { method, wire, audit, rights, admission, allowance, holdings, ended, drained } = call;
+  const { method, wire, audit, rights, reauthorization, allowance, holdings, ended, drained } = call;
   if (!drained || !streamsRequests(method)) return readableOne(wire.request);
   return readable(wire as RequestStream, method.input, drained.signal, (message) => {
     call.work?.charge(unitsOf(message));
@@ -424,7 +424,7 @@ function inputOf(call: OpenCall): unknown {
     const pace = () => allowance?.pace?.(message, AbortSignal.any([ended.signal, drained.signal]));
     const goOn = () => {
       if (!holdings?.isTaken) holdings?.take(hasManyChanges(method) ? rights.tried(message) : rights);
-      return admission?.check()?.then(pace) ?? pace();
+      return reauthorization?.check()?.then(pace) ?? pace();
     };
     // The handler of WriteFiles authorizes and audits each write separately.
     if (hasManyChanges(method)) return goOn();

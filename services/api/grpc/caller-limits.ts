@@ -9,7 +9,7 @@ import { CallerLimitError } from "../../errors/index.js";
 import { forEachInSlices } from "../../model/async/event-loop.js";
 import { CallerTally } from "../../model/tally.js";
 import { isAskedWatch } from "./asked-watch.js";
-import { Encoded } from "./frames.js";
+import { PreEncodedAnswer } from "./frames.js";
 import { hasManyChanges } from "./method-kind.js";
 import { rowOf } from "./rights.js";
 import { mayBeProbe } from "./upload-probe.js";
@@ -99,7 +99,7 @@ export class CallerLimits {
     const pace = async (message: object, signal: AbortSignal): Promise<void> => {
       await calls?.pace(key, writesIn(message), signal);
       let amount = 0;
-      if (message instanceof Encoded) amount = message.contentBytes;
+      if (message instanceof PreEncodedAnswer) amount = message.contentBytes;
       else await forEachInSlices(contentPartsIn(message), (each) => (amount += contentBytesOf(each)));
       if (amount > 0) await this.bytes?.pace(key, amount, signal);
       // Count an empty chunk as a call. Otherwise a flood of empty chunks would escape both the byte and the call

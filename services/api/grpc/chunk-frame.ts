@@ -1,7 +1,7 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { type ContentChunk, ContentChunkSchema } from "#gen/common_pb.js";
-import { Encoded, type EncodedMessage } from "./frames.js";
+import { type EncodedMessage, PreEncodedAnswer } from "./frames.js";
 
 /** A message of a download, reduced to the field that may have a chunk. */
 interface Part {
@@ -19,7 +19,7 @@ const CRC32C = crc32c.number;
  */
 export function encoderOf(schema: DescMessage): (message: object) => EncodedMessage {
   const encode = (message: object): EncodedMessage =>
-    message instanceof Encoded
+    message instanceof PreEncodedAnswer
       ? message.pieces
       : [toBinary(schema, create(schema, message as MessageInitShape<DescMessage>))];
   const chunk = schema.fields.find((field) => field.message === ContentChunkSchema && field.oneof?.name === "part");

@@ -29,14 +29,14 @@ export class UndecodableRequest {
  * The raw bytes of a request. Decoding is deferred until the call has passed the rate limits, and is incremental for a
  * request with many fields.
  */
-export class Undecoded {
+export class UndecodedRequest {
   constructor(readonly bytes: Uint8Array) {}
 }
 
-/** Decodes a request. Returns `Undecoded` instead if it has more than `fieldsMax` fields. */
+/** Decodes a request. Returns `UndecodedRequest` instead if it has more than `fieldsMax` fields. */
 export function readRequest(schema: DescMessage, bytes: Uint8Array, fieldsMax = STEP_FIELDS_MAX): object {
   try {
-    return hasMoreFields(schema, bytes, fieldsMax) ? new Undecoded(bytes) : fromBinary(schema, bytes);
+    return hasMoreFields(schema, bytes, fieldsMax) ? new UndecodedRequest(bytes) : fromBinary(schema, bytes);
   } catch (error) {
     return new UndecodableRequest(error);
   }
@@ -45,7 +45,7 @@ export function readRequest(schema: DescMessage, bytes: Uint8Array, fieldsMax = 
 /** Decodes only the first `fieldsMax` fields of a request. */
 export function readBeginning(
   schema: DescMessage,
-  { bytes }: Undecoded,
+  { bytes }: UndecodedRequest,
   fieldsMax: number,
 ): Message | UndecodableRequest {
   try {
@@ -55,7 +55,7 @@ export function readBeginning(
   }
 }
 
-export const readInSlices = (schema: DescMessage, { bytes }: Undecoded): Promise<Message | UndecodableRequest> =>
+export const readInSlices = (schema: DescMessage, { bytes }: UndecodedRequest): Promise<Message | UndecodableRequest> =>
   decodeInSlices(schema, bytes).catch((error: unknown) => new UndecodableRequest(error));
 
 /** Serializes one message, or several that are sent in one write. */
@@ -64,7 +64,7 @@ function serializerOf(schema: DescMessage): grpc.serialize<unknown> {
   return (sent) => new Frames(Array.isArray(sent) ? sent.map(encode) : [encode(sent as object)]) as unknown as Buffer;
 }
 
-/** The definition of `service` for grpc-js. A request that is not part of a stream stays `Undecoded`. */
+/** The definition of `service` for grpc-js. A request that is not part of a stream stays `UndecodedRequest`. */
 export function definitionOf(service: DescService): grpc.ServiceDefinition {
   const definition: Record<string, grpc.MethodDefinition<unknown, unknown>> = {};
   for (const method of service.methods) {
@@ -75,7 +75,7 @@ export function definitionOf(service: DescService): grpc.ServiceDefinition {
       requestStream,
       responseStream: method.methodKind === "server_streaming" || method.methodKind === "bidi_streaming",
       requestSerialize: (message) => Buffer.from(toBinary(method.input, create(method.input, message as Init))),
-      requestDeserialize: (bytes) => (requestStream ? readRequest(method.input, bytes) : new Undecoded(bytes)),
+      requestDeserialize: (bytes) => (requestStream ? readRequest(method.input, bytes) : new UndecodedRequest(bytes)),
       responseSerialize: serializerOf(method.output),
       responseDeserialize: (bytes) => fromBinary(method.output, bytes),
     };

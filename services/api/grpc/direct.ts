@@ -8,7 +8,7 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import type { AnyHandler, Calls } from "./call.js";
 import { encoderOf } from "./chunk-frame.js";
-import { Undecoded } from "./definition.js";
+import { UndecodedRequest } from "./definition.js";
 import { DirectCall } from "./direct-call.js";
 import { rowOf } from "./rights.js";
 import type { UnaryCallback } from "./wire.js";
@@ -68,7 +68,7 @@ export function serveDirectly(
     const { method, handler, encode } = route;
     const call = new DirectCall(stream, headers, encode, timeoutMs);
     call.receive(messageBytesMax, (bytes) => {
-      call.request = new Undecoded(bytes);
+      call.request = new UndecodedRequest(bytes);
       calls.run(method, handler, call, method.methodKind === "unary" ? answerTo(call) : undefined);
     });
   };

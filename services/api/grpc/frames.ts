@@ -2,7 +2,7 @@
 export type EncodedMessage = readonly Uint8Array[];
 
 /** A message that a handler has encoded itself, because it goes to many callers. */
-export class Encoded {
+export class PreEncodedAnswer {
   /** This lets a handler return it in the place of any message. */
   declare readonly $typeName?: never;
 

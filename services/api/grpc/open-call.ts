@@ -4,13 +4,13 @@ import type { CallWork } from "../../admission/work.js";
 import { CallEndedError } from "../../errors/index.js";
 import { pause } from "../../model/async/waiting.js";
 import type { RpcSpan } from "../../monitoring/telemetry/rpc.js";
-import type { Admission } from "./admission.js";
 import type { AuditedCall } from "./audited-call.js";
 import type { CallHoldings } from "./call-quotas.js";
 import type { Allowance } from "./caller-limits.js";
 import type { CallerWait } from "./caller-wait.js";
 import type { Ended } from "./ended.js";
 import { hasManyChanges, isWatch, streamsRequests } from "./method-kind.js";
+import type { Reauthorization } from "./reauthorization.js";
 import { type Rights, rowOf } from "./rights.js";
 import type { UnaryCallback, Wire } from "./wire.js";
 
@@ -35,7 +35,7 @@ export interface OpenCall {
   holdings: CallHoldings | undefined;
   work: CallWork | undefined;
   rights: Rights;
-  admission: Admission | undefined;
+  reauthorization: Reauthorization | undefined;
   /** The error to report once the caller's credentials or rights were revoked during the call. */
   withdrawal: unknown;
   isRepeatable?: true;

@@ -3,7 +3,7 @@ import * as grpc from "@grpc/grpc-js";
 import { UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { ReadAhead } from "../../admission/read-ahead.js";
 import { ArgumentInvalidError, CallEndedError, LimitExceededError } from "../../errors/index.js";
-import { readInSlices, UndecodableRequest, Undecoded } from "./definition.js";
+import { readInSlices, UndecodableRequest, UndecodedRequest } from "./definition.js";
 
 export function readableOne(request: object): object {
   if (!(request instanceof UndecodableRequest)) return request;
@@ -43,7 +43,7 @@ export async function* readable(
       });
       if (next.done) break;
       const message = readableOne(
-        next.value instanceof Undecoded ? await readInSlices(schema, next.value) : next.value,
+        next.value instanceof UndecodedRequest ? await readInSlices(schema, next.value) : next.value,
       );
       readAhead?.adjust();
       const paced = admit(message);

@@ -17,7 +17,7 @@ export interface Session {
  * implement this interface.
  */
 export interface Wire {
-  /** The request. It starts as raw bytes (`Undecoded`), which `Calls` replaces by the decoded message. */
+  /** The request. It starts as raw bytes (`UndecodedRequest`), which `Calls` replaces by the decoded message. */
   request: object;
   readonly metadata: { get(name: string): readonly (string | Buffer)[] };
   /** The call's connection. Undefined for a grpc-js call, which keeps its session in a private field. */

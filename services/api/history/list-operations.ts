@@ -4,7 +4,7 @@ import { RevisionKind } from "#gen/common_pb.js";
 import { KindCountSchema, type LoggedOperation, LoggedOperationSchema } from "#gen/history_service_pb.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { Receipts } from "../../past/receipts.js";
-import { type Logged, TreeLog } from "../../past/tree-log.js";
+import { TreeLog, type TreeLogEntry } from "../../past/tree-log.js";
 import { restoreIdIn } from "../../restore/job.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { everDeployed } from "../deployed/former-link.js";
@@ -32,11 +32,11 @@ export function listOperations(on: ApiDependencies): Handler<"listOperations"> {
     const [timeMs, operation] = fromToken(request.pageToken, TOKEN) ?? [];
     if (operation && !isOperationId(operation)) refuseToken();
     const after = timeMs ? { timeMs: Number(timeMs), operation: (operation || undefined) as OperationId } : undefined;
-    const shown = (logged: Logged) => toLogged(volumeName, logged, context.rights);
+    const shown = (logged: TreeLogEntry) => toLogged(volumeName, logged, context.rights);
     // Fill only a quarter of the maximum response size, because entries can grow after `fits` has measured them.
     // `log.page` merges all operations of one capture (a scan that records a tree) into the first one's entry.
     const budget = new AnswerBudget(ANSWER_BYTES_MAX / 4);
-    const fits = (logged: Logged) => budget.takes(LoggedOperationSchema, shown(logged));
+    const fits = (logged: TreeLogEntry) => budget.takes(LoggedOperationSchema, shown(logged));
     const { entries, next } = await log.page(after, checkPageSize(request.pageSize), fits);
     const operations = entries.map(shown);
     await markPinned(
@@ -51,7 +51,7 @@ export function listOperations(on: ApiDependencies): Handler<"listOperations"> {
   };
 }
 
-function toLogged(volume: string, logged: Logged, rights: Rights): LoggedOperation {
+function toLogged(volume: string, logged: TreeLogEntry, rights: Rights): LoggedOperation {
   const kinds = [...logged.kinds].sort(([, left], [, right]) => right - left);
   return create(LoggedOperationSchema, {
     operationId: logged.operation,

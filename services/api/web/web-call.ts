@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { encoderOf } from "../grpc/chunk-frame.js";
-import { UndecodableRequest, Undecoded } from "../grpc/definition.js";
+import { UndecodableRequest, UndecodedRequest } from "../grpc/definition.js";
 import { type EncodedMessage, HEAD_BYTES } from "../grpc/frames.js";
 import type { Session, UnaryCallback, Wire, WireStatus } from "../grpc/wire.js";
 
@@ -53,7 +53,7 @@ export class WebCall extends EventEmitter implements Wire {
   ) {
     super();
     const isOne = body.length >= HEAD_BYTES && body[0] === MESSAGE && body.readUInt32BE(1) === body.length - HEAD_BYTES;
-    this.request = isOne ? new Undecoded(body.subarray(HEAD_BYTES)) : new UndecodableRequest("not one frame");
+    this.request = isOne ? new UndecodedRequest(body.subarray(HEAD_BYTES)) : new UndecodableRequest("not one frame");
     this.metadata = { get: (name) => [headers[name] ?? []].flat() };
     this.session = sessionOf(socket);
     this.encode = encoderOf(method.output);

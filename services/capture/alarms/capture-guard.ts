@@ -16,7 +16,7 @@ import {
   LossAssessment,
   loadTally,
   treesOverlap,
-  type Watched,
+  type WatchedTree,
 } from "./loss-assessment.js";
 import { LostDeployments } from "./lost-deployments.js";
 import { asNeededBy, provisionalSnapshotsOf } from "./provisional-snapshots.js";
@@ -28,7 +28,7 @@ interface GuardedCaptureRequest extends Omit<CaptureRequest, "found" | "hasConte
 
 /** The parts of a loss assessment that are still needed while the capture stores files. */
 interface AssessmentResult extends Pick<LossAssessment, "filter" | "versions" | "pendingBytes" | "beganMs"> {
-  readonly watched: readonly Watched[];
+  readonly watched: readonly WatchedTree[];
   readonly estimate: CaptureEstimate;
 }
 
@@ -102,7 +102,7 @@ export class CaptureGuard {
 
   /** Assesses a lost link or release as a tree of its own. Losses that an open alarm has reported do not count again. */
   private async judgeDeployed(outer: CaptureRequest, path: FilePath) {
-    const tree: Watched = { path, exclude: [], intervalMs: 0, isDeployed: true };
+    const tree: WatchedTree = { path, exclude: [], intervalMs: 0, isDeployed: true };
     const request = { ...outer, tree: path, exclude: [] };
     using assessment = new LossAssessment(this.dependencies, request, [tree]);
     // A walk yields its top even without a stat, which would mean "unknown". This top is known to be gone.
@@ -126,8 +126,8 @@ export class CaptureGuard {
    * Returns the captured tree and the scheduled trees that overlap it. The outermost tree comes first, because an alarm
    * for an outer tree makes alarms for the nested trees unnecessary.
    */
-  private async watchedBy({ tree, exclude = [] }: CaptureRequest): Promise<Watched[]> {
-    const trees = new Map<string, Watched>([[tree, { path: tree, exclude, intervalMs: 0 }]]);
+  private async watchedBy({ tree, exclude = [] }: CaptureRequest): Promise<WatchedTree[]> {
+    const trees = new Map<string, WatchedTree>([[tree, { path: tree, exclude, intervalMs: 0 }]]);
     for (const { schedule } of await this.schedules.all())
       if (schedule && treesOverlap(schedule.request.path, tree)) {
         const { path, exclude } = schedule.request;
@@ -161,7 +161,7 @@ export class CaptureGuard {
   }
 
   private async settle(
-    watched: Watched,
+    watched: WatchedTree,
     { tree, exclude = [] }: CaptureRequest,
     { versions }: AssessmentResult,
     leftOut: Fingerprints,

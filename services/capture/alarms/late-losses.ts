@@ -1,10 +1,10 @@
 import type { Item } from "../engine/item.js";
 import type { CaptureRequest } from "../engine/outcome.js";
-import { type AssessmentDependencies, LossAssessment, type Watched } from "./loss-assessment.js";
+import { type AssessmentDependencies, LossAssessment, type WatchedTree } from "./loss-assessment.js";
 import { isSuspect } from "./loss-classifier.js";
 
 interface WalkAssessment extends Pick<LossAssessment, "filter" | "versions" | "beganMs"> {
-  readonly watched: readonly Watched[];
+  readonly watched: readonly WatchedTree[];
 }
 
 /** The item as a walk would have found it at the time at which the capture read it. */

@@ -40,7 +40,7 @@ export interface AssessmentDependencies extends ClassifierDependencies {
 }
 
 /** A tree whose losses a capture counts: the captured tree, or a scheduled tree above or below it. */
-export interface Watched {
+export interface WatchedTree {
   readonly path: FilePath | "";
   readonly exclude: readonly string[];
   /** The interval of the tree's capture schedule, or 0 if the tree has no schedule. */
@@ -50,14 +50,14 @@ export interface Watched {
 }
 
 /** What the walk has seen of a watched tree. */
-interface Seen extends Watched {
+interface Seen extends WatchedTree {
   /** The number of files in the tree according to the history. Infinite if the walk covers only a part of the tree. */
   files: number;
   isEmpty: boolean;
   hasSuspects: boolean;
 }
 
-export function loadTally(dependencies: AssessmentDependencies, { path, intervalMs }: Watched): Promise<LossTally> {
+export function loadTally(dependencies: AssessmentDependencies, { path, intervalMs }: WatchedTree): Promise<LossTally> {
   const { files, history, limits, wallMs } = dependencies;
   const timing = { nowMs: wallMs(), intervalMs, alarmFilesMin: limits.alarmFilesMin };
   return LossTally.load(files, path, () => history.snapshots(), timing);
@@ -90,7 +90,7 @@ export class LossAssessment implements Disposable {
   constructor(
     private readonly dependencies: AssessmentDependencies,
     private readonly request: CaptureRequest,
-    watched: readonly Watched[],
+    watched: readonly WatchedTree[],
     { isPartial = false, beganMs = Date.now() } = {},
   ) {
     this.beganMs = beganMs;
@@ -121,7 +121,7 @@ export class LossAssessment implements Disposable {
   async run(found: WalkResult | undefined): Promise<void> {
     const { trees, open } = await this.counted(found);
     const arrivals = repeatable(() => this.arrivals(found));
-    const alarmed: Watched[] = [];
+    const alarmed: WatchedTree[] = [];
     for (const tree of trees) {
       // Avoid two alarms for one accident. If an enclosing tree has just opened an alarm, and this tree is empty or has
       // more than a few new losses, that alarm reports them, so reset this tree's tally. Otherwise assess this tree on
@@ -276,7 +276,7 @@ export class LossAssessment implements Disposable {
   }
 
   /** Saves the tally. Returns false instead of throwing on a full volume, since the alarm must still open. */
-  private async save({ path, tally }: Watched & AssessedTree): Promise<boolean> {
+  private async save({ path, tally }: WatchedTree & AssessedTree): Promise<boolean> {
     try {
       await tally.save();
       const isUnused = (id: number): boolean => tally.endMsOf(id) === undefined;
@@ -290,7 +290,7 @@ export class LossAssessment implements Disposable {
   }
 
   /** Whether another program has removed the whole tree. A single file qualifies only if scheduled or deployed. */
-  private async isTakenAway({ path, intervalMs, isDeployed = false }: Watched): Promise<boolean> {
+  private async isTakenAway({ path, intervalMs, isDeployed = false }: WatchedTree): Promise<boolean> {
     if (path === "" || !(await isTreeGone(this.dependencies.volume, path))) return false;
     const change = (await this.dependencies.revisions.head(path))?.change;
     return (
@@ -300,7 +300,7 @@ export class LossAssessment implements Disposable {
   }
 }
 
-async function isCoveredBy(trees: readonly Watched[], path: string): Promise<boolean> {
+async function isCoveredBy(trees: readonly WatchedTree[], path: string): Promise<boolean> {
   for (const tree of trees) if (isWithin(path, tree.path) && !(await globsOf(tree).excludesAllBelow(path))) return true;
   return false;
 }

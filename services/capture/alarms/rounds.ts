@@ -47,7 +47,7 @@ export interface Round {
   hitAgain?: number;
 }
 
-export interface Timing {
+export interface RoundTiming {
   readonly nowMs: number;
   /** The interval of the tree's capture schedule, or 0. */
   readonly intervalMs: number;
@@ -61,16 +61,20 @@ export const hasLasting = (counts: LossCounts): boolean => counts.emptied + coun
 export const isReported = ({ snapshot }: Round): boolean => snapshot.role?.is === "good state";
 
 /** Whether `count` losses in one capture are few enough to be everyday work. */
-export const isFew = (count: number, { alarmFilesMin }: Timing): boolean => count < alarmFilesMin / 10;
+export const isFew = (count: number, { alarmFilesMin }: RoundTiming): boolean => count < alarmFilesMin / 10;
 /** Whether `count` losses in one capture suggest ongoing mass damage. */
-export const isMany = (count: number, { alarmFilesMin }: Timing): boolean => count >= alarmFilesMin / 2;
+export const isMany = (count: number, { alarmFilesMin }: RoundTiming): boolean => count >= alarmFilesMin / 2;
 
 /** The kinds that each account for at least a tenth of the losses. Other kinds are taken for unrelated work. */
 export const mainKindsOf = (counts: LossCounts): LossKind[] =>
   LOSS_KINDS.filter((kind) => counts[kind] > 0 && counts[kind] >= totalOf(counts) / 10);
 
 /** Returns when the losses of `rounds[at]` expire: `plainMs` for ordinary losses, and `lastingMs` for lasting ones. */
-export function endsOf(rounds: readonly Round[], at: number, timing: Timing): { plainMs: number; lastingMs: number } {
+export function endsOf(
+  rounds: readonly Round[],
+  at: number,
+  timing: RoundTiming,
+): { plainMs: number; lastingMs: number } {
   const { counts, snapshot } = rounds[at]!;
   const plainMs = plainEndOf(rounds, at, timing);
   if (!hasLasting(counts)) return { plainMs, lastingMs: plainMs };
@@ -79,7 +83,7 @@ export function endsOf(rounds: readonly Round[], at: number, timing: Timing): { 
   return { plainMs, lastingMs: Math.max(plainMs, Math.min(pausedMs, snapshot.timeMs + LASTING_MS_MAX)) };
 }
 
-function plainEndOf(rounds: readonly Round[], at: number, timing: Timing): number {
+function plainEndOf(rounds: readonly Round[], at: number, timing: RoundTiming): number {
   const round = rounds[at]!;
   const { counts, captures, lastMs } = round;
   // While reported damage continues, `LossTally.addRound` resets `captures` to 0. So a value of 2 means that a later
@@ -99,7 +103,7 @@ function plainEndOf(rounds: readonly Round[], at: number, timing: Timing): numbe
  * The index of the round to merge into its predecessor, chosen so that the merged round spans the least time. Only
  * unreported rounds are merged, and never the newest. Undefined if there is no such pair.
  */
-export function closestOf(rounds: readonly Round[], timing: Timing): number | undefined {
+export function closestOf(rounds: readonly Round[], timing: RoundTiming): number | undefined {
   const costOf = (at: number): number => {
     const spanMs = rounds[at]!.lastMs - rounds[at - 1]!.snapshot.timeMs;
     // A merged round keeps only the older of the two snapshots. If the later round's losses can still open an alarm,

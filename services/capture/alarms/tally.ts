@@ -24,8 +24,8 @@ import {
   noCounts,
   ROUNDS_MAX,
   type Round,
+  type RoundTiming,
   STRAY_MAX,
-  type Timing,
 } from "./rounds.js";
 
 /**
@@ -108,10 +108,15 @@ export class LossTally {
   private constructor(
     private readonly files: LossFiles,
     private readonly tree: string,
-    readonly timing: Timing,
+    readonly timing: RoundTiming,
   ) {}
 
-  static async load(files: LossFiles, tree: string, snapshots: () => Promise<readonly Snapshot[]>, timing: Timing) {
+  static async load(
+    files: LossFiles,
+    tree: string,
+    snapshots: () => Promise<readonly Snapshot[]>,
+    timing: RoundTiming,
+  ) {
     const tally = new LossTally(files, tree, timing);
     const found = await files.read<Header>(tallyNameOf(tree));
     if (!found) return tally;

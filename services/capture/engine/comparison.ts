@@ -45,14 +45,14 @@ const NETWORK_SKEW_NS = 1_000_000_000n;
  */
 const ALL_SETTLED = 2n ** 100n;
 
-export interface Examining {
+export interface ExamineOptions {
   /** The bytes of files up to this size are kept in memory. Undefined for a comparison that stores nothing. */
   readonly bytesMax?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Only a comparison that stores looks at hard links and mtimes, and takes a fuzzy read of a file that keeps changing. */
-export const isStoring = ({ bytesMax }: Examining): boolean => bytesMax !== undefined;
+export const isStoring = ({ bytesMax }: ExamineOptions): boolean => bytesMax !== undefined;
 
 /**
  * Compares live entries with their heads (newest revisions), and sets each item's verdict. "open" means undecided.
@@ -78,7 +78,7 @@ export class HeadComparison {
   }
 
   /** Decides each undecided item against its `head`, which may be stale by the time this returns. */
-  async examine(items: readonly Item[], examining: Examining): Promise<void> {
+  async examine(items: readonly Item[], examining: ExamineOptions): Promise<void> {
     const open = items.filter(({ verdict }) => verdict === "open");
     // A large transaction commits before it updates the live files, so those files may be out of date. Mark its paths
     // as hot, because reading the head of a hot path first completes the pending update.
@@ -108,7 +108,7 @@ export class HeadComparison {
    * Checks that the items which differ or cannot be captured were compared with their current heads. An item whose head
    * has changed meanwhile is examined again.
    */
-  async confirm(items: readonly Item[], examining: Examining): Promise<void> {
+  async confirm(items: readonly Item[], examining: ExamineOptions): Promise<void> {
     let open = items.filter(({ verdict, path }) => path !== "" && (verdict === "differs" || verdict === "left out"));
     for (let round = 1; open.length > 0; round++) {
       open = await this.outdated(open);
@@ -119,7 +119,7 @@ export class HeadComparison {
   }
 
   /** Sets an item's verdict from a newer read of its live entry. */
-  async judgeBy(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Promise<void> {
+  async judgeBy(item: Item, probed: ProbeResult, settledNs: bigint, examining: ExamineOptions): Promise<void> {
     if (judge(item, probed, settledNs, examining) === "open") await this.compare(item, settledNs, examining);
   }
 
@@ -168,7 +168,7 @@ export class HeadComparison {
     if (needsNoProbe(item.head, item.walked?.stat) && !item.probed && !hasLostHead(item)) item.verdict = "same";
   }
 
-  private async probe(items: readonly Item[], examining: Examining): Promise<void> {
+  private async probe(items: readonly Item[], examining: ExamineOptions): Promise<void> {
     const open = items.filter(({ verdict }) => verdict === "open");
     if (open.length === 0) return;
     examining.signal?.throwIfAborted();
@@ -192,7 +192,7 @@ export class HeadComparison {
    * A network volume's cache may still show the file from before a recent head. This waits and reads such files again,
    * so that the stale file is not recorded as a new revision.
    */
-  private async probeUncached(items: readonly Item[], examining: Examining): Promise<void> {
+  private async probeUncached(items: readonly Item[], examining: ExamineOptions): Promise<void> {
     const { volume, heads, limits } = this.dependencies;
     if (volume.kind === "local") return;
     const doubtful: Item[] = [];
@@ -211,7 +211,7 @@ export class HeadComparison {
   }
 
   /** Compares attributes and, if needed, bytes, for an entry that has the type and size of its head. */
-  private async compare(item: Item, settledNs: bigint, examining: Examining): Promise<void> {
+  private async compare(item: Item, settledNs: bigint, examining: ExamineOptions): Promise<void> {
     const entry = item.probed as ScannedEntry;
     // If the head's record is lost, the entry cannot be restored from it. So the entry gets a new revision.
     const head = await this.recordOf(item);
@@ -262,7 +262,7 @@ export class HeadComparison {
   }
 }
 
-function wantedOf(item: Item, examining: Examining): ProbeRequest {
+function wantedOf(item: Item, examining: ExamineOptions): ProbeRequest {
   const { path, head, walked } = item;
   const isKnown = head?.wasChanging || isProven(head, walked?.stat) || isTrusted(item, examining);
   const digestAt = head?.type === "file" && !isKnown ? head.sizeBytes : -1;
@@ -274,7 +274,7 @@ function wantedOf(item: Item, examining: Examining): ProbeRequest {
  * Whether to skip reading a large file that the service wrote and that seems untouched. This applies only to a
  * comparison that stores nothing, which would otherwise read the file on every run.
  */
-function isTrusted({ head, walked, probed }: Item, { bytesMax }: Examining): boolean {
+function isTrusted({ head, walked, probed }: Item, { bytesMax }: ExamineOptions): boolean {
   const stat = probed?.is === "entry" ? probed.stat : walked?.stat;
   if (bytesMax !== undefined || !head || !stat) return false;
   return stat.sizeBytes >= TRUSTED_BYTES_MIN && seemsAsPublished(head, stat);
@@ -284,7 +284,7 @@ function isTrusted({ head, walked, probed }: Item, { bytesMax }: Examining): boo
  * Stores the result of reading the live entry in the item, and compares type, size and digest with the head. Returns
  * "open" if they match but the attributes remain to be compared, which needs the head's full record.
  */
-function judge(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Item["verdict"] {
+function judge(item: Item, probed: ProbeResult, settledNs: bigint, examining: ExamineOptions): Item["verdict"] {
   const { head } = item;
   item.probed = probed;
   item.isMinor = false;

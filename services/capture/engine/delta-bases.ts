@@ -10,7 +10,7 @@ import { readConsistently, type Sink } from "../../volume/scan/consistent-read.j
 import type { ScannedEntry } from "../../volume/scan/scanner.js";
 import { DurabilityError } from "../../volume/volume.js";
 import type { CapturedDelta } from "./batch.js";
-import { type Examining, type HeadComparison, isStoring } from "./comparison.js";
+import { type ExamineOptions, type HeadComparison, isStoring } from "./comparison.js";
 import { DedupSearch } from "./dedup-search.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { type Item, mayLeaveSparse } from "./item.js";
@@ -41,7 +41,7 @@ export class DeltaBases implements AsyncDisposable {
     private readonly dependencies: CaptureDependencies,
     private readonly comparison: HeadComparison,
     private readonly request: CaptureRequest,
-    private readonly examining: Examining,
+    private readonly examining: ExamineOptions,
     /** The maximum of literal bytes in a delta. A file with more is stored in full, through the journal. */
     private readonly ownBytesMax: number,
   ) {

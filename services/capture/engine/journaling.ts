@@ -17,7 +17,7 @@ import type { LockedOperation } from "../../write/pipeline/locked-operation.js";
 import type { Plan } from "../../write/pipeline/plan.js";
 import { PATH_BYTES } from "./batch.js";
 import { capturedChangeOf, captureRecordOf, contentOf } from "./changes.js";
-import { type Examining, type HeadComparison, isStoring } from "./comparison.js";
+import { type ExamineOptions, type HeadComparison, isStoring } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { type Item, leaveOut, leaveUnpublished, mayLeaveSparse } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
@@ -147,7 +147,7 @@ export class Journaling {
    * Makes a temporary copy of a changed file that is too large to be inlined in a record. If fuzzy reads are allowed,
    * it also copies a file that has changed during every attempt to read it.
    */
-  private async copy(item: Item, paths: number, examining: Examining): Promise<void> {
+  private async copy(item: Item, paths: number, examining: ExamineOptions): Promise<void> {
     const { volume, store, incarnation } = this.dependencies;
     const { probed, path, verdict } = item;
     const allowsFuzzyRead = isStoring(examining);

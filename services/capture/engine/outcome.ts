@@ -1,5 +1,5 @@
 /** The request and result types of a capture. */
-import type { Lacking } from "../../model/captured-state.js";
+import type { UncapturedPaths } from "../../model/captured-state.js";
 import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -78,7 +78,7 @@ export interface CaptureProgress {
 
 /** The state of the tree that a completed capture has recorded. */
 export interface CompleteState {
-  readonly left: Lacking;
+  readonly left: UncapturedPaths;
   /** The time to pass to a restore in order to get this state. */
   readonly timeMs: number;
   /** The operation to pass to a restore in order to get this state. Undefined if the capture has found no change. */

@@ -14,7 +14,7 @@ import { NotPlainError, type Stat } from "../../volume/volume.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { type Item, needsNoProbe } from "./item.js";
 import type { CaptureScope } from "./outcome.js";
-import { type Passed, Walk, type Walked } from "./walk.js";
+import { type SkippedEntry, Walk, type Walked } from "./walk.js";
 
 /**
  * The limits of a "trip", a batch of paths that is sent to the file scanner in one round trip: the number of paths, the
@@ -86,7 +86,7 @@ export async function* inTrips(items: Item[]): AsyncGenerator<Item[]> {
 }
 
 /** Appends a sentinel that sorts after all paths, so that the join emits the remaining heads. */
-async function* ended(runs: AsyncIterable<(Walked | Passed)[]> | []): AsyncGenerator<(Walked | Passed)[]> {
+async function* ended(runs: AsyncIterable<(Walked | SkippedEntry)[]> | []): AsyncGenerator<(Walked | SkippedEntry)[]> {
   yield* runs;
   yield [{ key: "\u0100", leftOut: undefined }];
 }
@@ -98,7 +98,7 @@ function itemOf({ key, path }: Known | Walked, walked: Walked | undefined, known
   return { key, path, walked, head, isHot, verdict: !isHot && needsNoProbe(head, stat) ? "same" : "open" };
 }
 
-const passedOver = ({ key, leftOut }: Passed): Item => ({
+const passedOver = ({ key, leftOut }: SkippedEntry): Item => ({
   key,
   path: "" as FilePath,
   walked: undefined,

@@ -35,7 +35,7 @@ export interface Walked {
 }
 
 /** An entry that the walk skips. A key that ends with a slash stands for all paths below an unlistable directory. */
-export interface Passed {
+export interface SkippedEntry {
   readonly key: string;
   readonly leftOut: LeftOutEntry | undefined;
 }
@@ -51,7 +51,7 @@ interface Pending {
 
 /** Walks a live tree in the byte order of its paths. It holds the names of one directory for each level. */
 export class Walk {
-  private run: (Walked | Passed)[] = [];
+  private run: (Walked | SkippedEntry)[] = [];
 
   constructor(
     private readonly scanner: Scanner,
@@ -60,14 +60,14 @@ export class Walk {
   ) {}
 
   /** Yields `tree` and all entries below it. `stat` has the attributes of `tree`, if they are known. */
-  async *of(tree: FilePath | "", stat: Stat | undefined): AsyncGenerator<(Walked | Passed)[]> {
+  async *of(tree: FilePath | "", stat: Stat | undefined): AsyncGenerator<(Walked | SkippedEntry)[]> {
     const entry = { key: headKeyOf(tree), path: tree as FilePath, stat, parent: undefined };
     if (entry.key > this.afterKey) this.run.push(entry);
     if (!stat || stat.type === "directory") yield* this.below({ key: tree && `${entry.key}/`, entry });
     yield this.run;
   }
 
-  private async *below(directory: Pending): AsyncGenerator<(Walked | Passed)[]> {
+  private async *below(directory: Pending): AsyncGenerator<(Walked | SkippedEntry)[]> {
     const listed = await (directory.listing ?? this.scanner.list(directory.entry.path));
     // The directory has vanished, so yield nothing. The caller detects deletions itself, by checking each path that has
     // a history but was not yielded.
@@ -110,7 +110,7 @@ export class Walk {
   private async *entriesOf(
     { key, entry: parent }: Pending,
     listed: ListedDirectory,
-  ): AsyncGenerator<(Walked | Passed)[]> {
+  ): AsyncGenerator<(Walked | SkippedEntry)[]> {
     const prefix = parent.path && `${parent.path}/`;
     for (let at = 0; at < listed.names.length; ) {
       const isFirst = at === 0;
@@ -122,7 +122,7 @@ export class Walk {
       }
       if (names.every((name) => `${key}${name}0` <= this.afterKey)) continue;
       const stats = isFirst ? listed.stats : await this.scanner.stats(parent.path, names);
-      const entries: (Walked | Passed)[] = [];
+      const entries: (Walked | SkippedEntry)[] = [];
       for (const [index, name] of names.entries()) {
         const path = (prefix + textOfSpelling(name)) as FilePath;
         const problem = problemOfPath(path);
@@ -134,10 +134,10 @@ export class Walk {
   }
 
   /**
-   * Returns the `Passed` entry for a directory that cannot be listed. Its `leftOut`, the problem shown to the user, is
+   * Returns the `SkippedEntry` entry for a directory that cannot be listed. Its `leftOut`, the problem shown to the user, is
    * omitted where it would be a duplicate. For example, the caller already reports a directory whose `stat` has failed.
    */
-  private blocked({ key, entry }: Pending, obstacle: ScanObstacle): Passed {
+  private blocked({ key, entry }: Pending, obstacle: ScanObstacle): SkippedEntry {
     const isReported =
       (!entry.stat && entry.path !== "") || obstacle.is === "mount" || (key !== "" && key <= this.afterKey);
     return { key, leftOut: isReported ? undefined : leftOutBy(obstacle, `${entry.path}/`, key) };
@@ -146,7 +146,7 @@ export class Walk {
 
 const pendingOf = (entry: Walked): Pending => ({ key: `${entry.key}/`, entry });
 
-function unnamed(key: string, path: FilePath, problem: string): Passed {
+function unnamed(key: string, path: FilePath, problem: string): SkippedEntry {
   const reason = isReserved(baseNameOf(path)) ? "reserved" : "name";
   return { key, leftOut: { state: "left out", path, reason, why: `has a path that ${problem}`, position: key } };
 }

@@ -1,7 +1,7 @@
 import { ulid, ulidToUUID } from "ulid";
 import { mergeUncaptured, newestState, withState } from "../../history/snapshots/captured-states.js";
 import { Uncaptured } from "../../history/snapshots/uncaptured.js";
-import type { Lacking } from "../../model/captured-state.js";
+import type { UncapturedPaths } from "../../model/captured-state.js";
 import type { OperationRecord } from "../../model/record.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import { problemOf } from "../problems.js";
@@ -49,7 +49,7 @@ export class WholeState {
     const { tree: path, exclude = [], after } = this.request;
     const endMs = Math.max(await clock.nowMs(), recorded?.lastMs ?? 0);
     const timeMs = logged?.timeMs ?? endMs;
-    const own: Lacking = { uncaptured: this.uncaptured.paths, leftOut: this.leftOut };
+    const own: UncapturedPaths = { uncaptured: this.uncaptured.paths, leftOut: this.leftOut };
     const whole = { left: own, timeMs, operation: logged?.operation };
     if (after || timeMs < FIRST_MS) return whole;
     const times = { beginMs: Math.min(recorded?.firstMs ?? timeMs, timeMs), timeMs, endMs, lastMs: endMs };

@@ -3,7 +3,7 @@
  * "state": its times, and the paths that it could not store (`uncaptured`). This file keeps that list small, by merging
  * old states and evicting trees (docs/internals/captured-states.md).
  */
-import type { CapturedState, CapturedTree, Lacking } from "../../model/captured-state.js";
+import type { CapturedState, CapturedTree, UncapturedPaths } from "../../model/captured-state.js";
 import { isWithin } from "../../model/paths/path.js";
 import {
   bytesWithoutLongLists,
@@ -31,7 +31,7 @@ const RECENT = 20;
 const EXCLUDE_BYTES_MAX = 16 * 1024;
 
 const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
-const lacksSame = (one: Lacking, other: Lacking): boolean =>
+const lacksSame = (one: UncapturedPaths, other: UncapturedPaths): boolean =>
   one.leftOut === other.leftOut && isSame(one.uncaptured, other.uncaptured);
 const lastMsOf = ({ states }: CapturedTree): number => Math.max(...states.map(({ lastMs }) => lastMs));
 const isRepeated = ({ states }: CapturedTree): boolean => states.length > 1 || states[0]!.lastMs > states[0]!.endMs;
@@ -123,7 +123,7 @@ export async function withUncaptured(trees: readonly CapturedTree[], path: strin
 }
 
 /** Adds those of `paths` that overlap the snapshot to its uncaptured paths. */
-export async function lackingAlso<T extends Pick<Snapshot, "path" | "exclude"> & Lacking>(
+export async function lackingAlso<T extends Pick<Snapshot, "path" | "exclude"> & UncapturedPaths>(
   snapshot: T,
   paths: readonly string[],
 ): Promise<T> {

@@ -39,7 +39,7 @@ export interface Point {
 }
 
 /** What a path held at a point. */
-export interface Then {
+export interface RevisionAtPoint {
   /** The newest change of the path at present. */
   readonly head?: Head | undefined;
   /** The newest revision at that point; undefined when the path had none yet. */
@@ -77,7 +77,7 @@ export class Timeline {
    * Finds what `path` held at `point`. Throws RevisionRemovedError if retention has removed that revision, since an
    * older one would be wrong. Throws RevisionLostError if the revision may be a lost one.
    */
-  async at(path: FilePath, point: Point): Promise<Then> {
+  async at(path: FilePath, point: Point): Promise<RevisionAtPoint> {
     const foundMs = (await point.captures?.of(path))?.foundMs;
     try {
       return await this.foundBy(path, point, foundMs);
@@ -90,7 +90,7 @@ export class Timeline {
     }
   }
 
-  private async foundBy(path: FilePath, point: Point, foundMs: number | undefined): Promise<Then> {
+  private async foundBy(path: FilePath, point: Point, foundMs: number | undefined): Promise<RevisionAtPoint> {
     const head = await this.revisions.head(path);
     const named = point.snapshot
       ? await this.revisions.numberIn(point.snapshot, path)

@@ -15,7 +15,7 @@ import type { FileInfo } from "../../model/file-info.js";
 import { hasContent, sameTarget } from "../../model/link.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { FoundDirectories } from "../../past/found-directories.js";
-import type { SourceRevision } from "../../past/held.js";
+import type { SourceRevision } from "../../past/past-content.js";
 import { digestOf } from "../../storage/objects/store.js";
 import { isGroupLost } from "../../volume/capabilities.js";
 import { volumeUser } from "../../volume/user.js";
@@ -26,9 +26,9 @@ import { hasRights } from "../directory.js";
 import type { RestoreIntents } from "../intents.js";
 import type { RestoreJob } from "../job.js";
 import { REOPENED, reopens } from "../reopening.js";
-import { failed, left, marked, type Step, type StepChange, stateOf, unowned } from "../step.js";
+import { failed, left, marked, type RestoreStep, type StepChange, stateOf, unowned } from "../step.js";
 import type { HardLinks } from "./hard-links.js";
-import type { Selected } from "./selection.js";
+import type { SelectedPath } from "./selection.js";
 
 const SINCE_START =
   "It was changed after the restore had started, and was left as it is. Restore it again to replace that change.";
@@ -44,17 +44,20 @@ export class RestoreComparison {
     private readonly stop: AbortSignal,
   ) {}
 
-  async stepsOf(batch: readonly Selected[]): Promise<Step[]> {
+  async stepsOf(batch: readonly SelectedPath[]): Promise<RestoreStep[]> {
     // If the batch fails, each path is examined separately, so that an error affects only its own path.
     const unseen = batch.flatMap(({ target, found, left }) => (found || left ? [] : target));
     const lives = await this.directories.entriesAt(unseen).catch(() => undefined);
     return await allOf(batch.map((selected) => this.stepOf(selected, lives)));
   }
 
-  private async stepOf(selected: Selected, lives: Map<FilePath, FileInfo | undefined> | undefined): Promise<Step> {
+  private async stepOf(
+    selected: SelectedPath,
+    lives: Map<FilePath, FileInfo | undefined> | undefined,
+  ): Promise<RestoreStep> {
     const { target: path, source, problem, note, found } = selected;
     const { type = "file", revision: sourceRevision = 0, sizeBytes = 0 } = source ?? {};
-    const idle: Step = { path, type, action: "UNCHANGED", revision: 0, sourceRevision, sizeBytes, note };
+    const idle: RestoreStep = { path, type, action: "UNCHANGED", revision: 0, sourceRevision, sizeBytes, note };
     if (problem) return failed(idle, problem);
     try {
       if (selected.left) return this.leaving(idle, selected.left, found?.live);
@@ -87,7 +90,7 @@ export class RestoreComparison {
     id: string,
     source: SourceRevision,
     live: FileInfo | undefined,
-    { path, action, change }: Step,
+    { path, action, change }: RestoreStep,
   ): Promise<void> {
     if (change) await this.hardLinks.add(id, { path, change });
     else if (action === "UNCHANGED") {
@@ -101,12 +104,12 @@ export class RestoreComparison {
    * `why`. But under the overwrite policy "never", an existing file would stay anyway, so it gets KEPT, which is no
    * warning.
    */
-  private leaving(idle: Step, why: string, live: FileInfo | undefined): Step {
+  private leaving(idle: RestoreStep, why: string, live: FileInfo | undefined): RestoreStep {
     const step = { ...idle, sizeBytes: live?.sizeBytes ?? 0 };
     return live && this.job.request.overwrite === "never" ? { ...step, action: "KEPT" } : left(step, why);
   }
 
-  private async decide(selected: Selected, live: FileInfo | undefined, idle: Step): Promise<Step> {
+  private async decide(selected: SelectedPath, live: FileInfo | undefined, idle: RestoreStep): Promise<RestoreStep> {
     const { source, isAsThen } = selected;
     if (isAsThen) return idle;
     if (source?.type === "directory" && live?.type === "directory") return await this.withRights(source, live, idle);
@@ -124,7 +127,7 @@ export class RestoreComparison {
    * Whether the live file shares its inode with a path that was a separate file, or did not exist, at the restore
    * point. It must then be rewritten to break that hard link.
    */
-  private async isJoined({ source, knowsHardLinks }: Selected, live: FileInfo | undefined): Promise<boolean> {
+  private async isJoined({ source, knowsHardLinks }: SelectedPath, live: FileInfo | undefined): Promise<boolean> {
     if (!live?.hardLinkId || this.job.request.overwrite !== "always") return false;
     return source?.hardLinkId
       ? !(await this.hardLinks.claim(live.hardLinkId, source.hardLinkId))
@@ -134,7 +137,11 @@ export class RestoreComparison {
   /**
    * Restores the recorded rights of an existing directory. An import or a restore to another path leaves them alone.
    */
-  private async withRights({ mode, rights, mtimeNs }: SourceRevision, live: FileInfo, idle: Step): Promise<Step> {
+  private async withRights(
+    { mode, rights, mtimeNs }: SourceRevision,
+    live: FileInfo,
+    idle: RestoreStep,
+  ): Promise<RestoreStep> {
     const { overwrite, target, archive } = this.job.request;
     if (target !== undefined || archive || !rights) return idle;
     if (await hasRights(this.dependencies.volume, live, { mode, rights }))
@@ -151,7 +158,7 @@ export class RestoreComparison {
     return { ...idle, action: "RESTORED", change: { ...change, reopens: true }, note: REOPENED };
   }
 
-  private async toward(source: SourceRevision, live: FileInfo | undefined, idle: Step): Promise<Step> {
+  private async toward(source: SourceRevision, live: FileInfo | undefined, idle: RestoreStep): Promise<RestoreStep> {
     const action = live ? await this.byPolicy(source, live) : "RESTORED";
     if (action === "unowned") return unowned(idle);
     if (action !== "RESTORED") return { ...idle, action };

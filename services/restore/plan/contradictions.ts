@@ -6,13 +6,13 @@
 import type { Items } from "../../model/async/sequences.js";
 import { hasContent } from "../../model/link.js";
 import { isWithin } from "../../model/paths/path.js";
-import type { SourceRevision } from "../../past/held.js";
+import type { SourceRevision } from "../../past/past-content.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
-import type { Step } from "../step.js";
+import type { RestoreStep } from "../step.js";
 
 /** The planned step for a path, and what the path held at the restore point. */
-export interface Compared {
-  readonly step: Step;
+export interface ComparedPath {
+  readonly step: RestoreStep;
   readonly source: Pick<SourceRevision, "type" | "timeMs" | "hardLinkId"> | undefined;
 }
 
@@ -20,9 +20,9 @@ export interface Compared {
  * The history may show both a file `a` and a path `a/b` at the restore point. That happens if another program swapped a
  * file for a directory, or the reverse, and the deletion was never recorded. This keeps only the newer of the two.
  */
-export async function* withoutCovered(spill: Spill, compared: Items<Compared>): AsyncGenerator<Compared> {
-  let file: Compared | undefined;
-  let below: SpillList<Compared> | undefined;
+export async function* withoutCovered(spill: Spill, compared: Items<ComparedPath>): AsyncGenerator<ComparedPath> {
+  let file: ComparedPath | undefined;
+  let below: SpillList<ComparedPath> | undefined;
   for await (const each of compared) {
     if (file && isWithin(each.step.path, file.step.path)) {
       below ??= spill.list();
@@ -38,7 +38,7 @@ export async function* withoutCovered(spill: Spill, compared: Items<Compared>): 
   if (file) yield* below ? newerOf(spill, file, below) : [file];
 }
 
-async function* newerOf(spill: Spill, file: Compared, list: SpillList<Compared>): AsyncGenerator<Compared> {
+async function* newerOf(spill: Spill, file: ComparedPath, list: SpillList<ComparedPath>): AsyncGenerator<ComparedPath> {
   using below = list;
   let newestMs = -1;
   for await (const { source } of below) newestMs = Math.max(newestMs, source?.timeMs ?? -1);
@@ -51,9 +51,9 @@ async function* newerOf(spill: Spill, file: Compared, list: SpillList<Compared>)
  * Drops the steps that would remove a directory that had entries at the restore point. Such steps arise because an
  * implicitly created directory has no revision, and so seems not to have existed.
  */
-export async function* withoutNeeded(compared: Items<Compared>): AsyncGenerator<Compared> {
+export async function* withoutNeeded(compared: Items<ComparedPath>): AsyncGenerator<ComparedPath> {
   /** The removals of directories above the present path, the nearest last. */
-  let removals: Compared[] = [];
+  let removals: ComparedPath[] = [];
   for await (const each of compared) {
     const { path, change } = each.step;
     while (removals.length > 0 && !isWithin(path, removals.at(-1)!.step.path)) yield removals.pop()!;

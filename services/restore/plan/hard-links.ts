@@ -6,7 +6,7 @@ import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreJob } from "../job.js";
-import type { Step, StepChange } from "../step.js";
+import type { RestoreStep, StepChange } from "../step.js";
 
 /** A path that should be one of several hard links to a file. */
 interface Name {
@@ -83,7 +83,7 @@ export class HardLinks {
   }
 
   /** Returns `steps` with the linking changes. Call it once, after all `add`s. The result reads `steps` lazily. */
-  async applyTo(steps: Items<Step>): Promise<Items<Step>> {
+  async applyTo(steps: Items<RestoreStep>): Promise<Items<RestoreStep>> {
     using names = this.names;
     using changing = this.changing;
     for await (const { path, change } of changing.size > 0 ? steps : []) {
@@ -92,7 +92,7 @@ export class HardLinks {
     }
     const changes = await this.spill.map<FilePath, StepChange>().setAll(linkingChanges(names));
     if (changes.size === 0) return steps;
-    return mapped(steps, async (step): Promise<Step> => {
+    return mapped(steps, async (step): Promise<RestoreStep> => {
       const change = step.change || step.action === "UNCHANGED" ? await changes.get(step.path) : undefined;
       return change ? { ...step, action: "RESTORED", change } : step;
     });

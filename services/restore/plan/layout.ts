@@ -10,7 +10,7 @@ import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreIntents } from "../intents.js";
 import { waveOf } from "../run/waves.js";
-import { blank, failed, isFileState, left, type Step, type StepChange } from "../step.js";
+import { blank, failed, isFileState, left, type RestoreStep, type StepChange } from "../step.js";
 
 export const NOT_EMPTY = "it holds entries that stay";
 const OTHER_TYPE = "move it away, or restore in place with --delete-extra, which replaces an entry of another type";
@@ -46,7 +46,7 @@ type Parent = Pick<StepChange, "mode" | "rights"> & { readonly mtimeNs?: bigint 
 export class TreeLayout {
   /** The type that a path has after the steps so far; "" for nothing. */
   private readonly types: SpillMap<FilePath, string>;
-  private readonly steps: SpillList<Step>;
+  private readonly steps: SpillList<RestoreStep>;
   /** The prefetched results of `rules.parentOf` for the missing parents of the current batch. */
   private readonly parents = new Map<FilePath, Parent>();
 
@@ -64,7 +64,7 @@ export class TreeLayout {
   /**
    * Returns all steps in execution order, sorted by wave (a set of steps that may run concurrently). Call it only once.
    */
-  async arrange(wanted: Items<Step>, stop: AbortSignal): Promise<SpillList<Step>> {
+  async arrange(wanted: Items<RestoreStep>, stop: AbortSignal): Promise<SpillList<RestoreStep>> {
     using _types = this.types;
     using sorted = await this.spill.listOf(wanted, byWave);
     for await (const batch of batchesOf(sorted, LOOK_AHEAD)) {
@@ -78,13 +78,13 @@ export class TreeLayout {
     return this.steps;
   }
 
-  private async add(step: Step): Promise<void> {
+  private async add(step: RestoreStep): Promise<void> {
     await this.steps.push(step);
     if (step.change) await this.types.set(step.path, step.action === "DELETED" ? "" : step.type);
   }
 
   /** Stats the parents of new entries in parallel, because `fit` handles the steps sequentially. */
-  private async prefetch(wanted: readonly Step[]): Promise<void> {
+  private async prefetch(wanted: readonly RestoreStep[]): Promise<void> {
     this.parents.clear();
     const over = new Set<FilePath>();
     await forEachInSlices(wanted, ({ path, change, seen }) => {
@@ -102,12 +102,12 @@ export class TreeLayout {
     await eachOf(over, BATCH, (path) => probe(path).catch(() => undefined));
   }
 
-  private async fit(step: Step): Promise<Step[]> {
+  private async fit(step: RestoreStep): Promise<RestoreStep[]> {
     const { path, change, seen } = step;
     this.intents.permit(step);
     if (!change || change.kind === "DELETE" || change.keepsDirectory) return [step];
     if (change.kind === "REMOVE_DIRECTORY") {
-      using inner = this.spill.list<Step>();
+      using inner = this.spill.list<RestoreStep>();
       if (!(await this.findEmpty(path, inner))) return [left(step, NOT_EMPTY)];
       for await (const each of inner) await this.add({ ...each, round: step.round });
       return [step];
@@ -118,7 +118,7 @@ export class TreeLayout {
   }
 
   /** The steps for a path that holds an entry of another type. */
-  private async replacing(step: Step): Promise<Step[]> {
+  private async replacing(step: RestoreStep): Promise<RestoreStep[]> {
     const { path, seen = "" } = step;
     const { mayReplace } = this.rules;
     if (isFileState(seen)) {
@@ -127,7 +127,7 @@ export class TreeLayout {
     }
     if (seen !== "directory" || !mayReplace)
       throw new PathNotPlainError({ path, what: seen }, seen === "directory" ? OTHER_TYPE : undefined);
-    using inner = this.spill.list<Step>();
+    using inner = this.spill.list<RestoreStep>();
     if (await this.findEmpty(path, inner)) {
       const clearing = await this.clearing(path, seen, path);
       for await (const each of inner) await this.add(each);
@@ -141,7 +141,7 @@ export class TreeLayout {
    * Adds to `steps` the removal of the empty directories below `directory`. Returns false if any other entry would
    * remain.
    */
-  private async findEmpty(directory: FilePath, steps: SpillList<Step>): Promise<boolean> {
+  private async findEmpty(directory: FilePath, steps: SpillList<RestoreStep>): Promise<boolean> {
     for await (const entry of this.dependencies.listing.entriesBelow(directory, true, new Uint8Array())) {
       if (isLeftOut(entry)) return false;
       const type = await this.typeOf(entry.path);
@@ -152,19 +152,19 @@ export class TreeLayout {
     return true;
   }
 
-  private async clearing(path: FilePath, seen: string, serves: FilePath): Promise<Step> {
+  private async clearing(path: FilePath, seen: string, serves: FilePath): Promise<RestoreStep> {
     const [type, kind] =
       seen === "directory" ? (["directory", "REMOVE_DIRECTORY"] as const) : (["file", "DELETE"] as const);
     const change = { kind, undoTo: await this.rules.clearedAt?.(path) };
-    const step: Step = { ...blank, path, type, action: "DELETED", seen, change, serves };
+    const step: RestoreStep = { ...blank, path, type, action: "DELETED", seen, change, serves };
     this.intents.permit(step);
     return step;
   }
 
-  private async withParents(step: Step): Promise<Step[]> {
+  private async withParents(step: RestoreStep): Promise<RestoreStep[]> {
     const serves = step.path;
     let makesParent = false;
-    const steps: Step[] = [];
+    const steps: RestoreStep[] = [];
     for (const path of ancestorsOf(serves).reverse()) {
       const type = (await this.types.get(path)) ?? (await this.directories.at(path))?.type ?? "";
       await this.types.set(path, type);
@@ -188,4 +188,4 @@ export class TreeLayout {
   }
 }
 
-const byWave = (one: Step, other: Step): number => waveOf(one) - waveOf(other);
+const byWave = (one: RestoreStep, other: RestoreStep): number => waveOf(one) - waveOf(other);

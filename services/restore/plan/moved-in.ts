@@ -6,7 +6,7 @@ import { ignoreUnknown } from "../../past/past-tree.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreJob } from "../job.js";
-import { isFileState, left, type Step } from "../step.js";
+import { isFileState, left, type RestoreStep } from "../step.js";
 
 const UNKNOWN =
   "It was not deleted, because it may have been moved here from a tree whose history is damaged. Run `safefile verify`, or delete it yourself.";
@@ -19,9 +19,9 @@ export async function leavingMovedIn(
   dependencies: RestoreDependencies,
   job: RestoreJob,
   spill: Spill,
-  steps: Items<Step>,
+  steps: Items<RestoreStep>,
   stop: AbortSignal,
-): Promise<Items<Step>> {
+): Promise<Items<RestoreStep>> {
   const { snapshot, path: tree, deleteExtra } = job.request;
   if (!deleteExtra || snapshot?.role?.is !== "good state" || !isBelow(tree, snapshot.path)) return steps;
   const replaced = inBatches(steps, async ({ path, change, seen }) => {

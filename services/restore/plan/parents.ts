@@ -1,10 +1,10 @@
 import { type Items, mapped } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
-import type { SourceRevision } from "../../past/held.js";
+import type { SourceRevision } from "../../past/past-content.js";
 import type { PastTree } from "../../past/past-tree.js";
 import type { Spill, SpillSet } from "../../volume/spill/spill.js";
 import type { RestoreRequest } from "../request.js";
-import { blank, type Step } from "../step.js";
+import { blank, type RestoreStep } from "../step.js";
 
 const UNREAD =
   "Its history at that point cannot be read, so this directory does not get the rights or the time that it had. See `safefile verify`, and set them by hand.";
@@ -49,10 +49,13 @@ export class Parents {
    * Returns a step with the action LEFT (not restored) for each directory whose history was unreadable, to warn the
    * user. Directories that `steps` already reports are skipped.
    */
-  async leftBeside(steps: Items<Step>): Promise<Items<Step>> {
+  async leftBeside(steps: Items<RestoreStep>): Promise<Items<RestoreStep>> {
     if (this.unread.size === 0) return [];
     for await (const { path, action } of steps)
       if (action === "FAILED" || action === "LEFT") await this.unread.delete(path);
-    return mapped(this.unread, ([path]): Step => ({ ...blank, path, type: "directory", action: "LEFT", note: UNREAD }));
+    return mapped(
+      this.unread,
+      ([path]): RestoreStep => ({ ...blank, path, type: "directory", action: "LEFT", note: UNREAD }),
+    );
   }
 }

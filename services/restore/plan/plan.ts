@@ -18,16 +18,16 @@ import { switchSteps, withSwitchFirst } from "../release-switch.js";
 import { type Reopening, withoutListingErrors } from "../reopening.js";
 import { Fitting } from "../space/fitting.js";
 import { fits, noSpaceForRestore } from "../space/refusal.js";
-import type { DirectoryState, RestorePlan, Step } from "../step.js";
+import type { DirectoryState, RestorePlan, RestoreStep } from "../step.js";
 import { withTransactions } from "../transactions.js";
 import { Undo } from "../undo/undo.js";
 import { RestoreComparison } from "./comparison.js";
-import { type Compared, withoutCovered, withoutNeeded } from "./contradictions.js";
+import { type ComparedPath, withoutCovered, withoutNeeded } from "./contradictions.js";
 import { HardLinks } from "./hard-links.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
 import { leavingMovedIn } from "./moved-in.js";
 import { Parents } from "./parents.js";
-import type { Selected } from "./selection.js";
+import type { SelectedPath } from "./selection.js";
 import { Selection } from "./selection.js";
 
 type Outline = Omit<RestorePlan, "before">;
@@ -187,7 +187,7 @@ export class Planner {
     const { archives } = this.dependencies;
     const { request } = this.job;
     if (!archives) throw new Error("an import was started without a reader of archives");
-    const selected = mapped(archives.select(request), ({ target, sha256, ...entry }): Selected => {
+    const selected = mapped(archives.select(request), ({ target, sha256, ...entry }): SelectedPath => {
       this.onPath();
       return { target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } };
     });
@@ -198,7 +198,7 @@ export class Planner {
   }
 
   /** Compares each batch as it is selected, while the records of its paths are in the cache. */
-  private compare(selected: AsyncIterable<readonly Selected[]>): AsyncIterable<Compared> {
+  private compare(selected: AsyncIterable<readonly SelectedPath[]>): AsyncIterable<ComparedPath> {
     const { dependencies, job, intents, directories, hardLinks, stop } = this;
     const comparison = new RestoreComparison(dependencies, job, intents, directories, hardLinks, stop);
     const compared = mapBatches(selected, async (batch) => {
@@ -208,7 +208,7 @@ export class Planner {
         if (source?.type === "directory" && source.mtimeNs !== undefined) await this.times.set(target, source.mtimeNs);
       return batch.map(({ source }, at) => ({
         source: source && { type: source.type, timeMs: source.timeMs, hardLinkId: source.hardLinkId },
-        step: steps[at] as Step,
+        step: steps[at] as RestoreStep,
       }));
     });
     return flattened(compared);
@@ -218,9 +218,9 @@ export class Planner {
    * Collects the steps, omitting unchanged files beyond `UNCHANGED_LISTED`. A dry run omits none: the job that later
    * applies its plan must report every file that has changed in between.
    */
-  private async stepsOf(compared: Items<Compared>): Promise<SpillList<Step>> {
+  private async stepsOf(compared: Items<ComparedPath>): Promise<SpillList<RestoreStep>> {
     const { dryRun, planId, makeRoom } = this.job.request;
-    const steps = this.spill.list<Step>();
+    const steps = this.spill.list<RestoreStep>();
     let listed = 0;
     this.unlisted = { files: 0, bytes: 0 };
     for await (const each of compared) {
@@ -235,7 +235,7 @@ export class Planner {
     return steps;
   }
 
-  private async arrange(wanted: Items<Step>, rules: LayoutRules): Promise<Items<Step>> {
+  private async arrange(wanted: Items<RestoreStep>, rules: LayoutRules): Promise<Items<RestoreStep>> {
     const layout = new TreeLayout(this.dependencies, this.spill, this.intents, rules, this.directories);
     return await layout.arrange(await this.hardLinks.applyTo(wanted), this.stop);
   }
@@ -245,5 +245,5 @@ export class Planner {
  * Whether a step does nothing and can be omitted from the plan. The step of an unchanged hard link must stay, since
  * `HardLinks` may still relink it. So must that of a directory, since `Reopening` may report a restored mode in it.
  */
-const needsNothing = ({ step: { action, type, note, isUnowned }, source }: Compared): boolean =>
+const needsNothing = ({ step: { action, type, note, isUnowned }, source }: ComparedPath): boolean =>
   action === "UNCHANGED" && type !== "directory" && !note && !isUnowned && !source?.hardLinkId;

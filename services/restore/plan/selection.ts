@@ -2,7 +2,7 @@ import { ArgumentInvalidError, PathNotPlainError } from "../../errors/index.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { hasContent } from "../../model/link.js";
 import { type FilePath, isBelow, problemOfPath } from "../../model/paths/path.js";
-import type { SourceRevision } from "../../past/held.js";
+import type { SourceRevision } from "../../past/past-content.js";
 import type { PastPath, PastTree } from "../../past/past-tree.js";
 import { isDatabaseLog } from "../database-logs.js";
 import type { RestoreRequest } from "../request.js";
@@ -13,7 +13,7 @@ const AHEAD =
 const EXTRA_NAMED = 3;
 
 /** One file or directory of a restore, and what it should become. */
-export interface Selected {
+export interface SelectedPath {
   readonly target: FilePath;
   /** The revision to restore. Undefined means that the target is deleted, unless `left` or `problem` is set. */
   readonly source: SourceRevision | undefined;
@@ -37,7 +37,7 @@ export class Selection {
    * The last file that `run` has omitted because it is unchanged and has no revision. It is remembered in case the
    * history has a path below it: see `rivalsOf`.
    */
-  private lastAsThen: Selected | undefined;
+  private lastAsThen: SelectedPath | undefined;
   /**
    * The last path that was a file at the point and is a directory now. Below it, `run` does not omit unchanged entries:
    * they contradict that file, so the planner must see them.
@@ -54,12 +54,12 @@ export class Selection {
   ) {}
 
   /** Yields batches. `onPath` is called for each path that is looked at, and may throw to end the search. */
-  async *run(onPath?: () => void): AsyncGenerator<Selected[]> {
+  async *run(onPath?: () => void): AsyncGenerator<SelectedPath[]> {
     const spared = new Spared(this.request);
     let isEmpty = true;
-    let untouched: Selected | undefined;
+    let untouched: SelectedPath | undefined;
     for await (const paths of this.past.within(this.request, onPath)) {
-      const batch: Selected[] = [];
+      const batch: SelectedPath[] = [];
       for (const each of paths) {
         if (this.request.makeRoom && each.held.is === "nothing" && !each.live) await this.onVanished?.(each.path);
         let selected = this.select(each);
@@ -85,7 +85,7 @@ export class Selection {
    * existed at the point. This returns `a` so that it is selected after all, and `withoutCovered` (contradictions.ts)
    * can keep the newer of the two. Paths arrive in pre-order, so `a` can only be `lastAsThen`.
    */
-  private rivalsOf({ target, source, found }: Selected): Selected[] {
+  private rivalsOf({ target, source, found }: SelectedPath): SelectedPath[] {
     if (!source || !found) return [];
     if (hasContent(source.type) && found.live?.type === "directory" && !this.isBelowReplaced(target))
       this.replacedFile = target;
@@ -100,7 +100,7 @@ export class Selection {
   }
 
   /** Undefined if the target stays as it is and need not be reported. */
-  private select({ path, held, live, isCaptured, isAhead }: PastPath): Selected | undefined {
+  private select({ path, held, live, isCaptured, isAhead }: PastPath): SelectedPath | undefined {
     const { tree, deleteExtra } = this.request;
     const target = this.targetOf(path);
     const isInPlace = target === path;

@@ -3,7 +3,7 @@ import { isBelow } from "../../model/paths/path.js";
 import { GITIGNORE } from "../../model/patterns/exclude.js";
 import { otherReadingsOf, patternsIn } from "../../model/patterns/foreign-excludes.js";
 import { type PathScope, TreeGlobs } from "../../read/query/tree-globs.js";
-import type { Step } from "../step.js";
+import type { RestoreStep } from "../step.js";
 
 export const SPARED =
   "An exclude seems meant for it, so it was not deleted. Excludes count from the top of the tree: write **/PATTERN for any depth, or /PATTERN for the top only.";
@@ -32,7 +32,7 @@ export class Spared {
     return new TreeGlobs({ path: scope.path, tree: true, include: [], exclude });
   }
 
-  async isDeletedBy({ action, serves, path }: Step): Promise<boolean> {
+  async isDeletedBy({ action, serves, path }: RestoreStep): Promise<boolean> {
     return this.scope.exclude.length > 0 && action === "DELETED" && !serves && (await this.has(path));
   }
 }

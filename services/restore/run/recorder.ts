@@ -2,7 +2,7 @@ import { Recorder } from "../../jobs/recorder.js";
 import { SingleFlight } from "../../model/async/serial.js";
 import { FAILURES_MAX, type RestoreLogEntry, type RestoreProgress, type RestoreStatus } from "../job.js";
 import type { RestoreRequest } from "../request.js";
-import { type Drop, itemOf, type RestoreItem, type Step } from "../step.js";
+import { type Drop, itemOf, type RestoreItem, type RestoreStep } from "../step.js";
 
 /**
  * The most completed steps that may be missing from a job's log before the job waits. A replica that takes over the job
@@ -18,7 +18,7 @@ const DROPS_MAX = 500;
 const FILE_BYTES = 128 * 1024;
 
 /** The estimated cost of a step, in equivalent bytes written. */
-export const workOf = ({ change, sizeBytes }: Step): number => (change ? FILE_BYTES + sizeBytes : 0);
+export const workOf = ({ change, sizeBytes }: RestoreStep): number => (change ? FILE_BYTES + sizeBytes : 0);
 
 const COUNTS = {
   RESTORED: "filesRestored",
@@ -42,7 +42,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
     this.pace = { startMs: performance.now(), files: 0, bytes: 0, work };
   }
 
-  add(position: number, step: Step, result: Step): void {
+  add(position: number, step: RestoreStep, result: RestoreStep): void {
     const { progress, pace } = this;
     this.done.push(position);
     if (step.change) {

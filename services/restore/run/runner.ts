@@ -26,11 +26,11 @@ import { Reopening } from "../reopening.js";
 import type { RestoreRequest } from "../request.js";
 import { Reclaiming } from "../space/reclaiming.js";
 import { noSpaceForRestore } from "../space/refusal.js";
-import type { RestorePlan, Step } from "../step.js";
+import type { RestorePlan, RestoreStep } from "../step.js";
 import { BULK, type IndexedStep, USUAL } from "../transactions.js";
 import { RestoreRecorder, UNLOGGED_MAX, workOf } from "./recorder.js";
-import { doneBy, Restoring } from "./restoring.js";
-import { revisionsBy, Transacting } from "./transacting.js";
+import { doneBy, StepExecutor } from "./step-executor.js";
+import { revisionsBy, TransactionExecutor } from "./transaction-executor.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
 /** Small files are restored with this many times the concurrency that the setting `restoreParallel` gives. */
@@ -101,7 +101,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     await recorder.keepUp();
     await this.hold();
     using lease = await this.claimAndPlan();
-    const restoring = new Restoring(dependencies, job, lease, this.isResumed, this.spill);
+    const executor = new StepExecutor(dependencies, job, lease, this.isResumed, this.spill);
     const { after, drops = [] } = this.plan as RestorePlan;
     if (job.request.dryRun) {
       for await (const [position, step] of this.open) {
@@ -110,7 +110,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       }
       await this.reclaiming.noteAll(drops);
     } else {
-      await this.carryOut(restoring);
+      await this.carryOut(executor);
       await this.eraseRest();
       Object.assign(recorder.progress, await dateDirectories(dependencies, after));
     }
@@ -199,8 +199,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       progress.filesExamined = Math.max(progress.filesExamined, examined);
     });
     try {
-      const restoring = new Restoring(dependencies, job, lease, this.isResumed, spill);
-      const plan = await planner.run(new Reopening(restoring, stop, spill));
+      const executor = new StepExecutor(dependencies, job, lease, this.isResumed, spill);
+      const plan = await planner.run(new Reopening(executor, stop, spill));
       if (lease?.passed) for await (const step of plan.steps) if (step.change) lease.passed.assertFree(step.path);
       return await this.storePlan(plan, planner);
     } catch (error) {
@@ -284,11 +284,11 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     });
   }
 
-  private async carryOut(restoring: Restoring): Promise<void> {
+  private async carryOut(executor: StepExecutor): Promise<void> {
     // The signal that aborts changes in progress. Unlike `this.stop`, it does not fire when the replica starts
     // draining, so those changes can finish.
     const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
-    const transacting = new Transacting(this.dependencies, this.job, restoring, (files, bytes) =>
+    const transactions = new TransactionExecutor(this.dependencies, this.job, executor, (files, bytes) =>
       this.recorder.staged(files, bytes),
     );
     const openOf = (steps: readonly IndexedStep[]) => filterInSlices(steps, ([position]) => this.open.has(position));
@@ -296,18 +296,18 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     for await (const group of this.open.groups()) {
       using _drawn = memory.draw("plans", weightOf(group));
       const parts = await groupInSlices(group, ([, step]) => step.part ?? step.group);
-      if (parts.size > 1) await this.carryOutTransaction(transacting, group[0]?.[1].group, group, signal, true);
+      if (parts.size > 1) await this.carryOutTransaction(transactions, group[0]?.[1].group, group, signal, true);
       for (const [transaction, part] of parts) {
-        await this.carryOutTransaction(transacting, transaction, await openOf(part), signal, false);
+        await this.carryOutTransaction(transactions, transaction, await openOf(part), signal, false);
         const waves = await groupInSlices(await openOf(part), ([, step]) => waveOf(step));
         for (const [, wave] of [...waves].sort(([one], [other]) => one - other))
-          for await (const batch of this.reclaiming.batchesOf(wave)) await this.carryOutWave(restoring, batch, signal);
+          for await (const batch of this.reclaiming.batchesOf(wave)) await this.carryOutWave(executor, batch, signal);
       }
     }
   }
 
   private async carryOutTransaction(
-    transacting: Transacting,
+    transactions: TransactionExecutor,
     transaction: number | undefined,
     placed: readonly IndexedStep[],
     signal: AbortSignal,
@@ -318,13 +318,13 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     this.stop.throwIfAborted();
     this.recorder.progress.currentPath = steps[0].path;
     await this.reclaiming.before(steps);
-    const results = await transacting.carryOut(transaction, steps, signal, isBulk);
+    const results = await transactions.carryOut(transaction, steps, signal, isBulk);
     for await (const [position, step] of inSlices(placed))
-      if (results.has(step)) await this.close(position, step, results.get(step) as Step);
+      if (results.has(step)) await this.close(position, step, results.get(step) as RestoreStep);
     await this.recorder.keepUp();
   }
 
-  private async carryOutWave(restoring: Restoring, wave: readonly IndexedStep[], signal: AbortSignal): Promise<void> {
+  private async carryOutWave(executor: StepExecutor, wave: readonly IndexedStep[], signal: AbortSignal): Promise<void> {
     const { restoreParallel } = this.dependencies.limits;
     const isSmall = wave.every(([, { change, sizeBytes }]) => !change || sizeBytes <= SMALL_BYTES_MAX);
     const parallel = Math.min(restoreParallel * (isSmall ? SMALL_FILES : 1), this.share(), PARALLEL_MAX);
@@ -332,7 +332,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       this.stop.throwIfAborted();
       this.recorder.progress.currentPath = step.path;
       const withheld = withheldSwitch(step, this.recorder.progress);
-      await this.note(position, step, withheld ?? (await restoring.carryOut(step, position, signal)));
+      await this.note(position, step, withheld ?? (await executor.carryOut(step, position, signal)));
     });
   }
 
@@ -343,7 +343,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   private async fillCleared(lockId: LeaseId | undefined): Promise<void> {
     const steps = this.job.request.dryRun ? [] : (this.plan?.steps ?? []);
     using cleared = this.spill.set<FilePath>();
-    const restoring = new Restoring(
+    const executor = new StepExecutor(
       this.dependencies,
       { ...this.job, request: { ...this.job.request, lockId } },
       undefined,
@@ -355,19 +355,19 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       if (!this.open.has(position)) {
         if (step.serves === step.path) await cleared.add(step.path);
       } else if (await cleared.has(step.path))
-        await this.close(position, step, await restoring.carryOut(step, position, this.draining));
+        await this.close(position, step, await executor.carryOut(step, position, this.draining));
       if (position % UNLOGGED_MAX === 0 && cleared.size > 0) await this.recorder.keepUp().catch(unlessFull);
       position += 1;
     }
   }
 
-  private async note(position: number, step: Step, result: Step): Promise<void> {
+  private async note(position: number, step: RestoreStep, result: RestoreStep): Promise<void> {
     await this.close(position, step, result);
     await this.recorder.keepUp();
   }
 
   /** Marks a step as done without waiting for the log, so that a job can wind down on a full volume. */
-  private async close(position: number, step: Step, result: Step): Promise<void> {
+  private async close(position: number, step: RestoreStep, result: RestoreStep): Promise<void> {
     if (result.discards) await this.reclaiming.noteDiscarded(result);
     this.openWork -= workOf(step);
     this.open.delete(position);

@@ -1,5 +1,5 @@
 import { unknownKind } from "../../model/unknown-kind.js";
-import type { Step } from "../step.js";
+import type { RestoreStep } from "../step.js";
 
 /** Files up to this size take little memory, so many of them are restored at once. */
 export const SMALL_BYTES_MAX = 64 * 1024;
@@ -11,9 +11,9 @@ const DEPTHS = 10_000;
  * Deletions come first, since a file may be in the way of a directory, or the reverse. Directories are removed from the
  * leaves up. They are created from the root down, so that none is created implicitly with a default mode.
  */
-export const waveOf = (step: Step): number => 3 * DEPTHS * (step.round ?? 0) + waveInRound(step);
+export const waveOf = (step: RestoreStep): number => 3 * DEPTHS * (step.round ?? 0) + waveInRound(step);
 
-function waveInRound({ path, change, sizeBytes, makesParent }: Step): number {
+function waveInRound({ path, change, sizeBytes, makesParent }: RestoreStep): number {
   if (!change) return 0;
   const { kind } = change;
   switch (kind) {

@@ -19,11 +19,11 @@ import { inOrderOfWorth, type JudgedDrop } from "./worth.js";
 /** About this many revisions are measured, or erased, in one batch. */
 export const STORED_DROPS_MAX = 20_000;
 
-type Found = Omit<JudgedDrop, "traits">;
+type DropCandidate = Omit<JudgedDrop, "traits">;
 
 /** What other programs have done at one path since the point. */
 interface Changed {
-  readonly found: readonly Found[];
+  readonly found: readonly DropCandidate[];
   /** The file of the point, or else the first one stored since. */
   readonly original?: Original | undefined;
   /** The first file at a path that had none at the point. */
@@ -88,7 +88,7 @@ export class Candidates {
     return await inOrderOfWorth(spill, this.weighed(judged), pattern);
   }
 
-  private async judged(found: readonly Found[], originals: readonly Original[]): Promise<JudgedDrop[]> {
+  private async judged(found: readonly DropCandidate[], originals: readonly Original[]): Promise<JudgedDrop[]> {
     const samples = new Samples(this.dependencies);
     const sampleOf = async ({ path, revision }: Pick<Drop, "path" | "revision">) => {
       const content = revision > 0 && (await this.dependencies.revisions.find(path, revision)).content;
@@ -130,7 +130,7 @@ export class Candidates {
     const { timeline, revisions, volume, store } = this.dependencies;
     const { head, revision: then } = await timeline.at(path, this.point);
     if (head?.change.isLost || (head?.change.content && !(await store.holds(head.change.content)))) return undefined;
-    const found: Found[] = [];
+    const found: DropCandidate[] = [];
     let first: Original | undefined;
     let last: Original | undefined;
     for await (const info of revisions.back(path, head)) {

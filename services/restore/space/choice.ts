@@ -3,7 +3,7 @@ import { byText } from "../../model/async/event-loop.js";
 import { type Items, repeatable } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
-import { blank, type Drop, isFileState, type Step } from "../step.js";
+import { blank, type Drop, isFileState, type RestoreStep } from "../step.js";
 import { type Cost, recordBytesOf } from "./cost.js";
 import type { TargetDisk } from "./disks.js";
 import { Forecast } from "./forecast.js";
@@ -179,7 +179,14 @@ export class DropChoice {
         yield cost;
         continue;
       }
-      const deletion: Step = { ...blank, path, type: "file", action: "DELETED", seen, change: { kind: "DELETE" } };
+      const deletion: RestoreStep = {
+        ...blank,
+        path,
+        type: "file",
+        action: "DELETED",
+        seen,
+        change: { kind: "DELETE" },
+      };
       yield { ...cost, written: 0, isAhead: true, step: { ...deletion, serves: path, discards } };
       yield { ...whole, freed: 0, kept: 0, step: { ...whole.step, seen: "" } };
     }

@@ -1,6 +1,6 @@
 /** What one step of a restore takes and frees, in bytes. */
 import { isOutsideEtag } from "../../storage/protocol/heads.js";
-import type { Step } from "../step.js";
+import type { RestoreStep } from "../step.js";
 
 export const DISK_BLOCK_BYTES = 4096;
 /**
@@ -14,7 +14,7 @@ const RECORD = { bytes: 1024, characterBytes: 6 };
 const UNCHANGED_SHARE = 1 / 3;
 
 export interface Cost {
-  readonly step: Step;
+  readonly step: RestoreStep;
   /** The bytes that the restored entry takes in the live tree. */
   readonly written: number;
   /** The bytes that removing the replaced file frees in the live tree. */
@@ -34,11 +34,11 @@ export interface Cost {
 
 export const inBlocks = (sizeBytes: number): number => DISK_BLOCK_BYTES * Math.ceil(sizeBytes / DISK_BLOCK_BYTES);
 
-export const recordBytesOf = ({ path, change }: Step): number =>
+export const recordBytesOf = ({ path, change }: RestoreStep): number =>
   (RECORD.bytes + RECORD.characterBytes * path.length) * (change ? 1 : UNCHANGED_SHARE);
 
 /** A rough cost from file sizes alone. It ignores sparse files, compression and deltas. */
-export function costOf(step: Step, liveBytes: number): Cost {
+export function costOf(step: RestoreStep, liveBytes: number): Cost {
   const { change, seen = "", sizeBytes } = step;
   const isNewDirectory = change?.kind === "MAKE_DIRECTORY" && !change.keepsDirectory;
   const directoryBytes = isNewDirectory || step.makesParent ? DISK_BLOCK_BYTES : 0;

@@ -7,7 +7,7 @@ import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { restorePointOf } from "../admission.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreJob } from "../job.js";
-import { type Drop, isFileState, type Step } from "../step.js";
+import { type Drop, isFileState, type RestoreStep } from "../step.js";
 import { orderIn, phaseOf } from "../transactions.js";
 import { Candidates } from "./candidates.js";
 import { ALL, captureBytesOf, DropChoice } from "./choice.js";
@@ -22,14 +22,14 @@ import { Samples } from "./samples.js";
 /** The costs of this many steps are computed in one batch. */
 const WINDOW = 1_000;
 
-export interface Fitted {
+export interface FittedPlan {
   /** The forecast of needed and free space. Undefined for an import, or if no disk reports its capacity. */
   readonly room?: RestoreSpace;
   /**
    * The steps, reordered and grouped into transactions that fit the free space. Undefined if space is so ample that the
    * order does not matter, or if the plan does not fit at all.
    */
-  readonly batches?: Items<Step>;
+  readonly batches?: Items<RestoreStep>;
   readonly drops?: Items<Drop>;
   readonly filesPossibleWork?: number | undefined;
 }
@@ -48,7 +48,7 @@ export class Fitting {
    * chooses "drops", the contents to discard. If the job applies a dry run, `listed` has that dry run's drops, and the
    * job discards either exactly those or nothing.
    */
-  async run(steps: Items<Step>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<Fitted> {
+  async run(steps: Items<RestoreStep>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<FittedPlan> {
     const { dependencies, job, spill, stop } = this;
     const { archive, makeRoom, dryRun, snapshot, path } = job.request;
     const disksNow = () => TargetDisk.all(dependencies, spill.fileBytes);
@@ -95,8 +95,8 @@ export class Fitting {
     });
   }
 
-  private async costsOf(steps: readonly Step[]): Promise<Cost[]> {
-    const sizes = new Map<Step, number | undefined>();
+  private async costsOf(steps: readonly RestoreStep[]): Promise<Cost[]> {
+    const sizes = new Map<RestoreStep, number | undefined>();
     const unsized = await filterInSlices(
       steps,
       ({ change, seen, liveBytes }) => change && isFileState(seen) && liveBytes === undefined,
@@ -106,7 +106,7 @@ export class Fitting {
       sizes.set(step, (await this.dependencies.volume.peek(step.path).catch(() => undefined))?.sizeBytes);
     });
     // The forecast must not reveal the size of a file that the caller may only write.
-    const isShown = ({ path }: Step) =>
+    const isShown = ({ path }: RestoreStep) =>
       this.job.request.target === undefined || this.dependencies.rights.allows(this.job, "read", path);
     return await mapInSlices(steps, (step) =>
       costOf(step, isFileState(step.seen) && isShown(step) ? (step.liveBytes ?? sizes.get(step) ?? 0) : 0),
@@ -138,7 +138,7 @@ export class Fitting {
    * Some files are deleted before their replacement is written. This reads each such replacement in advance, so that a
    * damaged store fails the job before the file is gone.
    */
-  private async readSourcesOfDeleted(steps: Items<Step>): Promise<void> {
+  private async readSourcesOfDeleted(steps: Items<RestoreStep>): Promise<void> {
     const { revisions, store } = this.dependencies;
     using deleted = await this.spill.setOf(steps, ({ path, serves }) => (serves === path ? [path] : []));
     for await (const { path, change, sourceRevision } of steps) {
@@ -149,7 +149,7 @@ export class Fitting {
   }
 }
 
-async function fitted(forecast: Forecast): Promise<Fitted> {
+async function fitted(forecast: Forecast): Promise<FittedPlan> {
   const room = forecast.space();
   return fits(room) ? { room, batches: await forecast.batches() } : { room };
 }

@@ -1,7 +1,7 @@
 import { OVERHEAD } from "../../history/compaction/step-size.js";
 import type { Items } from "../../model/async/sequences.js";
 import type { Spill } from "../../volume/spill/spill.js";
-import type { Step } from "../step.js";
+import type { RestoreStep } from "../step.js";
 import { BULK, phaseOf, USUAL } from "../transactions.js";
 import { type Cost, recordBytesOf } from "./cost.js";
 import type { TargetDisk } from "./disks.js";
@@ -92,9 +92,9 @@ export class Forecast {
    * Groups the steps into transactions. Each takes at most half of the space that is free at its start, unless it has
    * only one file.
    */
-  async batches(): Promise<Items<Step>> {
+  async batches(): Promise<Items<RestoreStep>> {
     const { spill } = this;
-    const steps = spill.list<Step>();
+    const steps = spill.list<RestoreStep>();
     const stateOf = (meter: Meter, free: number, batchMax: number) => ({ meter, free, batchMax, batchLeft: 0 });
     const states = this.disks.map((disk) => {
       const freeBytes = disk.capacity.freeBytes - this.usedAtFirst(disk) - disk.reserveGrowth(batchBytesOf(disk));

@@ -4,7 +4,7 @@ import type { FilePath } from "../../model/paths/path.js";
 import { outsideEtagOf } from "../../storage/protocol/heads.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import type { Stat } from "../../volume/volume.js";
-import type { Drop, ListedFile, Step } from "../step.js";
+import type { Drop, ListedFile, RestoreStep } from "../step.js";
 
 /**
  * Gives each step that discards a file the state in which the dry run saw it. A step at an `unsaved` path discards
@@ -12,15 +12,15 @@ import type { Drop, ListedFile, Step } from "../step.js";
  */
 export async function asListed(
   spill: Spill,
-  steps: Items<Step>,
+  steps: Items<RestoreStep>,
   drops: Items<Drop>,
   unsaved: readonly FilePath[] = [],
-): Promise<Items<Step>> {
+): Promise<Items<RestoreStep>> {
   const kept = new Set(unsaved);
   using files = spill.map<FilePath, ListedFile>();
   await files.setAll(mapped(drops, ({ path, listed }) => listed && ([path, listed] as const)));
   return await spill.listOf(
-    mapped(steps, async (step): Promise<Step> => {
+    mapped(steps, async (step): Promise<RestoreStep> => {
       if (!step.discards) return step;
       return kept.has(step.path) ? { ...step, discards: false } : { ...step, listed: await files.get(step.path) };
     }),

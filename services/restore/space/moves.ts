@@ -8,7 +8,7 @@ import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
-import type { Step } from "../step.js";
+import type { RestoreStep } from "../step.js";
 import { phaseOf } from "../transactions.js";
 import type { Cost } from "./cost.js";
 
@@ -17,7 +17,7 @@ export const originalOf = (info: RevisionInfo): Original | undefined =>
 
 /**
  * Finds the unstored files that were only moved or copied within `tree`. The history has their bytes, so a step keeps
- * such a file as a reference (`Step.sameAs`), which takes no space. An unreadable file keeps its cost.
+ * such a file as a reference (`RestoreStep.sameAs`), which takes no space. An unreadable file keeps its cost.
  */
 export async function withMoves(
   dependencies: RestoreDependencies,
@@ -51,7 +51,7 @@ export async function withMoves(
       : undefined,
   );
   for await (const head of archive.headsIn(tree)) if (head.type === "file" && hasSize(head)) await originals.push(head);
-  const moves = spill.map<FilePath, NonNullable<Step["sameAs"]>>();
+  const moves = spill.map<FilePath, NonNullable<RestoreStep["sameAs"]>>();
   const pairs = MoveCandidates.pairs(files, originals, (candidates, original) => candidates.twinsOf(original));
   const probed = inBatches(pairs, async ([target, original]) => {
     const { path, revision, operation } = original;

@@ -22,7 +22,7 @@ export const AHEAD_RUN = 1;
  * A step's cost with the number of its run. Runs execute in ascending order. The steps of a run may share a
  * transaction.
  */
-export interface Ranked {
+export interface RankedCost {
   readonly run: number;
   readonly cost: Cost;
 }
@@ -59,7 +59,7 @@ const sharedInodeOf = ({ linked, freed }: Cost) => (linked && freed > 0 ? String
  * Yields each step's cost with its run number, in plan order. A file with several hard links is freed only when its
  * last link is removed. So `freed` is set to 0 for every link but the one whose step executes last.
  */
-export async function* ranked(spill: Spill, costs: Items<Cost>): AsyncGenerator<Ranked> {
+export async function* ranked(spill: Spill, costs: Items<Cost>): AsyncGenerator<RankedCost> {
   using lastNames = spill.map<string, { readonly run: number; readonly at: number; readonly names: number }>();
   const findLastNames = async () => {
     const runOf = runCounter();

@@ -6,7 +6,7 @@ import { gapAt } from "../../storage/journal/packed.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { type RestoreRecorder, UNLOGGED_MAX } from "../run/recorder.js";
-import type { Drop, Step } from "../step.js";
+import type { Drop, RestoreStep } from "../step.js";
 import type { IndexedStep } from "../transactions.js";
 import { STORED_DROPS_MAX } from "./candidates.js";
 import { TargetDisk } from "./disks.js";
@@ -61,7 +61,7 @@ export class Reclaiming {
   }
 
   /** Logs the drop of a live file, if its step succeeded. Call this for each finished step that has `discards` set. */
-  async noteDiscarded({ path, action }: Step): Promise<void> {
+  async noteDiscarded({ path, action }: RestoreStep): Promise<void> {
     if (action === "RESTORED" || action === "DELETED") await this.note({ path, revision: 0 });
   }
 
@@ -84,7 +84,7 @@ export class Reclaiming {
   /**
    * Tries to free enough space for a transaction of `steps`. If it cannot, the steps report the error when they run.
    */
-  async before(steps: readonly Step[]): Promise<void> {
+  async before(steps: readonly RestoreStep[]): Promise<void> {
     const neededBytes = steps.reduce((sum, { roomBytes = 0 }) => sum + roomBytes, 0);
     if (neededBytes > 0) await this.free(neededBytes);
   }

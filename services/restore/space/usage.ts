@@ -1,5 +1,5 @@
 import type { Cost } from "./cost.js";
-import { AHEAD_RUN, RANKS, type Ranked } from "./order.js";
+import { AHEAD_RUN, RANKS, type RankedCost } from "./order.js";
 
 /** Measures a step in bytes or inodes: its need while it runs, and its net use afterwards. */
 export interface Meter {
@@ -44,7 +44,7 @@ export class PeakUsage {
     return this.aheadSum + this.runs.reduce(joined, this.earlier).peak;
   }
 
-  add({ run, cost }: Ranked): void {
+  add({ run, cost }: RankedCost): void {
     const sum = this.meter.after(cost);
     if (run === AHEAD_RUN) {
       this.aheadSum += sum;

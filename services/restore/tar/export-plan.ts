@@ -7,7 +7,7 @@ import { ancestorsOf, type FilePath, isBelow, isWithin } from "../../model/paths
 import { UnsteadyFiles } from "../../model/unsteady-files.js";
 import { Warnings } from "../../model/warnings.js";
 import type { PastParts } from "../../past/dependencies.js";
-import type { SourceRevision } from "../../past/held.js";
+import type { SourceRevision } from "../../past/past-content.js";
 import { isUnknown, type PastPath, PastTree, WRITTEN_LATER } from "../../past/past-tree.js";
 import { rightsOf } from "../../past/stored-rights.js";
 import type { Point } from "../../read/query/timeline.js";
@@ -38,7 +38,7 @@ export interface ExportRequest {
 }
 
 /** Details of a revision that are known only if its record was read while selecting the entries. */
-interface Found {
+interface FoundEntry {
   readonly operation?: OperationId | undefined;
   readonly archivedBytes?: number | undefined;
 }
@@ -47,12 +47,12 @@ interface Found {
  * An entry to export, as a reference to its source. Contents and attributes are read later, since those of all files
  * would not fit into memory (I14).
  */
-export type Planned = {
+export type ExportEntry = {
   readonly path: FilePath;
   readonly hardLinkId?: string | undefined;
   readonly isUnsteady?: true | undefined;
 } & (
-  | ({ readonly from: "revision"; readonly revision: number } & Found)
+  | ({ readonly from: "revision"; readonly revision: number } & FoundEntry)
   | { readonly from: "live"; readonly stamp: string }
   | { readonly from: "directory"; readonly entry: WrittenEntry }
 );
@@ -75,16 +75,16 @@ export class ExportPlan {
   }
 
   /** Yields the entries, each directory right before its content. */
-  async *select(spill: Spill): AsyncGenerator<Planned> {
+  async *select(spill: Spill): AsyncGenerator<ExportEntry> {
     const { path: tree, archivedPath = tree, include } = this.request;
-    using found = spill.list<Planned>();
+    using found = spill.list<ExportEntry>();
     using superseded = spill.set<FilePath>();
     await this.find(found, superseded);
     if (found.length === 0 && this.warnings.sentences.length === 0 && (tree !== "" || include.length > 0))
       throw new PathNotFoundError({ path: tree || "." });
     for await (const batch of batchesOf(this.withParents(found, superseded), BATCH)) {
       this.signal.throwIfAborted();
-      const parents = new Map<FilePath, Planned>();
+      const parents = new Map<FilePath, ExportEntry>();
       await eachOf(
         batch.filter((each) => typeof each === "string"),
         PARALLEL,
@@ -106,7 +106,7 @@ export class ExportPlan {
    * swapped a file for a directory, or the reverse. Only the newer of the two is exported. If the file is the older
    * one, it is added to `superseded`.
    */
-  private async find(planned: SpillList<Planned>, superseded: SpillSet<FilePath>): Promise<void> {
+  private async find(planned: SpillList<ExportEntry>, superseded: SpillSet<FilePath>): Promise<void> {
     let filesAbove: SourceRevision[] = [];
     let missing = 0;
     for await (const batch of this.past.within({ ...this.request, tree: true }, () => this.signal.throwIfAborted())) {
@@ -136,10 +136,10 @@ export class ExportPlan {
    * Yields the entries that are not superseded, each preceded by the paths of its ancestors that were not yielded yet.
    */
   private async *withParents(
-    found: SpillList<Planned>,
+    found: SpillList<ExportEntry>,
     superseded: SpillSet<FilePath>,
-  ): AsyncGenerator<Planned | FilePath> {
-    let last: Planned | undefined;
+  ): AsyncGenerator<ExportEntry | FilePath> {
+    let last: ExportEntry | undefined;
     for await (const each of found) {
       if (last && last.from !== "directory" && isBelow(each.path, last.path)) continue;
       if (superseded.size > 0 && (await superseded.has(each.path))) continue;
@@ -170,7 +170,7 @@ export class ExportPlan {
     return found;
   }
 
-  private plan(source: SourceRevision, { operation, archivedBytes }: Found = {}): Planned {
+  private plan(source: SourceRevision, { operation, archivedBytes }: FoundEntry = {}): ExportEntry {
     const { type, path, revision, stamp, hardLinkId, isUnsteady } = source;
     if (type !== "directory")
       return stamp
@@ -199,7 +199,7 @@ export class ExportPlan {
   }
 }
 
-function foundOf({ live, revision }: PastPath, source: SourceRevision): Found {
+function foundOf({ live, revision }: PastPath, source: SourceRevision): FoundEntry {
   // Compute the entry's size in the archive now if its record is at hand, which saves reading the record again. That is
   // not possible for a hard link: only the first link in the archive carries the content, and the order is not known
   // yet.

@@ -12,7 +12,7 @@ import { revisionsOf } from "../../read/query/revisions.js";
 import type { Store } from "../../storage/objects/store.js";
 import { Spill } from "../../volume/spill/spill.js";
 import { ExportOvertakenError } from "./errors.js";
-import { ExportPlan, type ExportRequest, type Planned } from "./export-plan.js";
+import { type ExportEntry, ExportPlan, type ExportRequest } from "./export-plan.js";
 import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";
 import { hardLinkEntry, linkEntry, storedEntry } from "./written-entries.js";
 
@@ -39,7 +39,7 @@ export interface Export extends AsyncDisposable {
 
 /** A selected entry, with the properties that depend on the rest of the archive. */
 interface Member {
-  readonly planned: Planned;
+  readonly planned: ExportEntry;
   /** For a hard link: the earlier path in the archive that carries the content. */
   readonly firstName: FilePath | undefined;
   /** The entry's size in the archive; 0 until that is known. */
@@ -122,7 +122,11 @@ export class Exports {
     }
   }
 
-  private async entryOf(each: Planned, change: WindowChange | undefined, skipDigests: boolean): Promise<WrittenEntry> {
+  private async entryOf(
+    each: ExportEntry,
+    change: WindowChange | undefined,
+    skipDigests: boolean,
+  ): Promise<WrittenEntry> {
     const { revisions, store, volume } = this.parts;
     const { path } = each;
     if (each.from === "directory") return each.entry;
@@ -147,7 +151,7 @@ const revisionIdOf = ({ planned: each }: Member) =>
     ? { operation: each.operation, path: each.path, revision: each.revision }
     : undefined;
 
-async function* membersOf(all: Items<Planned>, spill: Spill, isRenamed: boolean): AsyncGenerator<Member> {
+async function* membersOf(all: Items<ExportEntry>, spill: Spill, isRenamed: boolean): AsyncGenerator<Member> {
   using firstNames = spill.map<string, FilePath>();
   for await (const planned of all) {
     const { path, hardLinkId } = planned;

@@ -1,7 +1,7 @@
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { asLink } from "../../past/held.js";
+import { asLink } from "../../past/past-content.js";
 import { isMember } from "../../storage/journal/members.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { Spill } from "../../volume/spill/spill.js";
@@ -12,7 +12,7 @@ import type { RestoreRequest } from "../request.js";
 import type { Restores } from "../restores.js";
 import { SpoolDamagedError } from "./errors.js";
 import { type ImportRequest, Reception } from "./reception.js";
-import { ImportSpool, type Spooled } from "./spool.js";
+import { ImportSpool, type SpooledEntry } from "./spool.js";
 
 const DIRECTORY = "imports";
 const precondition = { etag: undefined, ifRevision: undefined };
@@ -107,12 +107,12 @@ export class Imports implements Archives {
     return attributesOf(request, await spool.entryAt(at));
   }
 
-  private streamed(request: RestoreRequest, entry: Spooled): Source {
+  private streamed(request: RestoreRequest, entry: SpooledEntry): Source {
     const copied = { content: undefined, attributes: undefined, read: () => this.read(request, entry) };
     return { from: "copy", path: entry.target, revision: 0, check: async () => undefined, open: async () => copied };
   }
 
-  private async *read(request: RestoreRequest, entry: Spooled): AsyncGenerator<Uint8Array> {
+  private async *read(request: RestoreRequest, entry: SpooledEntry): AsyncGenerator<Uint8Array> {
     await using spool = await this.open(request);
     yield* spool.contentOf(entry);
   }
@@ -124,17 +124,17 @@ export class Imports implements Archives {
   }
 }
 
-function attributesOf({ archive }: RestoreRequest, entry: Spooled): Pick<Intent, "owner" | "xattrs"> {
+function attributesOf({ archive }: RestoreRequest, entry: SpooledEntry): Pick<Intent, "owner" | "xattrs"> {
   const set = Object.fromEntries(entry.xattrs.map(([name, value]) => [name, Buffer.from(value, "base64")]));
   const owner = archive?.keepOwners ? entry.owner : undefined;
   return { owner, ...(entry.xattrs.length > 0 && { xattrs: { set, remove: [] } }) };
 }
 
-async function inMemory(spool: ImportSpool, entry: Spooled): Promise<Source> {
+async function inMemory(spool: ImportSpool, entry: SpooledEntry): Promise<Source> {
   return { from: "bytes", bytes: await bytesOf(spool, entry), sha256: Buffer.from(entry.sha256, "hex") };
 }
 
-async function bytesOf(spool: ImportSpool, entry: Spooled): Promise<Uint8Array> {
+async function bytesOf(spool: ImportSpool, entry: SpooledEntry): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of spool.contentOf(entry)) chunks.push(chunk);
   return Buffer.concat(chunks);

@@ -7,7 +7,7 @@ import { XATTR_BYTES_MAX } from "../../volume/volume.js";
 import { decompressed } from "./compression.js";
 import { TAR_ENTRIES_MAX } from "./entry.js";
 import { ArchiveInvalidError } from "./errors.js";
-import type { ImportSpool, Spooled } from "./spool.js";
+import type { ImportSpool, SpooledEntry } from "./spool.js";
 import { quoted, type ReadEntry, readTar } from "./tar-reader.js";
 
 /** The longest name of an extended attribute. Linux allows 255 bytes, including the prefix "user.". */
@@ -25,7 +25,7 @@ export interface ImportRequest {
 
 interface Taken {
   readonly at: number;
-  readonly type: Spooled["type"];
+  readonly type: SpooledEntry["type"];
 }
 
 /** Checks one archive as it arrives, and keeps its entries in a spool. */
@@ -125,10 +125,10 @@ export class Reception {
 
   private async stored(
     entry: ReadEntry,
-    type: Spooled["type"],
+    type: SpooledEntry["type"],
     target: FilePath,
     signal: AbortSignal,
-  ): Promise<Spooled> {
+  ): Promise<SpooledEntry> {
     const { mode, owner, mtimeNs, sha256, link } = entry;
     const isStripped = entry.hasOtherRights || entry.hasOtherAttributes || undefined;
     if (link) {
@@ -146,7 +146,7 @@ export class Reception {
   }
 
   /** A hard link shares its file's content in the spool. The job recognizes hard links by that shared offset. */
-  private async linked({ linkPath }: ReadEntry): Promise<Spooled | undefined> {
+  private async linked({ linkPath }: ReadEntry): Promise<SpooledEntry | undefined> {
     const first = await this.taken.get(this.pathOf(linkPath) ?? "");
     if (!first || first.type === "directory") return undefined;
     const spooled = await this.spool.entryAt(first.at);

@@ -30,7 +30,7 @@ export interface SpooledContent {
   readonly sha256: string;
 }
 
-export interface Spooled extends SpooledContent, Pick<TarEntry, "type" | "mode" | "owner"> {
+export interface SpooledEntry extends SpooledContent, Pick<TarEntry, "type" | "mode" | "owner"> {
   readonly target: FilePath;
   readonly mtimeNs: string;
   /** Values in base64. */
@@ -58,7 +58,7 @@ export class ImportSpool implements AsyncDisposable {
   }
 
   /** Returns the position of the frame. */
-  async addFrame(value: Spooled | readonly number[]): Promise<number> {
+  async addFrame(value: SpooledEntry | readonly number[]): Promise<number> {
     const at = this.sizeBytes;
     const frame = Buffer.concat([Buffer.alloc(HEAD_BYTES), Buffer.from(JSON.stringify(value))]);
     frame.writeUInt32LE(frame.length - HEAD_BYTES, 0);
@@ -81,9 +81,9 @@ export class ImportSpool implements AsyncDisposable {
     return (await this.frameAt(end.readDoubleLE())) as number[];
   }
 
-  async entryAt(at: number): Promise<Spooled> {
+  async entryAt(at: number): Promise<SpooledEntry> {
     if (this.held.length > 0) await this.write();
-    return (await this.frameAt(at)) as Spooled;
+    return (await this.frameAt(at)) as SpooledEntry;
   }
 
   /** Throws after the last chunk when the digest differs. */

@@ -2,7 +2,7 @@ import { isJobId } from "../../jobs/job-store.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf } from "../../model/record.js";
-import { type Held, heldFrom, NOTHING } from "../../past/held.js";
+import { heldFrom, NOTHING, type PastContent } from "../../past/past-content.js";
 import { type StoredRights, storedRights } from "../../past/stored-rights.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { isOutside } from "../../read/query/timeline.js";
@@ -22,7 +22,7 @@ export const DROPPED = "dropped";
 export interface UndoRevision extends Pick<RevisionInfo, "revision"> {
   readonly kind: RevisionInfo["kind"] | "REMOVED";
   readonly operation?: RevisionInfo["operation"];
-  readonly held: Held;
+  readonly held: PastContent;
   readonly isSelected: boolean;
   readonly author: string;
   readonly isCaptured?: boolean | undefined;
@@ -171,7 +171,7 @@ export class UndoHistory {
   }
 
   /** What the path held right before a change. */
-  heldBefore(change: UndoRevision): Held {
+  heldBefore(change: UndoRevision): PastContent {
     return this.before(change)?.held ?? NOTHING;
   }
 
@@ -200,7 +200,7 @@ export class UndoHistory {
    * so it never blocks an undo. A selected one is reverted only if it changed the mtime or made a hard link.
    */
   private isPassed(each: UndoRevision): boolean {
-    const timeOf = (held: Held) => (held.is === "content" ? held.source.mtimeNs : undefined);
+    const timeOf = (held: PastContent) => (held.is === "content" ? held.source.mtimeNs : undefined);
     if (!each.isMinor) return false;
     return !(each.isSelected && (timeOf(each.held) !== timeOf(this.heldBefore(each)) || this.isJoined(each)));
   }

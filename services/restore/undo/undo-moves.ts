@@ -3,7 +3,7 @@ import { type Items, mapped } from "../../model/async/sequences.js";
 import type { OperationId } from "../../model/operation.js";
 import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
 import type { Spill, SpillList, SpillMap, SpillSet } from "../../volume/spill/spill.js";
-import { left, type Step } from "../step.js";
+import { left, type RestoreStep } from "../step.js";
 
 /** One end of a move. A move is recorded as two changes: a removal at its source, and a creation at its target. */
 export interface UndoMoveEnd {
@@ -21,7 +21,7 @@ export interface UndoMoveEnd {
 /** What an undo would do with one path. */
 export interface UndoPath {
   readonly path: FilePath;
-  readonly steps: readonly Step[];
+  readonly steps: readonly RestoreStep[];
   readonly ends: readonly UndoMoveEnd[];
 }
 
@@ -128,7 +128,7 @@ export class UndoMoves {
    * Adapts the planned steps to the moves. A path in `staying` gets the action LEFT (not reverted). The step for a
    * move's target is put into a round after the one that restores the move's source.
    */
-  async *applyTo(wanted: Items<Step>): AsyncGenerator<Step> {
+  async *applyTo(wanted: Items<RestoreStep>): AsyncGenerator<RestoreStep> {
     const steps = mapped(wanted, async (step) => {
       const why = step.change && (await this.staying.get(step.path));
       return why ? left(step, why) : step;
@@ -151,7 +151,7 @@ export class UndoMoves {
   }
 
   /** Maps the target of each move to the old names that must be restored before the target is removed. */
-  private async waitsOf(steps: Items<Step>): Promise<Paths> {
+  private async waitsOf(steps: Items<RestoreStep>): Promise<Paths> {
     const { spill } = this;
     using restored = await spill.setOf(steps, ({ path, change }) => (change?.kind === "RESTORE" ? [path] : []));
     using parents = await spill.setOf(steps, ({ path, action }) => (action === "RESTORED" ? ancestorsOf(path) : []));

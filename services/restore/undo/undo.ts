@@ -8,7 +8,7 @@ import type { OperationId } from "../../model/operation.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { FoundDirectories } from "../../past/found-directories.js";
-import type { Held } from "../../past/held.js";
+import type { PastContent } from "../../past/past-content.js";
 import { ignoreUnknown } from "../../past/past-tree.js";
 import { storedRights } from "../../past/stored-rights.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
@@ -26,7 +26,7 @@ import { NOT_EMPTY, TreeLayout } from "../plan/layout.js";
 import { SPARED, Spared } from "../plan/spared.js";
 import { lastRightsOf } from "../recorded-parents.js";
 import type { Cause } from "../request.js";
-import { blank, failed, left, marked, type RestorePlan, type Step, stateOf } from "../step.js";
+import { blank, failed, left, marked, type RestorePlan, type RestoreStep, stateOf } from "../step.js";
 import { UndoCapture } from "./undo-capture.js";
 import { UndoHistory, type UndoRevision } from "./undo-history.js";
 import { movesOf, type UndoMove, type UndoMoveEnd, UndoMoves, type UndoPath } from "./undo-moves.js";
@@ -40,7 +40,7 @@ const PASSES_MAX = 4;
 
 const UNPROVEN = "no complete capture had it before, so it may have been there already";
 
-const idle = (path: FilePath): Step => ({ ...blank, path, type: "file", action: "UNCHANGED" });
+const idle = (path: FilePath): RestoreStep => ({ ...blank, path, type: "file", action: "UNCHANGED" });
 
 /**
  * Plans the reversal of the changes of one cause (a job, an operation, a capture or labels). Each path is reverted only
@@ -78,7 +78,7 @@ export class Undo {
       ? { moves: await this.movesBack(earlier.steps, found), others: [] }
       : await this.movesAt(found);
     const paired = await UndoMoves.of(spill, moves);
-    using wanted = spill.list<Step>();
+    using wanted = spill.list<RestoreStep>();
     using kept = spill.list<FilePath>();
     const spared = new Spared(this.job.request);
     for await (const { steps } of chained(found, others))
@@ -125,7 +125,7 @@ export class Undo {
    * The mtimes to set on directories at the end. When a capture is undone, a directory for which it recorded no change
    * keeps its current mtime.
    */
-  private timesAfter(steps: Items<Step>) {
+  private timesAfter(steps: Items<RestoreStep>) {
     const directories = new FoundDirectories(this.dependencies);
     const liveTimeOf = async (path: FilePath) => {
       const live = this.capture && (await directories.at(path));
@@ -177,7 +177,7 @@ export class Undo {
   /**
    * One failed step for all paths that the caller may not read; none if the caller may read the whole requested tree.
    */
-  private async hiddenSteps(): Promise<Step[]> {
+  private async hiddenSteps(): Promise<RestoreStep[]> {
     const { dependencies, job } = this;
     const { path: top, tree, identity } = job.request;
     if (this.hidden.length === 0 || dependencies.rights.allows(job, "read", top, tree)) return [];
@@ -192,7 +192,7 @@ export class Undo {
   }
 
   /** Arranges the steps. If one end of a move cannot be reverted, arranges them again without the other end. */
-  private async arrange(all: Items<Step>, moves: UndoMoves): Promise<Items<Step>> {
+  private async arrange(all: Items<RestoreStep>, moves: UndoMoves): Promise<Items<RestoreStep>> {
     const { dependencies, job, spill } = this;
     const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose, parentOf: this.parentOf };
     for (let [wanted, pass] = [all, 1]; ; pass++) {
@@ -202,7 +202,7 @@ export class Undo {
       const steps = await layout.arrange(fitted, this.stop);
       for await (const { path, change, serves } of steps) if (change && !serves) await changed.delete(path);
       if (pass === PASSES_MAX || !(await moves.keepWith(changed.keys()))) return steps;
-      const refused = spill.map<FilePath, Step>();
+      const refused = spill.map<FilePath, RestoreStep>();
       for await (const step of steps) if (await changed.has(step.path)) await refused.set(step.path, step);
       steps[Symbol.dispose]();
       wanted = mapped(wanted, async (step) => (step.change && (await refused.get(step.path))) || step);
@@ -252,9 +252,9 @@ export class Undo {
 
   /**
    * Finds the file moves when the job being undone was itself an undo. That job reverted each move by a restore and a
-   * deletion, which must again be reverted together. Its plan pairs the two paths in `Step.after`.
+   * deletion, which must again be reverted together. Its plan pairs the two paths in `RestoreStep.after`.
    */
-  private async movesBack(earlier: Items<Step>, found: Items<UndoPath>): Promise<Items<UndoMove>> {
+  private async movesBack(earlier: Items<RestoreStep>, found: Items<UndoPath>): Promise<Items<UndoMove>> {
     using planned = await this.spill.setOf(found, ({ path, steps }) => (steps[0]?.change ? [path] : []));
     const endAt = async (path: FilePath): Promise<UndoMove["source"]> => {
       if (!this.dependencies.rights.allows(this.job, "read", path)) return undefined;
@@ -280,7 +280,10 @@ export class Undo {
   }
 
   /** `fromRevision` is the oldest revision that the steps take back. */
-  private async stepsOf(path: FilePath, history: UndoHistory): Promise<{ steps: Step[]; fromRevision?: number }> {
+  private async stepsOf(
+    path: FilePath,
+    history: UndoHistory,
+  ): Promise<{ steps: RestoreStep[]; fromRevision?: number }> {
     const { cause } = this;
     if (history.hasOnlyMinor) return { steps: [] };
     const changes = [...history.inEffect()];
@@ -302,7 +305,11 @@ export class Undo {
   }
 
   /** The step to the state before `oldest`; undefined when the path has that state. */
-  private async stepBefore(path: FilePath, history: UndoHistory, oldest: UndoRevision): Promise<Step | undefined> {
+  private async stepBefore(
+    path: FilePath,
+    history: UndoHistory,
+    oldest: UndoRevision,
+  ): Promise<RestoreStep | undefined> {
     const { head = oldest } = history;
     const before = history.heldBefore(oldest);
     const undoTo = oldest.revision - 1;
@@ -316,7 +323,7 @@ export class Undo {
     if (this.capture && !history.before(oldest) && !(await this.capture.wasAbsent(path, oldest.recordedMs ?? 0)))
       return left(idle(path), UNPROVEN);
     if (type === "") return live && removal(live, undoTo);
-    const step: Step = { ...idle(path), type, action: "RESTORED", seen: stateOf(live) };
+    const step: RestoreStep = { ...idle(path), type, action: "RESTORED", seen: stateOf(live) };
     if (before.is === "content" && hasContent(type)) {
       const { sizeBytes, operation, hardLinkId } = before.source;
       const change = { kind: "RESTORE", operation, undoTo } as const;
@@ -341,7 +348,7 @@ export class Undo {
   }
 
   /** The step that removes a parent directory which the undone restore had created implicitly, without a revision. */
-  private async withoutParent(path: FilePath): Promise<Step[]> {
+  private async withoutParent(path: FilePath): Promise<RestoreStep[]> {
     const live = await this.liveAt(path);
     if (live?.type !== "directory" || (await this.isMadeOnPurpose(path))) return [];
     return [removal(live, await this.newest(path))];
@@ -371,10 +378,10 @@ export class Undo {
  * gives a first revision to the parent directories that the service had created implicitly. So the undo tries to remove
  * them, although the files in them are rightly staying.
  */
-const withoutParents = (steps: Items<Step>): Items<Step> =>
+const withoutParents = (steps: Items<RestoreStep>): Items<RestoreStep> =>
   mapped(steps, (step) => (step.type === "directory" && step.note === NOT_EMPTY ? undefined : step));
 
-const typeOf = (held: Held): Step["type"] | "" => (held.is === "content" ? held.source.type : "");
+const typeOf = (held: PastContent): RestoreStep["type"] | "" => (held.is === "content" ? held.source.type : "");
 
 /**
  * Lists each move in which this path was the source or the target, with what the undo does about it. The undo reverts
@@ -398,8 +405,8 @@ function endsOf(history: UndoHistory, fromRevision = Number.POSITIVE_INFINITY): 
 const isLeftBy = ({ held, revision }: UndoRevision, live: FileInfo | undefined): boolean =>
   hasContent(typeOf(held)) ? live?.revision === revision : !live || live.type === "directory";
 
-function removal(live: FileInfo, undoTo: number): Step {
-  const step: Step = { ...idle(live.path as FilePath), action: "DELETED", seen: stateOf(live) };
+function removal(live: FileInfo, undoTo: number): RestoreStep {
+  const step: RestoreStep = { ...idle(live.path as FilePath), action: "DELETED", seen: stateOf(live) };
   return hasContent(live.type)
     ? { ...step, type: live.type, change: { kind: "DELETE", undoTo } }
     : { ...step, type: "directory", change: { kind: "REMOVE_DIRECTORY", undoTo } };

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import type { Violation } from "../../errors/index.js";
 import { BUILD, EXIT_OTHER_BUILD, OTHER_BUILD } from "../../model/build.js";
-import type { ContentView, Detected, ParseJob, ParseResult } from "./parser/job.js";
+import type { ContentView, DetectedType, ParseJob, ParseResult } from "./parser/job.js";
 import type { Schema, SchemaFile, Syntax } from "./rule.js";
 
 export interface ParserLimits {
@@ -36,7 +36,7 @@ export class ParserProcess implements Disposable {
     return this.ask({ kind: "compile", files });
   }
 
-  detect(view: ContentView): Promise<Detected> {
+  detect(view: ContentView): Promise<DetectedType> {
     return this.ask({ kind: "detect", view });
   }
 

@@ -1,5 +1,5 @@
 import { ContentRejectedError } from "../../errors/index.js";
-import type { ContentView, Detected } from "./parser/job.js";
+import type { ContentView, DetectedType } from "./parser/job.js";
 import type { Asker, Parsers } from "./parsers.js";
 import { isOfType, type Rule, UNKNOWN_TYPE } from "./rule.js";
 import { TextCheck } from "./text-check.js";
@@ -109,7 +109,7 @@ export class Scan {
     else this.undecided = head;
   }
 
-  private detect(view: ContentView): Promise<Detected> {
+  private detect(view: ContentView): Promise<DetectedType> {
     // A prefix is searched only for signatures, which is quick whatever the size of the file.
     return this.parsers.use((parser) => parser.detect(view), this.asker, view.pieces.length === 1);
   }

@@ -94,7 +94,7 @@ const needsProof = ({ inPlace }: Intent): boolean => !inPlace;
 type Located = Awaited<ReturnType<Volume["find"]>>;
 
 /** What is at a path, and whether that is what the path's head left there. */
-interface Found {
+interface FoundEntry {
   readonly stat: Stat | undefined;
   readonly isHead: boolean;
 }
@@ -256,7 +256,7 @@ export class Backup {
    * Decides from the stat alone whether the live file matches the head. Valid only if no competing operation changed
    * the path before the stat (`areProbesProven`). Undefined if a full comparison is needed.
    */
-  private provenBy(found: Stat | undefined, head: Head | undefined, intent: Intent): Found | undefined {
+  private provenBy(found: Stat | undefined, head: Head | undefined, intent: Intent): FoundEntry | undefined {
     if (!found) return { stat: found, isHead: !head || leavesNothing(head.change) };
     return head && found.type === "file" && this.heads.hasSeen(head, found, needsProof(intent))
       ? { stat: found, isHead: true }
@@ -289,7 +289,7 @@ export class Backup {
     intent: Intent,
     part: number,
     live: LiveName | undefined,
-    seen: Found,
+    seen: FoundEntry,
     head: Head | undefined,
     locked: LockedOperation,
     prepared: Prepared,
@@ -405,7 +405,7 @@ export class Backup {
     head: Head | undefined,
     locked: LockedOperation,
     isStrict: boolean,
-  ): Promise<Found> {
+  ): Promise<FoundEntry> {
     const untilMs = performance.now() + (this.volume.kind === "network" ? this.limits.baseSettleMs : 0);
     for (let found = first; ; found = live && (await this.volume.stat(live))) {
       const isHead = await this.isHead(live, found, head, isStrict);

@@ -7,7 +7,7 @@ import { appendWithHoles } from "../../volume/holes.js";
 import { codeOf, type Handle, succeeded } from "../../volume/volume.js";
 import type { KeptFiles, TrustedUpload } from "./kept-files.js";
 import { type KeptName, keptLeaf } from "./kept-name.js";
-import { checkUploadBytes, type Received, type UploadLimits } from "./upload.js";
+import { checkUploadBytes, type ReceivedContent, type UploadLimits } from "./upload.js";
 
 /** Identifies an upload and the stream that receives it. */
 export interface KeptUploadFacts {
@@ -233,7 +233,7 @@ export class KeptUpload implements AsyncDisposable {
   }
 
   /** Ends the upload and returns its content. Throws when another stream has taken over. */
-  async finish(): Promise<Received> {
+  async finish(): Promise<ReceivedContent> {
     const sha256 = (this.digest as Hash).digest();
     if (!this.file) return { from: "bytes", bytes: Buffer.concat(this.small), sha256 };
     await this.syncing;

@@ -13,7 +13,7 @@ export interface UploadLimits {
 }
 
 /** The received content, in the form that the pipeline takes. */
-export type Received = Source & { readonly from: "bytes" | "upload" };
+export type ReceivedContent = Source & { readonly from: "bytes" | "upload" };
 
 /** Refuses what is larger than the upload limit. */
 export function checkUploadBytes(sizeBytes: number, { uploadBytesMax }: UploadLimits): void {
@@ -85,7 +85,7 @@ export class Upload implements AsyncDisposable {
   }
 
   /** Ends the upload and returns its content. */
-  async finish(): Promise<Received> {
+  async finish(): Promise<ReceivedContent> {
     const sha256 = this.digest.digest();
     const { handle } = this;
     if (!handle) return { from: "bytes", bytes: Buffer.concat(this.small), sha256 };

@@ -6,8 +6,8 @@ import { type TestContext, test } from "node:test";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Role } from "../../../services/model/snapshot.js";
 import type { RestoreRequest } from "../../../services/restore/request.js";
-import { Restoring } from "../../../services/restore/run/restoring.js";
-import { Transacting } from "../../../services/restore/run/transacting.js";
+import { StepExecutor } from "../../../services/restore/run/step-executor.js";
+import { TransactionExecutor } from "../../../services/restore/run/transaction-executor.js";
 import { all } from "../../support/all.js";
 import { type Tamper, World } from "../../support/core.js";
 import { spillFrom } from "../../support/small-spills.js";
@@ -253,13 +253,13 @@ for (const isCaptured of [true, false])
   test(`a resumed job logs ${isCaptured ? "no drop of a captured file" : "a committed drop"}`, async (t) => {
     const { disk, write, capture, restore, isKept, assertBack } = await fixture(t, { a: 1 });
     write("a", noise());
-    t.mock.method(Transacting.prototype, "carryOut", async () => new Map());
-    const { carryOut } = Restoring.prototype;
+    t.mock.method(TransactionExecutor.prototype, "carryOut", async () => new Map());
+    const { carryOut } = StepExecutor.prototype;
     let stops = 0;
     t.mock.method(
-      Restoring.prototype,
+      StepExecutor.prototype,
       "carryOut",
-      async function (this: Restoring, ...given: Parameters<typeof carryOut>) {
+      async function (this: StepExecutor, ...given: Parameters<typeof carryOut>) {
         disk.freeBytes = 1024 * MIB;
         if (isCaptured && given[0].discards) await capture();
         const result = await carryOut.apply(this, given);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseJson } from "../../../services/write/content-rules/parser/json.js";
-import { MalformedError } from "../../../services/write/content-rules/parser/parsed.js";
+import { MalformedError } from "../../../services/write/content-rules/parser/parsed-document.js";
 import { Parsers } from "../../../services/write/content-rules/parsers.js";
 import { isPlainJson, PLAIN_BYTES_MAX } from "../../../services/write/content-rules/plain-json.js";
 import { Cleanup } from "../../support/cleanup.js";

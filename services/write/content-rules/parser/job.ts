@@ -7,7 +7,7 @@ export interface ContentView {
   readonly pieces: readonly { readonly offset: number; readonly bytes: Uint8Array }[];
 }
 
-export interface Detected {
+export interface DetectedType {
   readonly type?: string | undefined;
   /** Set if detection needs more data: the offset of the bytes that the caller must add to the `ContentView`. */
   readonly needs?: number | undefined;
@@ -28,7 +28,7 @@ export type ParseJob =
     };
 
 /** The result of a job; empty if the check passed. */
-export interface ParseResult extends Detected {
+export interface ParseResult extends DetectedType {
   /** Why the schema does not compile. */
   readonly problem?: string;
   /**

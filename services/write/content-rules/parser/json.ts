@@ -1,5 +1,5 @@
 import jsonc from "jsonc-parser";
-import { MalformedError, type Parsed, positionAt } from "./parsed.js";
+import { MalformedError, type ParsedDocument, positionAt } from "./parsed-document.js";
 
 const PROBLEMS: Readonly<Record<string, string>> = {
   InvalidSymbol: "this is no value; a text needs double quotation marks",
@@ -21,7 +21,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 /**
  * Parses JSON according to RFC 8259. `JSON.parse` alone often reports no error position, and accepts duplicate keys.
  */
-export function parseJson(text: string): Parsed[] {
+export function parseJson(text: string): ParsedDocument[] {
   const refuse = (problem: string, offset: number): never => {
     throw new MalformedError(problem, positionAt(text, offset));
   };

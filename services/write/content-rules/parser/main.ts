@@ -7,7 +7,7 @@ import { unknownKind } from "../../../model/unknown-kind.js";
 import type { Syntax } from "../rule.js";
 import type { ParseJob, ParseResult } from "./job.js";
 import { detect } from "./media-type.js";
-import { MalformedError } from "./parsed.js";
+import { MalformedError } from "./parsed-document.js";
 import { SYNTAXES } from "./syntaxes.js";
 import { Validator } from "./validator.js";
 

@@ -1,5 +1,5 @@
 import { fileTypeFromBlob, fileTypeFromBuffer } from "file-type";
-import type { ContentView, Detected } from "./job.js";
+import type { ContentView, DetectedType } from "./job.js";
 
 /**
  * The detected media types that are believed for a content that looks like text. Other results are discarded, because
@@ -11,7 +11,7 @@ const TEXT_TYPES =
 const BINARY = /[\0-\x08\x0e-\x19\x1c-\x1f]/;
 
 /** Tells the media type of a content from the pieces in `view`, or asks for another piece. */
-export async function detect(view: ContentView): Promise<Detected> {
+export async function detect(view: ContentView): Promise<DetectedType> {
   const head = view.pieces[0]?.bytes ?? new Uint8Array();
   const text = textIn(head);
   const detected = text === undefined && view.sizeBytes > head.length ? await detectIn(view) : undefined;
@@ -41,7 +41,7 @@ function textIn(head: Uint8Array): string | undefined {
  * Detects the type with random access, which TIFF and ZIP-based formats need. The library reads from a fake Blob that
  * serves `pieces`. If it asks for other bytes, their offset is returned as `needs`.
  */
-async function detectIn({ sizeBytes, pieces }: ContentView): Promise<Detected> {
+async function detectIn({ sizeBytes, pieces }: ContentView): Promise<DetectedType> {
   let needs: number | undefined;
   const slice = (start: number, end: number): Blob => {
     const piece = pieces.find(({ offset, bytes }) => offset <= start && end <= offset + bytes.length);

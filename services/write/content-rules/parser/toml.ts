@@ -1,5 +1,5 @@
 import { parse, TomlError } from "smol-toml";
-import { MalformedError, type Parsed, type TextPosition } from "./parsed.js";
+import { MalformedError, type ParsedDocument, type TextPosition } from "./parsed-document.js";
 
 /**
  * The total number of characters that `positionOf` may parse to find a value's line. Beyond that, the error has no line
@@ -9,7 +9,7 @@ const SEARCH_CHARS_MAX = 32 * 1024 * 1024;
 
 const tableOf = (text: string): unknown => parse(text, { integersAsBigInt: "asNeeded" });
 
-export function parseToml(source: string): Parsed[] {
+export function parseToml(source: string): ParsedDocument[] {
   const text = source.replace(/^\ufeff/, "");
   try {
     const table = tableOf(text);

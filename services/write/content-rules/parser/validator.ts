@@ -5,7 +5,7 @@ import type { Violation } from "../../../errors/index.js";
 import type { SchemaFile } from "../rule.js";
 import { SchemaFailures } from "./failures.js";
 import type { ParseResult } from "./job.js";
-import { MalformedError, type Parsed } from "./parsed.js";
+import { MalformedError, type ParsedDocument } from "./parsed-document.js";
 import { DEFAULT_DIALECT, dialectOf, isObject, portable } from "./portable-schema.js";
 import { compileSchema, MissingSchemaError } from "./schema-library.js";
 import { SYNTAXES } from "./syntaxes.js";
@@ -39,7 +39,7 @@ export class Validator {
     }
   }
 
-  violationOf(document: Parsed): Violation | undefined {
+  violationOf(document: ParsedDocument): Violation | undefined {
     const instance = fromJs(document.value() as Parameters<typeof fromJs>[0]);
     if (interpret(this.compiled, instance).valid) return undefined;
     const failures = new SchemaFailures();

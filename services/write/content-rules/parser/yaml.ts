@@ -1,5 +1,5 @@
 import { type Document, isAlias, isMap, isNode, isScalar, isSeq, parseAllDocuments, visit } from "yaml";
-import { MalformedError, type Parsed, positionAt } from "./parsed.js";
+import { MalformedError, type ParsedDocument, positionAt } from "./parsed-document.js";
 
 /**
  * The limit on alias expansions in one document. The library's default of 100 aliases rejects long CI configurations.
@@ -18,7 +18,7 @@ const offsetOfNode = (node: unknown): number => (isNode(node) ? (node.range?.[0]
  * Parses all documents of a YAML 1.2 stream. Skips empty documents, such as the one after a trailing `---`. If all are
  * empty, returns a single null document.
  */
-export function parseYaml(source: string): Parsed[] {
+export function parseYaml(source: string): ParsedDocument[] {
   // YAML treats a lone carriage return as a line break, but the library does not. So convert it to a line feed.
   const text = source.replace(/^\ufeff/, "").replace(/\r(?!\n)/g, "\n");
   const refuse: Refuse = (problem, offset) => {
@@ -29,7 +29,7 @@ export function parseYaml(source: string): Parsed[] {
   const documents = parseAllDocuments(text, { prettyErrors: false, merge: true, uniqueKeys: false, logLevel: "error" });
   const [error] = "empty" in documents ? documents.errors : documents.flatMap(({ errors }) => errors);
   if (error) refuse(error.message, error.pos[0]);
-  const parsed: Parsed[] = [];
+  const parsed: ParsedDocument[] = [];
   for (const document of documents) {
     checkNames(document, refuse);
     const { contents } = document;

@@ -28,17 +28,17 @@ async function staysOpen(volume: Volume, live: Name): Promise<boolean | undefine
 }
 
 /** A live file, and the newest revision of its path. */
-interface Found {
+interface HeadAndStat {
   readonly head: Head | undefined;
   readonly stat?: Stat | undefined;
 }
 
 /** Whether another program has appended to the file since its last revision. */
-const isAppendedTo = ({ head, stat }: Found): boolean =>
+const isAppendedTo = ({ head, stat }: HeadAndStat): boolean =>
   hasGrown({ inode: head?.change.inode, sizeBytes: head?.change.content?.sizeBytes }, stat);
 
 /** Throws if a program has the file open for writing. `reason` says why the change cannot be made in place. */
-export async function assertClosed(volume: Volume, path: FilePath, found: Found, reason: string): Promise<void> {
+export async function assertClosed(volume: Volume, path: FilePath, found: HeadAndStat, reason: string): Promise<void> {
   await using live = await unless(["ENOENT"], volume.locate(path));
   const isGrowing = isAppendedTo(found) && Number((found.stat?.mtimeNs ?? 0n) / 1_000_000n) > Date.now() - GROWING_MS;
   if (live && ((await staysOpen(volume, live)) ?? isGrowing)) throw new OpenForWritingError({ path, reason });

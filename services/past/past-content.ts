@@ -32,7 +32,7 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
 };
 
 /** What a path held at a moment. Restores, undo and export all act on this answer. */
-export type Held =
+export type PastContent =
   /**
    * The path held a file, link or directory. `note` is a remark for the user. `isDoubtful` means that the capture of
    * that moment could not read the path, so `source` is an earlier revision and may be out of date.
@@ -54,7 +54,7 @@ export type Held =
 
 export interface PastPath {
   readonly path: FilePath;
-  readonly held: Held;
+  readonly held: PastContent;
   /**
    * The entry that is at the path now; undefined if there is none. Also undefined if it was not looked up. It is not
    * needed when `isCaptured` is true, except by a restore that will overwrite this path.
@@ -77,7 +77,7 @@ export interface PastPath {
   readonly isAhead?: boolean;
 }
 
-export const NOTHING: Held = { is: "nothing" };
+export const NOTHING: PastContent = { is: "nothing" };
 
 /** The fields of `SourceRevision` that differ for a symbolic link; undefined for a file. */
 export const asLink = (link: Uint8Array | undefined) => link && { type: "symlink" as const, link, sizeBytes: 0 };
@@ -131,7 +131,7 @@ export const plainOf = ({
  * What the path held from this revision until the next one. An undo can use this as the state that the next change
  * replaced: had another program changed the file in between, that would be a revision of its own.
  */
-export function heldFrom(info: RevisionInfo): Held {
+export function heldFrom(info: RevisionInfo): PastContent {
   const { path, revision, timeMs, kind } = info;
   const directory = { type: "directory" as const, path, revision, timeMs, sizeBytes: 0, mode: 0, sha256: undefined };
   const source = kind === "MAKE_DIRECTORY" ? directory : fileOf(info);

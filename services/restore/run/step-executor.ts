@@ -18,7 +18,7 @@ import { RestoreIntents } from "../intents.js";
 import { type RestoreJob, requestIdOf, requestPrefixOf } from "../job.js";
 import { NOT_EMPTY } from "../plan/layout.js";
 import { isTouchedSince } from "../space/listed-drops.js";
-import { failed, isFileState, left, type Step, type StepChange, stateOf } from "../step.js";
+import { failed, isFileState, left, type RestoreStep, type StepChange, stateOf } from "../step.js";
 import { inTransaction } from "../transactions.js";
 import { DROPPED, UNDO_TO } from "../undo/undo-history.js";
 
@@ -31,7 +31,7 @@ const SINCE_PLAN =
 const SOURCE_CHANGED = "Its source has no revision, and was changed after the plan was made. It was not copied.";
 
 /** Runs each step as one atomic operation, so each file is either unchanged or fully restored (I16). */
-export class Restoring {
+export class StepExecutor {
   readonly intents: RestoreIntents;
   /** The start of the current series of transient errors; undefined after any other result. */
   private refusedSinceMs: number | undefined;
@@ -39,7 +39,7 @@ export class Restoring {
    * Restoring a path may first need a step that removes an entry in its way. If that removal fails, its result is
    * stored here under the path to restore. The later steps for that path are not run, and report the same result.
    */
-  private readonly blocked: SpillMap<FilePath, Step>;
+  private readonly blocked: SpillMap<FilePath, RestoreStep>;
   /**
    * Whether each change has the precondition that its path is still as the planner saw it. If false, a change
    * overwrites whatever is at the path.
@@ -62,7 +62,7 @@ export class Restoring {
   /**
    * Returns the result of a step. Throws if `signal` or a lost lease interrupts it; the step then remains unfinished.
    */
-  async carryOut(step: Step, position: number, signal: AbortSignal): Promise<Step> {
+  async carryOut(step: RestoreStep, position: number, signal: AbortSignal): Promise<RestoreStep> {
     // Only a step of `Reopening` can fail here, because it runs before the plan is checked. The job then waits.
     if (step.change) this.standing?.passed?.assertFree(step.path);
     const obstacle = await this.blocked.get(step.serves ?? step.path);
@@ -97,15 +97,15 @@ export class Restoring {
    * Builds the write requests (intents) for a transaction of `steps`, by path. A step is omitted if it is blocked,
    * forbidden, or its source cannot be read. The caller later runs such a step alone, which reports the problem.
    */
-  async readyIntents(steps: readonly Step[]): Promise<Map<FilePath, TreeIntent>> {
+  async readyIntents(steps: readonly RestoreStep[]): Promise<Map<FilePath, TreeIntent>> {
     const { intents } = this;
     const ready = new Map<FilePath, TreeIntent>();
-    const add = (step: Step, intent: Intent) => {
+    const add = (step: RestoreStep, intent: Intent) => {
       const guarded = intent.kind === "REMOVE_DIRECTORY" ? intent : this.guarded(intent, step);
       const { discards, sameAs } = step;
       ready.set(step.path, { ...inTransaction(guarded, this.labelsOf(step)), discards, sameAs });
     };
-    const blocked = new Set<Step>();
+    const blocked = new Set<RestoreStep>();
     for (const step of this.blocked.size > 0 ? steps : [])
       if (await this.blocked.has(step.serves ?? step.path)) blocked.add(step);
     await eachOf(
@@ -125,7 +125,7 @@ export class Restoring {
     });
     for await (const batch of batchesOf(others, PART_CHANGES_MAX)) {
       const made = await intents.sourcesOf(batch).catch(() => []);
-      const prepare = async (step: Step, at: number) =>
+      const prepare = async (step: RestoreStep, at: number) =>
         (await this.awaitedBy(step)) ?? add(step, await intents.of(step, step.change as StepChange, made[at]));
       await eachOf(batch, BATCH, (step, at) => prepare(step, at).catch(() => undefined));
     }
@@ -133,7 +133,7 @@ export class Restoring {
   }
 
   /** Whether the step would discard another content than the one that its dry run has listed. */
-  private async isTouched({ path, discards, listed }: Step): Promise<boolean> {
+  private async isTouched({ path, discards, listed }: RestoreStep): Promise<boolean> {
     return Boolean(discards && listed && isTouchedSince(listed, await this.dependencies.volume.peek(path)));
   }
 
@@ -142,7 +142,7 @@ export class Restoring {
    * an old name that the job has not restored yet. The step must not run then, or the file would exist under neither
    * name.
    */
-  private async awaitedBy({ after = [] }: Step): Promise<FilePath | undefined> {
+  private async awaitedBy({ after = [] }: RestoreStep): Promise<FilePath | undefined> {
     const { dependencies, job } = this;
     for (const origin of after)
       if (!(await dependencies.revisions.head(origin))?.record.requestId.startsWith(requestPrefixOf(job.id)))
@@ -155,7 +155,7 @@ export class Restoring {
    * etag but not its content. In that case, retry with the new etag. Also clear `discards` (replace the file without
    * saving it), since the file is saved already.
    */
-  private async afterConflict(step: Step, position: number, signal: AbortSignal): Promise<Step> {
+  private async afterConflict(step: RestoreStep, position: number, signal: AbortSignal): Promise<RestoreStep> {
     const { volume, revisions } = this.dependencies;
     const stat = await volume.peek(step.path).catch(() => undefined);
     const head = stat && outsideEtagOf(stat) === step.seen ? await revisions.head(step.path) : undefined;
@@ -163,7 +163,7 @@ export class Restoring {
     return await this.carryOut({ ...step, seen: etagOf(head.record.operation), discards: false }, position, signal);
   }
 
-  private async conflict(step: Step): Promise<Step> {
+  private async conflict(step: RestoreStep): Promise<RestoreStep> {
     const { overwrite, planId, undo } = this.job.request;
     const now = stateOf(await this.dependencies.files.peekAnyway(step.path));
     if (now === (step.action === "DELETED" ? "" : step.type)) return { ...step, action: "UNCHANGED" };
@@ -203,7 +203,7 @@ export class Restoring {
     }
   }
 
-  private async attempt(step: Step, position: number, signal: AbortSignal): Promise<Step> {
+  private async attempt(step: RestoreStep, position: number, signal: AbortSignal): Promise<RestoreStep> {
     const { path, change, seen } = step;
     const { dependencies, job } = this;
     if (!change) {
@@ -242,14 +242,14 @@ export class Restoring {
     return await submit({ ...intent, mode: live?.mode }, this.standing ?? lease);
   }
 
-  private guarded(intent: Intent, { seen, discards }: Step): Intent {
+  private guarded(intent: Intent, { seen, discards }: RestoreStep): Intent {
     if (intent.keepsDirectory || (!this.isGuarded && !discards && intent.kind !== "MAKE_DIRECTORY")) return intent;
     return isFileState(seen)
       ? { ...intent, precondition: { etag: seen, ifRevision: undefined } }
       : { ...intent, createOnly: true };
   }
 
-  labelsOf({ change, discards }: Step): Submission["labels"] {
+  labelsOf({ change, discards }: RestoreStep): Submission["labels"] {
     const { id, request } = this.job;
     if (discards) return { ...request.labels, [DROPPED]: id };
     return request.undo ? { ...request.labels, undo: id, [UNDO_TO]: String(change?.undoTo) } : request.labels;
@@ -281,7 +281,7 @@ const isConflict = (error: unknown): error is SafeOperationError =>
 export const isInDoubt = (error: unknown): boolean =>
   error instanceof SafeOperationError && error.outcome === "UNKNOWN";
 
-export function doneBy(planned: Step, record: OperationRecord | undefined): Step {
+export function doneBy(planned: RestoreStep, record: OperationRecord | undefined): RestoreStep {
   // Only a large transaction discards a file. Any other record is from the retry in `afterConflict`, which keeps it.
   const step = planned.discards && !record?.large ? { ...planned, discards: false } : planned;
   const { revision = 0, content } = (record && changeOf(record, step.path)) ?? {};

@@ -27,7 +27,7 @@ export function identifying(
  * each write of a WriteFiles stream. Expired or revoked credentials stop all parts. A change of policies or groups
  * stops only the parts that are no longer allowed.
  */
-export class Admission {
+export class Reauthorization {
   private readonly parts = new Map<Rights, Stop>();
   private policiesVersion: number | undefined;
   private verifying: Promise<void> | undefined;

@@ -8,8 +8,8 @@ import type { OperationRecord } from "../../model/record.js";
 import { withLosses } from "../attribute-losses.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { type RestoreJob, transactionIdOf } from "../job.js";
-import { failed, isFileState, type Step } from "../step.js";
-import { isInDoubt, type Restoring } from "./restoring.js";
+import { failed, isFileState, type RestoreStep } from "../step.js";
+import { isInDoubt, type StepExecutor } from "./step-executor.js";
 
 /** If one path makes a restore's transaction fail, it is retried without that path. This is the most such retries. */
 const REPEATS_MAX = 2;
@@ -48,28 +48,28 @@ export async function revisionsBy(
  * Runs the steps of a restore in large transactions. Unless space is low, this is only an optimization: a step that is
  * left out of its transaction, for any reason, then runs individually and gets its own result.
  */
-export class Transacting {
+export class TransactionExecutor {
   private rests = { left: 0, next: 1 };
 
   constructor(
     private readonly dependencies: RestoreDependencies,
     private readonly job: RestoreJob,
-    private readonly restoring: Restoring,
+    private readonly executor: StepExecutor,
     private readonly onStaged: (files: number, bytes: number) => void,
   ) {}
 
   /**
    * Runs `steps` as one transaction, and returns the results of those that need not be run individually. Throws as
-   * `Restoring.carryOut` does. An extra large (`isBulk`) transaction gets one attempt, since the caller falls back to
+   * `StepExecutor.carryOut` does. An extra large (`isBulk`) transaction gets one attempt, since the caller falls back to
    * smaller ones.
    */
   async carryOut(
     transaction: number,
-    steps: readonly Step[],
+    steps: readonly RestoreStep[],
     signal: AbortSignal,
     isBulk = false,
-  ): Promise<Map<Step, Step>> {
-    const { dependencies, restoring } = this;
+  ): Promise<Map<RestoreStep, RestoreStep>> {
+    const { dependencies, executor } = this;
     // The planner sets `roomBytes` when space is low. Then always use a transaction, because a step that runs
     // individually also copies its file into the history, and so needs twice the space.
     const isTight = steps[0]?.roomBytes !== undefined;
@@ -84,13 +84,13 @@ export class Transacting {
     for (let repeats = 0; intents.size >= stepsMin; repeats++) {
       let receipt: Receipt;
       try {
-        receipt = await restoring.withRetries(
+        receipt = await executor.withRetries(
           () => this.submit(transaction, [...intents.values()], signal, onStaged, isTight),
           signal,
           false,
         );
       } catch (error) {
-        if (restoring.isEndedBy(error, signal)) throw error;
+        if (executor.isEndedBy(error, signal)) throw error;
         if (isInDoubt(error) || (error instanceof SafeOperationError && error.outcome === "COMMITTED"))
           return new Map(steps.flatMap((step) => (intents.has(step.path) ? [[step, failed(step, error)]] : [])));
         if (isBulk) break;
@@ -104,7 +104,7 @@ export class Transacting {
       // previous replica may already have committed this request id with other steps, and the result is then that
       // earlier commit's (I5).
       const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord, receipt.named);
-      const results = new Map<Step, Step>();
+      const results = new Map<RestoreStep, RestoreStep>();
       for await (const step of inSlices(steps)) {
         const revision = revisions.get(step.path);
         if (revision) results.set(step, { ...(await withLosses(dependencies.volume, step, receipt)), revision });
@@ -114,14 +114,14 @@ export class Transacting {
     return new Map();
   }
 
-  private async intentsOf(steps: readonly Step[]): Promise<Map<FilePath, TreeIntent>> {
-    const { dependencies, restoring } = this;
+  private async intentsOf(steps: readonly RestoreStep[]): Promise<Map<FilePath, TreeIntent>> {
+    const { dependencies, executor } = this;
     // On a network volume, a step that creates a file only if none exists must run individually. A transaction would
     // create it by link(2) from a temporary name. Other replicas stop a stalled transaction by removing that name, but
     // a file server may still carry out a delayed link afterwards (I3).
-    const isSingle = ({ seen, type }: Step) =>
-      restoring.isGuarded && dependencies.volume.kind === "network" && type !== "directory" && !isFileState(seen);
-    return await restoring.readyIntents(steps.filter((step) => !isSingle(step)));
+    const isSingle = ({ seen, type }: RestoreStep) =>
+      executor.isGuarded && dependencies.volume.kind === "network" && type !== "directory" && !isFileState(seen);
+    return await executor.readyIntents(steps.filter((step) => !isSingle(step)));
   }
 
   private async submit(
@@ -131,7 +131,7 @@ export class Transacting {
     onStaged: (share: number) => void,
     isTight: boolean,
   ): Promise<Receipt> {
-    const { dependencies, job, restoring } = this;
+    const { dependencies, job, executor } = this;
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
     const late = new AbortController();
     // CANCELLED, so that monitoring does not count a failure: the job goes on with individual steps.
@@ -143,15 +143,15 @@ export class Transacting {
       // The transaction has begun to write files, so it no longer waits for other replicas or for compaction. Cancel
       // the time limit in two cases where giving up would not help. Either the job holds a lease on the whole tree
       // (`standing`), which blocks other writers anyway, or space is too low to run the steps individually.
-      if (restoring.standing || isTight) clearTimeout(timer);
+      if (executor.standing || isTight) clearTimeout(timer);
       if (doneCount > 0) onStaged(doneCount / pathCount);
     };
     const requestId = transactionIdOf(job, transaction);
     try {
       const { receipt } = await dependencies.submit({
-        ...restoring.submission(requestId, restoring.standing, AbortSignal.any([signal, late.signal])),
+        ...executor.submission(requestId, executor.standing, AbortSignal.any([signal, late.signal])),
         intents: [],
-        large: { intents, sparesNew: restoring.isGuarded, yields: !restoring.standing, onProgress },
+        large: { intents, sparesNew: executor.isGuarded, yields: !executor.standing, onProgress },
         // A retry with the same request id must have the same `asked`. Leave the steps out of it, so that a retry with
         // different steps gets the result of the first commit instead of an error.
         asked: [requestId],

@@ -4,7 +4,7 @@ export interface TextPosition {
 }
 
 /** One well-formed document. */
-export interface Parsed {
+export interface ParsedDocument {
   /** The document's data, converted to JSON types for schema validation. */
   value(): unknown;
   /**
