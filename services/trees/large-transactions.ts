@@ -76,7 +76,7 @@ export class LargeTransactions {
     return (await hotAmong(this.dependencies.volume, paths)).size === 0;
   }
 
-  /** Runs one attempt at a large transaction. With `isForced`, it replaces files that other programs change meanwhile. */
+  /** Runs one attempt. With `isForced`, it replaces files that other programs change meanwhile. */
   async run(operation: Operation, change: LargeChange, isForced: boolean): Promise<Finished> {
     const timings: StageTiming[] = [];
     this.running.add(operation.id);

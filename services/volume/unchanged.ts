@@ -14,7 +14,7 @@ export const looksAlike = (
   now: Pick<Stat, "mtimeNs" | "sizeBytes"> | undefined,
 ): boolean => now !== undefined && now.mtimeNs === known?.mtimeNs && now.sizeBytes === known.sizeBytes;
 
-/** Tells which write has left the file, where the size is unknown or is compared apart. It does not vouch for the bytes. */
+/** Tells which write has left the file, where the size is unknown or is compared apart. It proves no bytes. */
 export const isSameWrite = (known: Known<"inode" | "mtimeNs">, now: Stat | undefined): boolean =>
   now !== undefined && now.inode === known?.inode && now.mtimeNs === known.mtimeNs;
 

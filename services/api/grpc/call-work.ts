@@ -1,4 +1,4 @@
-/** What a call costs its caller, in the units of admission/work.ts. The figures are rough, since they only order callers. */
+/** What a call costs its caller, in the units of admission/work.ts. Rough figures suffice to order callers. */
 import { work } from "../../admission/work.js";
 import { loopOwners } from "../../model/async/event-loop.js";
 import { sessionOf } from "./connection.js";

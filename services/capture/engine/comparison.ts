@@ -51,7 +51,7 @@ export interface ExamineOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Only a comparison that stores looks at hard links and mtimes, and takes a fuzzy read of a file that keeps changing. */
+/** Only a comparison that stores looks at hard links and mtimes, and takes a fuzzy read of a changing file. */
 export const isStoring = ({ bytesMax }: ExamineOptions): boolean => bytesMax !== undefined;
 
 /**

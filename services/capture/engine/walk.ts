@@ -134,7 +134,7 @@ export class Walk {
   }
 
   /**
-   * Returns the `SkippedEntry` entry for a directory that cannot be listed. Its `leftOut`, the problem shown to the user, is
+   * Returns the entry for a directory that cannot be listed. Its `leftOut`, the problem shown to the user, is
    * omitted where it would be a duplicate. For example, the caller already reports a directory whose `stat` has failed.
    */
   private blocked({ key, entry }: Pending, obstacle: ScanObstacle): SkippedEntry {

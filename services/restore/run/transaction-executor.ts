@@ -60,7 +60,7 @@ export class TransactionExecutor {
 
   /**
    * Runs `steps` as one transaction, and returns the results of those that need not be run individually. Throws as
-   * `StepExecutor.carryOut` does. An extra large (`isBulk`) transaction gets one attempt, since the caller falls back to
+   * `StepExecutor.carryOut` does. A bulk (`isBulk`) transaction gets one attempt, since the caller falls back to
    * smaller ones.
    */
   async carryOut(
