@@ -1,14 +1,14 @@
 /** A leader's change whose replica freezes at one of its calls to the volume, while the lock passes on. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { OWN_WORK } from "../../../services/access/shares.js";
+import { OWN_WORK } from "../../../services/admission/shares.js";
 import { releaseAll } from "../../../services/locks/client-locks/lease-queries.js";
 import type { LockRecord } from "../../../services/locks/client-locks/record.js";
 import { pathTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { Intent } from "../../../services/model/operation-request.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { type Name, unless, type Volume } from "../../../services/volume/volume.js";
-import type { Submission } from "../../../services/write/pipeline/submit.js";
+import type { Submission } from "../../../services/write/pipeline/submission.js";
 import { type Core, type Tamper, toRemove, toWrite } from "../../support/core.js";
 import { contentOf, writing } from "../../trees/scenario.js";
 
