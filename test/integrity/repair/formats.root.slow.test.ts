@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { CONTENTS } from "../../formats/contents.js";
@@ -11,33 +11,15 @@ import { remove, start, textOf } from "./repairs.js";
 // The stored volumes belong to root, and another owner would be a change from outside.
 runReplicasAsRoot();
 
-for (const [feature, field] of [
-  ["exact-trees", "exactTrees"],
-  ["path-order", "pathOrder"],
-] as const)
-  for (const lost of ["format", "history/manifests", "{format,history/manifests}"])
-    test(`I21: a volume that has lost ${lost} keeps the feature ${feature}`, {
-      skip: !IS_ROOT && "needs root",
-    }, async (t) => {
-      const { root, site } = await start(t);
-      execFileSync("tar", [
-        "-xpzf",
-        path.join(import.meta.dirname, `../../../../test/formats/3-${feature}.tar.gz`),
-        "-C",
-        root,
-      ]);
-      remove(root, lost);
-      await site.repair();
-      assert.match(readFileSync(`${root}/.safefile/format`, "utf8"), new RegExp(feature));
-      const manifests = `${root}/.safefile/history/manifests`;
-      assert.match(readFileSync(`${manifests}/${readdirSync(manifests)[0]}`, "utf8"), new RegExp(`"${field}":true`));
-    });
-
 for (const [name, lost] of [
   ["1", "{format,batons,generations}"],
+  ["1", "format"],
   ["2", "{format,batons,history/manifests}"],
+  ["2", "history/manifests"],
+  ["3-exact-trees", "format"],
+  ["3-path-order", "{format,history/manifests}"],
 ] as const)
-  test(`I21: a volume of format ${name} is repaired, and keeps its format`, {
+  test(`I21: the stored volume ${name} is repaired without ${lost}, and then migrated`, {
     skip: !IS_ROOT && "needs root",
   }, async (t) => {
     const { root, site } = await start(t);
@@ -53,8 +35,8 @@ for (const [name, lost] of [
       losses.flatMap(({ revisions }) => revisions ?? []),
       [],
     );
-    assert.equal(JSON.parse(readFileSync(`${root}/.safefile/format`, "utf8")).version, Number(name));
     await using served = await site.serve();
+    assert.equal(JSON.parse(readFileSync(`${root}/.safefile/format`, "utf8")).version, 4);
     for (const [file, texts] of Object.entries(CONTENTS)) {
       const { file: after } = await served.client.write(file, Buffer.from("more"));
       assert.equal(after?.revision, BigInt(texts.length + 1), file);

@@ -262,8 +262,9 @@ test("I7: a replay leaves a path alone when none of its recorded operations comm
 
 test("I7: a baton that moves while a replay takes it is looked up again, and one that keeps moving is an error", async (t) => {
   const { core, disk, found } = await beforeCut(t);
-  await core.write("f", "one");
-  await core.write("g", "one");
+  for (const name of ["f", "g"]) await core.write(name, "zero");
+  disk.sync();
+  for (const name of ["f", "g"]) await core.write(name, "one");
   for (const times of [1, Number.POSITIVE_INFINITY]) {
     const root = await disk.cut();
     let left = times;
