@@ -14,7 +14,7 @@ export PATH := $(bin):$(path_outside)
 # Set only for recipes, and looked up there: `make help` must work before `make setup`.
 redis = export REDIS_SERVER_BIN="$$(scripts/ensure-redis.sh)"
 
-.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-release test-all test-nfs conformance crash plants linear sim fuzz model coverage mutate run recover demo bench bench-quick bench-paired bench-locks bench-network bench-peers profile soak clean
+.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-release test-all test-nfs conformance crash plants linear sim fuzz model coverage mutate run recover demo bench profile soak clean
 
 ##@ Build
 
@@ -204,68 +204,12 @@ demo: build ## show the story on a real tree
 
 ##@ Measure
 
-# SAFEFILE_BENCH_DIR puts the volumes elsewhere, SAFEFILE_BENCH_WHERE says where that is; SAFEFILE_BENCH_CASES names
-# words of titles, as bench/cases.ts has them, for some of it only, which SAFEFILE_BENCH_RECORD=1 records, too.
-bench: build ## measure Safefile against what people would use instead; adds to bench/RESULTS.md, takes up to 45 minutes
-	@$(redis) && node dist/bench/main.js
-	@$(if $(SAFEFILE_BENCH_CASES),,$(redis) && node dist/bench/trees/main.js)
-	@$(if $(SAFEFILE_BENCH_CASES),,$(redis) && TREE=photos node dist/bench/trees/main.js)
-	@$(if $(SAFEFILE_BENCH_CASES),,$(redis) && node dist/bench/share/main.js)
-	@node dist/scripts/docs/main.js
-
-# Both need `make bench-peers`. bench/README.md has their variables: TREE=photos, FILES, ROWS, ROUNDS, RESTIC=0, RECORD.
-.PHONY: bench-trees bench-share
-bench-share: build ## damage, deletion and restore of a share of 300,000 files beside restic; adds to bench/RESULTS.md
-	@$(redis) && exec node dist/bench/share/main.js
-
-bench-trees: build ## commands on whole trees beside restic and rsync; adds to bench/RESULTS.md, takes four minutes
-	@$(redis) && exec node dist/bench/trees/main.js
-
-.PHONY: bench-headline
-bench-headline: ## measure and record overwrites beside other servers and traced, the cluster and a volume with latency, in ten minutes
-	@SAFEFILE_BENCH_CASES="Beside other servers,Traces,Cluster,Volume with" SAFEFILE_BENCH_RECORD=1 $(MAKE) bench
-
-# COMMAND=PATH measures an installed `safefile`.
-.PHONY: bench-starts
-bench-starts: build ## processor time of `safefile stat` and of a replica's start, beside an empty Node program
-	@$(redis) && exec node dist/bench/starts.js
-
-.PHONY: bench-past
-bench-past: build ## processor time and memory of reads of the past, in a captured tree of FILES (20000) files
-	@$(redis) && exec node dist/bench/past.js
-
-# Needs Go, FUSE and restic: that of `make bench-peers`, or the program in SAFEFILE_BENCH_RESTIC.
-.PHONY: bench-mount
-bench-mount: build ## grep -r over a mounted snapshot of FILES (8000) files beside `restic mount`, in ROUNDS (3) rounds
-	@$(redis) && exec node dist/bench/mount.js
-
-# ONLY='2: .*purge' runs the pairs with such titles, and records nothing. FILES (100) is the size of each tree.
-# ORDERS=both also runs each pair with the replicas swapped.
-.PHONY: bench-pairs
-bench-pairs: build ## every pair of long calls, at one replica and at two; fails if one waits too long for the other
-	@$(redis) && exec node dist/bench/pairs/main.js
-
-bench-quick: build ## `make bench` in two minutes, printed only
-	@$(redis) && exec node dist/bench/main.js quick
-
-# Needs root and the programs of both; see docs/internals/network-volumes.md.
-bench-network: build ## overwrites on GlusterFS and CephFS beside the loop by hand, in ROUNDS (5) rounds
-	@$(redis) && exec node dist/bench/network/main.js
+# bench/README.md has the variables.
+bench: build ## measure Safefile against what people would use instead, in up to 45 minutes; CASE=help lists the single cases
+	@$(redis) && exec scripts/bench.sh "$(CASE)"
 
 profile: build ## where a replica's processor time goes under durable overwrites; a flame graph in .tools/profile
 	@$(redis) && exec node dist/bench/profile/main.js
-
-# WORKLOADS=restore gives the latency of other writers during a restore, and WORKLOADS=trees times the tree commands.
-bench-paired: build ## this replica beside a released one, AGAINST=0.4.0, or one without the direct gRPC path, AGAINST=plain
-	@$(redis) && exec node dist/bench/paired/main.js
-
-# etcd is built from the Go module proxy where there is Go, and left out where there is none.
-bench-locks: build ## measure leases against npm redlock, etcd and a bare SET NX
-	@scripts/peers.sh etcd >&2 && $(redis) && exec node dist/bench/locks/main.js
-
-# A few minutes, once; what cannot be installed is left out. Only benchmarks need them.
-bench-peers: ## install what the benchmarks compare with: etcd, MinIO, SeaweedFS, restic
-	@scripts/peers.sh
 
 # MINUTES (60), KILL_SECONDS (60) and SEED say how long, how often, and which; SAFEFILE_BENCH_DIR where. Some GiB an hour.
 # RETENTION_MINUTES sets a retention and judges that the store stays flat; RATE limits the calls a second.

@@ -21,7 +21,7 @@ export interface Case {
   readonly columns: readonly Column[];
   /** The first one is the basis of the ratios. */
   readonly contenders: readonly RowName[];
-  /** Whether `make bench-quick` runs it. */
+  /** Whether `make bench CASE=quick` runs it. */
   readonly isQuick: boolean;
 }
 

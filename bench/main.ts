@@ -1,4 +1,4 @@
-/** `make bench` and `make bench-quick`: compares Safefile with what people would use instead, in interleaved rounds. */
+/** `make bench`, also with CASE=quick: compares Safefile with what people would use instead, in interleaved rounds. */
 
 import { execFileSync } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -156,7 +156,7 @@ function commandFor(name: string): string {
     .sort();
   // A comma separates the words of SAFEFILE_BENCH_CASES.
   const words = name.replace(/\s*\d*,.*/, "");
-  return [`SAFEFILE_BENCH_CASES="${words}"`, ...settings, `make ${isQuick ? "bench-quick" : "bench"}`].join(" ");
+  return [`SAFEFILE_BENCH_CASES="${words}"`, ...settings, `make ${isQuick ? "bench CASE=quick" : "bench"}`].join(" ");
 }
 
 const base = await mkdtemp(path.join(process.env.SAFEFILE_BENCH_DIR ?? tmpdir(), "safefile-bench-"));

@@ -1,7 +1,7 @@
 import { access, constants, readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 
-/** The path of a program that `make bench-peers` has installed. */
+/** The path of a program that `make bench CASE=peers` has installed. */
 const built = (file: string): string => fileURLToPath(new URL(`../../.tools/peers/${file}`, import.meta.url));
 
 /** A program to compare with is not installed. The message gives the reason. */
@@ -16,6 +16,6 @@ export async function peer(name: "etcd" | "minio" | "restic" | "weed"): Promise<
     () => false,
   );
   if (isThere) return found;
-  const reason = await readFile(built(`${name}.reason`), "utf8").catch(() => "not installed: make bench-peers");
+  const reason = await readFile(built(`${name}.reason`), "utf8").catch(() => "not installed: make bench CASE=peers");
   throw new LeftOutError(reason.trim());
 }

@@ -1,4 +1,4 @@
-/** How long `make bench` and `make bench-quick` measure. */
+/** How long `make bench` and `make bench CASE=quick` measure. */
 export const isQuick = process.argv[2] === "quick";
 export const ROUNDS = Number(process.env.SAFEFILE_BENCH_ROUNDS ?? (isQuick ? 2 : 3));
 export const MS = Number(process.env.SAFEFILE_BENCH_MS ?? (isQuick ? 500 : 2_000));

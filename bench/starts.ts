@@ -1,6 +1,6 @@
 /**
- * `make bench-starts`: the processor time of `safefile stat` and of a replica's start, beside that of an empty Node
- * program. They take turns, so that other load on the machine meets all. COMMAND names an installed `safefile`.
+ * `make bench CASE=starts`: the processor time of `safefile stat` and of a replica's start, beside that of an empty
+ * Node program. They take turns, so that other load on the machine meets all. COMMAND names an installed `safefile`.
  */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";

@@ -13,7 +13,7 @@ export class Restic {
     this.version = execFileSync(binary, ["version"], { encoding: "utf8" }).split(" ", 2).join(" ");
   }
 
-  /** The restic of `make bench-peers`, or the reason why there is none. */
+  /** The restic of `make bench CASE=peers`, or the reason why there is none. */
   static async installed(): Promise<Restic | LeftOutError> {
     try {
       return new Restic(await peer("restic"));

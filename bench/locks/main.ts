@@ -1,4 +1,4 @@
-/** `make bench-locks`: leases against redlock, etcd and a bare SET NX, in one interleaved run. */
+/** `make bench CASE=locks`: leases against redlock, etcd and a bare SET NX, in one interleaved run. */
 import { execFileSync } from "node:child_process";
 import { loadavg } from "node:os";
 import { Redis } from "ioredis";
@@ -145,7 +145,7 @@ try {
   ];
   await publish(
     [
-      "## Locks (`make bench-locks`)",
+      "## Locks (`make bench CASE=locks`)",
       "",
       `${machine()}; ${versions.join(", ")}. ${ROUNDS} rounds of ${MS} ms,`,
       `load average ${loadavg()[0]?.toFixed(1)}. A pair is an acquire and a release. Under contention, a holder keeps the lock`,

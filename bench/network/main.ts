@@ -1,6 +1,6 @@
 /**
- * `make bench-network`: durable overwrites of 4 KiB through a replica on GlusterFS and on CephFS, beside the loop that
- * people write by hand, in alternating rounds on the same mount. ROUNDS (5) is their number. Then it counts
+ * `make bench CASE=network`: durable overwrites of 4 KiB through a replica on GlusterFS and on CephFS, beside the loop
+ * that people write by hand, in alternating rounds on the same mount. ROUNDS (5) is their number. Then it counts
  * requests to the server, and what programs get that read past the service.
  */
 

@@ -1,6 +1,6 @@
 /**
- * `make bench-pairs`: every pair of long calls on separate trees, beside writers, at one replica and at two. It exits
- * with 1 when a call fails or does not do its work, or when a pair takes longer than both alone plus SLACK_MS.
+ * `make bench CASE=pairs`: every pair of long calls on separate trees, beside writers, at one replica and at two. It
+ * exits with 1 when a call fails or does not do its work, or when a pair takes longer than both alone plus SLACK_MS.
  * ONLY is a pattern for the titles of the pairs, such as `2: sync & purge`; such a run is printed and not recorded.
  */
 import { Cleanup } from "../../test/support/cleanup.js";

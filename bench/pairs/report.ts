@@ -46,7 +46,7 @@ export function sectionOf(all: readonly Findings[]): string {
   return `## Pairs of long calls
 
 ${machine()}, load ${loadavg()[0]?.toFixed(1)}.
-\`make bench-pairs\`
+\`make bench CASE=pairs\`
 
 Seconds until both calls have ended. Each has a new tree of ${FILES} files of ${FILE_BYTES / 1024} KiB, and the shorter one begins while the longer one runs.
 ${WRITERS} callers write elsewhere, with pauses of ${WRITE_PAUSE_MS} ms. The volume has a mirror; all other settings are the defaults.

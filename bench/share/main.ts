@@ -1,4 +1,4 @@
-/** `make bench-share`: what damage to a large share costs, beside restic. bench/README.md has its variables. */
+/** `make bench CASE=share`: what damage to a large share costs, beside restic. bench/README.md has its variables. */
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -17,7 +17,7 @@ import { ShareRound } from "./share-round.js";
 import { ShareSite } from "./share-site.js";
 
 const NAMES = Object.keys(SHARE_ROWS) as ShareRow[];
-const choice = new Choice("bench-share", NAMES, {
+const choice = new Choice("share", NAMES, {
   files: 300_000,
   rounds: 1,
   rows: () => NAMES.filter((row) => row !== "export" && row !== "purge"),

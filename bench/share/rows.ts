@@ -1,4 +1,4 @@
-/** The rows of `make bench-share`, in the order in which they run. */
+/** The rows of `make bench CASE=share`, in the order in which they run. */
 export const SHARE_ROWS = {
   snapshot: "first snapshot",
   prune: "`prune` that removes nothing",

@@ -23,7 +23,7 @@ export function refuse(problem: string): never {
   process.exit(2);
 }
 
-/** What the variables of `make bench-trees` and `make bench-share` ask for. */
+/** What the variables of `make bench CASE=trees` and `make bench CASE=share` ask for. */
 export class Choice<Row extends string> {
   readonly files: number;
   readonly rounds: number;
@@ -31,7 +31,7 @@ export class Choice<Row extends string> {
   private readonly isRecorded: boolean;
 
   constructor(
-    private readonly target: string,
+    private readonly name: string,
     rows: readonly Row[],
     usual: { readonly files: number; readonly rounds: number; rows(files: number): readonly Row[] },
   ) {
@@ -60,7 +60,7 @@ export class Choice<Row extends string> {
     const section = [
       `## ${title}${fileSystem === "ext4" ? "" : `, on ${fileSystem.replace("fuse.glusterfs", "GlusterFS")}`}\n`,
       `${machine()}, load ${loadavg()[0]?.toFixed(1)}. Volume: ${env.SAFEFILE_BENCH_WHERE ?? fileSystem}.`,
-      `\`${["make", this.target, ...settings].join(" ")}\`\n`,
+      `\`${[`make bench CASE=${this.name}`, ...settings].join(" ")}\`\n`,
       `${rounds} at one replica${peers.length > 0 ? beside : ""}.`,
       ...notes.filter(Boolean),
       `\n| ${columns.join(" | ")} |`,

@@ -1,4 +1,4 @@
-/** `make bench-trees`: commands on whole trees, each beside its peer. bench/README.md has its variables. */
+/** `make bench CASE=trees`: commands on whole trees, each beside its peer. bench/README.md has its variables. */
 import { execFileSync } from "node:child_process";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -31,7 +31,7 @@ function usualRows(files: number): RowName[] {
   return NAMES.filter((row) => row !== "snapshot" && (row !== "large" || files === FILES_USUAL));
 }
 
-const choice = new Choice("bench-trees", NAMES, {
+const choice = new Choice("trees", NAMES, {
   files: IS_PHOTOS ? PHOTOS_USUAL : IS_NETWORK ? 2_000 : FILES_USUAL,
   rounds: 3,
   rows: usualRows,
