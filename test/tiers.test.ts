@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { ROOT, testFiles } from "../scripts/test/files.js";
-import { mayStart, ROTATION, rotationAt } from "../scripts/test/rotation.js";
+import { CHEAP, mayStart, ROTATION, rotationAt } from "../scripts/test/rotation.js";
 import { ALONE, PARTS, partOf, tierOf } from "../scripts/test/tiers.js";
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
@@ -43,9 +43,13 @@ test("the files that CI rotates, and those that run alone, are release files", (
     assert(sources.includes(source) && tierOf(source) === "release", source);
 });
 
-test("lack of time leaves out only files of the rotation, and other seeds bring each of them early", () => {
+test("lack of time leaves out only files of the rotation, whose cheap files lead for each seed", () => {
   assert.deepEqual(new Set(sources.filter((source) => !mayStart(source, 1, 0))), new Set(ROTATION));
   assert(sources.every((source) => mayStart(source, 1, 60)));
-  const early = Array.from({ length: 100 }, (_, seed) => rotationAt(seed).slice(0, ROTATION.length / 4));
-  assert.deepEqual(new Set(early.flat()), new Set(ROTATION));
+  const longer = ROTATION.slice(CHEAP.length);
+  assert(longer.length > 0);
+  const orders = Array.from({ length: 100 }, (_, seed) => rotationAt(seed));
+  for (const order of orders) assert.deepEqual(order.slice(0, CHEAP.length), CHEAP);
+  const early = orders.flatMap((order) => order.slice(CHEAP.length, CHEAP.length + Math.ceil(longer.length / 4)));
+  assert.deepEqual(new Set(early), new Set(longer));
 });

@@ -3,14 +3,20 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { ROOT } from "./files.js";
 
-/** Release files that the slow tier runs after its own. On two slow cores, not all of them fit into CI's time. */
-export const ROTATION: readonly string[] =
-  readFileSync(path.join(ROOT, "test/rotation.txt"), "utf8").match(/^test\/.+$/gm) ?? [];
+const [cheap = [], longer = []] = readFileSync(path.join(ROOT, "test/rotation.txt"), "utf8")
+  .split("# Longer files")
+  .map((part): string[] => part.match(/^test\/.+$/gm) ?? []);
 
-/** Their order for this seed. Each file is as likely as any other to come early. */
+/** The files of the rotation that start first, in the same order for each seed. */
+export const CHEAP: readonly string[] = cheap;
+
+/** Release files that the slow tier runs after its own. On two slow cores, not all of them fit into CI's time. */
+export const ROTATION: readonly string[] = [...cheap, ...longer];
+
+/** Their order for this seed. Of the longer files, each is as likely as any other to come early. */
 export function rotationAt(seed: number): string[] {
   const rankOf = (source: string): string => hash("sha256", `${seed} ${source}`);
-  return ROTATION.toSorted((left, right) => rankOf(left).localeCompare(rankOf(right)));
+  return [...cheap, ...longer.toSorted((left, right) => rankOf(left).localeCompare(rankOf(right)))];
 }
 
 /** A busy machine takes up to so many times the recorded time. */

@@ -1,4 +1,4 @@
-/** Programs of version 0.4.0 keep working at a deployed path, and no call there looks complete when it is not. */
+/** Programs that know nothing of releases work at a deployed path, and no call there looks complete when it is not. */
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -133,11 +133,16 @@ test("the restore of a snapshot that has only the link of a deployed path is inc
 });
 
 test("a plan can be applied under fencing locks", async () => {
-  await client.write("planned", "x");
-  const { restoreId } = await client.runRestore("planned", { asOf: new Date(), dryRun: true });
+  await client.write("planned/a", "then");
+  await client.snapshots.create("planned", "planned");
+  await client.write("planned/a", "later");
+  const { restoreId } = await client.runRestore("planned", { asOf: { snapshot: "planned" }, tree: true, dryRun: true });
   const { lockId } = await client.locks.acquire([{ path: "outer" }]);
   const point = { case: "planId", value: restoreId } as const;
-  await client.call(RecoveryService.method.startRestore, { point, fencingLockIds: [lockId] });
+  const started = await client.call(RecoveryService.method.startRestore, { point, fencingLockIds: [lockId] });
+  const { code, stderr } = await command(`jobs watch ${started.restoreId}`);
+  assert.equal(code, 0, stderr);
+  assert.equal(served("planned/a"), "then");
 });
 
 test("the command advises its own flag for a busy lock", async () => {

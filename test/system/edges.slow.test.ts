@@ -7,9 +7,11 @@ import { after, before, test } from "node:test";
 import type { DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { create, toBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
+import { AdminService } from "#gen/admin_service_pb.js";
 import { FileOpsService, type TransactionOperationSchema } from "#gen/file_ops_service_pb.js";
 import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
+import { eventually } from "../support/eventually.js";
 import { ask } from "../support/raw.js";
 import { startWorld, stateOf, type World } from "../support/world.js";
 import { ShortCalls } from "./short-calls.js";
@@ -187,6 +189,11 @@ function openStream() {
 }
 
 test("I14: cancelled streams of writes, idle or busy, leave no call behind", async () => {
+  const reported = (count: bigint) =>
+    eventually(async () => {
+      const { replicas } = await world.client.call(AdminService.method.getReport, {});
+      assert.equal(replicas[0]?.streamsOpen, count);
+    });
   for (let round = 0; round < 4; round++) {
     const streams = Array.from({ length: 50 }, openStream);
     for (const [index, { stream, send }] of streams.entries()) {
@@ -194,10 +201,13 @@ test("I14: cancelled streams of writes, idle or busy, leave no call behind", asy
       // Half of the streams are idle when they are cancelled. The others are still writing.
       if (index % 2 === 0) await new Promise<void>((resolve) => stream.once("data", () => resolve()));
     }
+    // The report is renewed only now and then, so a 0 proves something only after it has shown these streams.
+    if (round === 0) await reported(50n);
     for (const { stream } of streams) stream.cancel();
     await Promise.all(streams.map(({ ended }) => ended));
     for (const { client } of streams) client.close();
   }
+  await reported(0n);
   await write("after-all", "still served");
 });
 

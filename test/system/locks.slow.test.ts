@@ -2,9 +2,8 @@ import assert from "node:assert/strict";
 import { readdir, utimes } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
-import { LockMode, type SafefileClient, type SafefileError } from "@safefile/client";
-import { until } from "../support/eventually.js";
+import { LockMode, LockService, type SafefileClient, type SafefileError } from "@safefile/client";
+import { eventually, until } from "../support/eventually.js";
 import { acquire, Cluster, exclusive, reasonOf, release, renew, shared, tokenOf, tree, writeUnder } from "./locking.js";
 
 const cluster = new Cluster();
@@ -203,17 +202,17 @@ test("a new lock that takes the place of an expired one ends it for good, and no
 });
 
 test("a caller that has gone leaves neither a waiting request nor a lock behind", async () => {
-  const lock = await acquire(one, [exclusive("g")]);
+  const lock = await acquire(one, [exclusive("g")], { ttlMs: 300_000 });
+  const waiters = async () => (await one.call(LockService.method.getWaitGraph, {})).edges.length;
   const gone = new AbortController();
-  const waiting = two.call(
-    (await import("@safefile/client")).LockService.method.acquireLock,
-    { targets: [exclusive("g")] },
-    { signal: gone.signal },
-  );
-  const answer = reasonOf(waiting);
-  await sleep(50);
+  const request = { targets: [exclusive("g")], lockWait: { seconds: 300n } };
+  // The deadline also ends a wait, so it must lie beyond the patience of `eventually`.
+  const options = { signal: gone.signal, deadlineMs: 300_000 };
+  const answer = reasonOf(two.call(LockService.method.acquireLock, request, options));
+  await eventually(async () => assert.equal(await waiters(), 1));
   gone.abort();
   await answer;
+  await eventually(async () => assert.equal(await waiters(), 0));
   await release(one, lock);
   await release(two, await acquire(two, [exclusive("g")], { waitMs: 20_000 }));
 });

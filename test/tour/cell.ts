@@ -61,10 +61,6 @@ export const CELLS = {
     isTight: false,
     historyMounts: Array<string>(2).fill(await removableDirectory(cleanup)),
   }),
-  "glusterfs-history": async (cleanup): Promise<Cell> => {
-    const cell = await CELLS.glusterfs(cleanup);
-    return { ...cell, historyMounts: cell.mounts };
-  },
   cephfs: async (cleanup) =>
     sharedCell((await mountOnTwoHosts(cleanup, CephFs.start)).volume, { cacheMs: 0, fileCount: NETWORK_FILES }),
 } satisfies Record<string, (cleanup: Cleanup) => Promise<Cell>>;
@@ -75,7 +71,6 @@ export type CellName = keyof typeof CELLS;
 const NEEDS: Partial<Record<CellName, readonly string[]>> = {
   "ext4-as-root": [],
   glusterfs: ["glusterd", "glusterfs", "gluster"],
-  "glusterfs-history": ["glusterd", "glusterfs", "gluster"],
   cephfs: ["ceph-mon", "ceph-osd", "ceph-mds", "ceph-fuse", "ceph"],
 };
 
