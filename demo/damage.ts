@@ -1,8 +1,8 @@
 import { open, rm } from "node:fs/promises";
 import { isReason, type Revision, RevisionKind, type SafefileClient } from "@safefile/client";
+import { all } from "./all.js";
 import type { Cluster } from "./cluster.js";
 import { type LocalFile, type LocalTree, sha256Of } from "./local-tree.js";
-import { all } from "./pool.js";
 import { bytes, many, type Story } from "./story.js";
 
 const DAMAGE = Buffer.from("### overwritten by hand, past the service ###");

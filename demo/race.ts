@@ -1,8 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient } from "@safefile/client";
+import { eachParallel } from "@safefile/client/internal/sync/pool";
+import { all } from "./all.js";
 import { type Cluster, LEASE_MS } from "./cluster.js";
-import { all, eachParallel } from "./pool.js";
 import { count, duration, many, type Story } from "./story.js";
 
 export const COUNTER = "race/counter.txt";

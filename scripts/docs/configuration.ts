@@ -41,7 +41,7 @@ A replica reads \`safefile.yaml\` in its working directory, or the file that \`S
 over the file. The variable of a setting is its name in capitals: \`SAFEFILE_MIRROR_URL\` for \`mirrorUrl\`. An empty variable counts as
 not set. With an unknown name or a value out of its range, the replica does not start, and its message names the setting and the line.
 
-This file, and every file that a setting names, may be in UTF-8 or UTF-16, with any line ends. A file in an older encoding, such as Windows-1252, is refused if it contains more than ASCII.
+This file, and every file that a setting names, must be in UTF-8, with or without a byte-order mark and with any line ends. A file in another encoding, such as UTF-16 or Windows-1252, is refused.
 
 \`\`\`yaml
 volumeRoot: /mnt/shared

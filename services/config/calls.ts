@@ -62,12 +62,6 @@ export const callSettings = {
     1024 * MiB,
     "How many bytes of an upload are received between two flushes. After a power cut or the loss of a host, a resumed upload sends up to twice as many again.",
   ),
-  chunkBytes: number(
-    256 * KiB,
-    KiB,
-    MiB,
-    "Has no effect: contents are sent in chunks of 256 KiB. The name is accepted so that existing configurations stay valid.",
-  ),
   messageBytesMax: number(4 * MiB, 64 * KiB, 64 * MiB, "The largest gRPC message that the server accepts."),
   receiveWindowBytes: number(
     512 * KiB,

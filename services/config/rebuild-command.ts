@@ -1,5 +1,5 @@
 import path from "node:path";
-import { shellWord } from "../model/shell-word.js";
+import { shellWord } from "../model/paths/shown-name.js";
 import type { Config } from "./config.js";
 import { mirrorProblem } from "./mirror.js";
 

@@ -82,8 +82,15 @@ const plain = (name: string): string =>
     .replace(/[^a-z0-9]/g, "")
     .replace(/^safefile/, "");
 
-/** The settings of earlier versions, each with what holds in its place. */
-const REMOVED = new Map([[plain("uploadEndRequired"), "every upload now needs an end marker, a size or a digest"]]);
+/** The settings that were removed, each with what holds in its place. */
+const REMOVED = new Map([
+  [plain("chunkBytes"), "contents are always sent in chunks of 256 KiB"],
+  [
+    plain("upgradeAfterMs"),
+    "a replica migrates the volume at its start, and there is no way back, so make a backup first",
+  ],
+  [plain("uploadEndRequired"), "every upload now needs an end marker, a size or a digest"],
+]);
 
 /** Explains in one line that a setting does not exist, and which name was probably meant or why it is gone. */
 export function unknownName(name: string, where: string | undefined, names: readonly string[]): string {

@@ -6,8 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
 import { rebuildCommand, treeRebuildCommand } from "../config/rebuild-command.js";
 import { type IncarnationId, isIncarnationId } from "../model/operation.js";
+import { shellWord } from "../model/paths/shown-name.js";
 import { repairAdvice } from "../model/repair-advice.js";
-import { shellWord } from "../model/shell-word.js";
 import { beatMs } from "../storage/journal/members.js";
 import {
   checkFormat,

@@ -4,7 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { numberOf } from "../history/manifest/manifests.js";
-import { shellWord } from "../model/shell-word.js";
+import { shellWord } from "../model/paths/shown-name.js";
 import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
 import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import { succeeded, type Volume } from "../volume/volume.js";

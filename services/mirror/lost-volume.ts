@@ -6,7 +6,7 @@
 import type { Config } from "../config/config.js";
 import { rebuildCommand } from "../config/rebuild-command.js";
 import { assertNewTreeMayBegin } from "../history/pairing.js";
-import { shellWord } from "../model/shell-word.js";
+import { shellWord } from "../model/paths/shown-name.js";
 import { wasServed } from "../storage/protocol/format.js";
 import { hasControl } from "../volume/is-volume.js";
 import { CONTROL } from "../volume/root.js";

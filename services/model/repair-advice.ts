@@ -1,4 +1,4 @@
-import { shellWord } from "./shell-word.js";
+import { shellWord } from "./paths/shown-name.js";
 
 /** The advice that ends the error message when damage below `.safefile/` prevents a start. */
 export function repairAdvice(root: string, historyRoot?: string): string {

@@ -1,6 +1,6 @@
 import type { Lacking } from "./captured-state.js";
 import { type FilePath, isWithin } from "./paths/path.js";
-import { shellWord } from "./shell-word.js";
+import { shellWord } from "./paths/shown-name.js";
 
 /**
  * A named state of a tree, stored as JSON. It copies no data, but refers to a `generation`, a version number of the

@@ -3,7 +3,7 @@ import type { Config } from "../config/config.js";
 import { IndexUnavailableError, redisServer } from "../errors/index.js";
 import { ServedDirectory } from "../index/redis/served-directory.js";
 import { NewVolumeRefusedError, rebuildAdvice } from "../mirror/lost-volume.js";
-import { shellWord } from "../model/shell-word.js";
+import { shellWord } from "../model/paths/shown-name.js";
 import type { Connect } from "../redis/connecting.js";
 import { wasServed } from "../storage/protocol/format.js";
 import { lacksControl } from "../volume/is-volume.js";

@@ -2,7 +2,7 @@
  * The command `safefile-server`. Its arguments become environment variables, which the replica reads with its other
  * settings.
  */
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { type Config, loadConfig } from "../config/config.js";
 import { readConfigFile } from "../config/file.js";
@@ -108,8 +108,11 @@ program
   )
   .action(async (directory: string | undefined, own: DevOptions) => {
     const options = program.opts<Options>();
-    if (directory === undefined && Object.keys(own).length === 0 && isDevDirectory(options))
-      return await serve("dev", options);
+    // Whoever means that volume would otherwise write to a temporary one, which is removed at the end.
+    if (directory === undefined && Object.keys(own).length === 0 && existsSync("dev/.safefile"))
+      throw new StartError(
+        '"dev" is both a command and a volume here, so nothing was started. Write `safefile-server ./dev` for the volume, or add `--replicas 3` for a development cluster.',
+      );
     if (options.redis) throw new StartError("dev starts a Redis of its own. Leave out --redis.");
     if (options.config) throw new StartError("dev reads no file of settings. Use SAFEFILE_* variables, not --config.");
     if (options.history) env.SAFEFILE_HISTORY_ROOT = options.history;
@@ -123,21 +126,6 @@ program
 function replicaCount(value: string): number {
   if (/^[1-9]$/.test(value)) return Number(value);
   throw new InvalidArgumentError("It must be a number from 1 to 9.");
-}
-
-/**
- * Whether `safefile-server dev` means "serve the directory ./dev", as it did up to version 0.4.0, and not the
- * subcommand. It does if ./dev is already a volume or a server option is given, so that old command lines keep working.
- * If ./dev is some other directory, the intent is unclear, and this throws.
- */
-function isDevDirectory(options: Options): boolean {
-  const advice = "Write `safefile-server ./dev` for the directory, or add `--replicas 3` for a development cluster.";
-  if (existsSync("dev/.safefile") || Object.keys(options).length > 0) {
-    process.stderr.write(`Here "dev" means the directory ./dev. ${advice}\n`);
-    return true;
-  }
-  if (!existsSync("dev") || !statSync("dev").isDirectory()) return false;
-  throw new StartError(`"dev" is both a command and a directory here, so nothing was started. ${advice}`);
 }
 
 program

@@ -78,11 +78,11 @@ test("a capture says how much room it may need, protects all but a pipe, and is 
   await assert.rejects(client.captures.start("docs", { requestId: "first" }), (error) =>
     isReason(error, "REQUEST_ID_REUSED"),
   );
-  const [only, ...others] = jsonLines(await run(0, "captures", "--json"));
+  const [only, ...others] = jsonLines(await run(0, "jobs", "--json"));
   assert.deepEqual([only?.state, only?.entriesNew, others], ["succeeded", 9, []]);
   const id = String(only?.captureId);
-  assert.equal(await run(0, "watch-capture", id), reported);
-  assert.match(await run(0, "cancel-capture", id), /succeeded/);
+  assert.equal(await run(0, "jobs", "watch", id), reported);
+  assert.match(await run(0, "jobs", "cancel", id), /succeeded/);
   assert.equal((await client.captures.get(id)).problems[0]?.path, "www/pipe");
   await assert.rejects(client.captures.get("none"), (error) => isReason(error, "RECOVERY_CAPTURE"));
   assert.deepEqual(await collect(client.incidents()), []);

@@ -98,7 +98,7 @@ test("an option that cannot take effect is refused", async () => {
     "get a /dev/null --keep-times",
     "locks --resume-token 1",
     "report --series",
-    "restores 1 --active",
+    "jobs 1 --active",
   ])
     await refused(line.split(" "), /works only/);
   await refused(["audit", "--identity", "alice"], /is no identity/);

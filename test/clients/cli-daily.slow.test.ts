@@ -141,7 +141,7 @@ test("an error says that the path is a directory, a link or a file without histo
     ["purge old --dry-run", 2, /old has no history/],
     ["rm old --if-revision 1", 4, /old has no history.*\n.*--etag/],
     ["rm touched --if-revision 1", 4, /another program has changed it/],
-    ["undelete nothing", 3, /Nothing is at nothing, and it has no history/],
+    ["restore nothing", 3, /Nothing is at nothing, and it has no history/],
     ["rollback known 9", 3, /known has no revision 9/],
     ["rollback touched 9", 3, /touched has no revision 9/],
   ] as const) {

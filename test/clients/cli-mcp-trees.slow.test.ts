@@ -120,7 +120,7 @@ test("agents search and change trees", { timeout: 600_000 }, async (t) => {
     const reasons = found.notSearched.map(({ first, reason }: Record<string, unknown>) => `${first} ${reason}`);
     assert.match(
       reasons.join(),
-      /binary is binary.*large is larger.*latin .*1252.*link is a symbolic.*wide is in UTF-16/,
+      /binary,s\/latin,s\/wide is binary, or in another encoding.*large is larger.*link is a symbolic/,
     );
     const around = await grep({ path: "s/dos.txt", pattern: "key", contextLines: 1 });
     assert.equal(around.text, "s/dos.txt\n1:key=1\n2-b\n3:key=2\n4-d\n");

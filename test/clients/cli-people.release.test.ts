@@ -146,7 +146,6 @@ test("restore brings back a deleted directory as it was last, whoever has delete
     await ends(0, "capture /");
     await ends(0, `rm ${tree}/earlier`);
     await remove(tree);
-    assert.match(await ends(3, `undelete ${tree}`), /`safefile restore \w+`/);
     assert.match(await ends(0, `restore ${tree}`), /1 file had been deleted earlier/);
     assert.deepEqual(await names(tree), ["b", "sub", "sub/a"], tree);
   }
@@ -210,8 +209,7 @@ test("jobs lists, shows, watches and cancels jobs of every kind", async () => {
     listed.map(({ kind, path }) => `${kind} ${path}`),
     ["restore job", "copy job", "capture job"],
   );
-  for (const { jobId } of listed)
-    for (const words of ["jobs", "jobs show", "jobs watch"]) await ends(0, `${words} ${jobId}`);
+  for (const { jobId } of listed) for (const words of ["jobs", "jobs watch"]) await ends(0, `${words} ${jobId}`);
   const { lockId } = await client.locks.acquire([{ path: "job", subtree: true }]);
   const waiting = await ends(0, "rm -r job --in-batches --no-watch");
   const [, jobId] = /`safefile jobs watch (\w+)`/.exec(waiting)!;

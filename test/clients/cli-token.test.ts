@@ -88,11 +88,11 @@ test("a change keeps comments, other entries, mode, owner and a link to the file
 });
 
 test("a token can be added to a file in any form that a replica takes", async (t) => {
-  const utf16 = Buffer.from(`\ufefftokens:\r\n  - ${OLD}\r\n`, "utf16le");
-  for (const text of ["", "# none\n", "---\n", "tokens:\n", "tokens: []", `{"tokens": [${OLD}]}`, utf16]) {
+  const ofWindows = `\ufefftokens:\r\n  - ${OLD}\r\n`;
+  for (const text of ["", "# none\n", "---\n", "tokens:\n", "tokens: []", `{"tokens": [${OLD}]}`, ofWindows]) {
     const { done, callerOf } = await setUp(t, text);
     assert.equal((await callerOf(await done("create", "new"))).identity, "token:new");
-    assert.equal((await done("list")).includes("old"), text === utf16 || text.includes("old"));
+    assert.equal((await done("list")).includes("old"), text.includes("old"));
   }
 });
 

@@ -303,9 +303,9 @@ test("a restore is watched to its end, and its state determines the exit code", 
   assert.match(started.stdout, /safefile jobs watch R1/);
 
   // A watch that ends without a final state does not count as success.
-  assert.equal((await run("watch-restore", "R1")).code, 1);
+  assert.equal((await run("jobs", "watch", "R1")).code, 1);
   fake.plant("WatchRestore", (call) => void call.write(progress(2, {})));
-  const left = await safefile(["--json", "--progress", "watch-restore", "R1"], {
+  const left = await safefile(["--json", "--progress", "jobs", "watch", "R1"], {
     address: fake.address,
     interruptAt: /progress/,
   });
@@ -314,12 +314,18 @@ test("a restore is watched to its end, and its state determines the exit code", 
   assert.deepEqual(fake.unhit, []);
 });
 
-test("a replica of the first release tells no version, and undo does not trust its lists", async (t) => {
+test("a removed command is refused, and names its replacement", async (t) => {
   const { run } = await start(t);
-  assert.match((await run("version")).stdout, /^server too old to tell its version/m);
-  const { code, stderr } = await run("undo", "team", "--label", "agent=bot");
-  assert.equal(code, 1);
-  assert.match(stderr, /too old for undo/);
+  for (const [command, says] of [
+    ["undelete", /`safefile restore PATH`/],
+    ["restores", /`safefile jobs`/],
+    ["watch-capture", /`safefile jobs watch ID`/],
+    ["cancel-tree-job", /`safefile jobs cancel ID`/],
+  ] as const) {
+    const { code, stderr } = await run(command, "a");
+    assert.equal(code, 2, stderr);
+    assert.match(stderr, says);
+  }
 });
 
 async function start(t: TestContext) {

@@ -27,6 +27,7 @@ import {
   type WriteFileRequest,
 } from "#gen/file_ops_service_pb.js";
 import { type ListRevisionsRequest, RecoveryService, type RollbackFileRequest } from "#gen/recovery_service_pb.js";
+import { TreeService } from "#gen/tree_service_pb.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { fault } from "./fault.js";
 
@@ -64,7 +65,7 @@ export class FakeServer {
 
   static async start(cleanup: Cleanup, credentials = grpc.ServerCredentials.createInsecure()): Promise<FakeServer> {
     const fake = new FakeServer();
-    for (const service of [FileOpsService, RecoveryService] as DescService[]) {
+    for (const service of [FileOpsService, RecoveryService, TreeService] as DescService[]) {
       const known = service.methods.filter((method) => fake.#handlers[method.name] !== undefined);
       fake.#server.addService(
         Object.fromEntries(known.map((method) => [method.localName, definition(method)])),
@@ -258,7 +259,14 @@ function handlers(fake: FakeServer): Record<string, Handler> {
       change(path, options, { ...stored, kind: RevisionKind.ROLLBACK }, reply);
     },
     StartRestore: (call, reply) => reply(null, { restoreId: "FAKE-RESTORE", requestId: call.request.requestId }),
+    GetRestore: (call, reply) => reply(null, { restore: { restoreId: call.request.restoreId } }),
     WatchRestore: (call) => call.end(),
+    // After this refusal, `put -r` writes each file by itself.
+    ChangeTree() {
+      throw fault(grpc.status.RESOURCE_EXHAUSTED, "VOLUME_FULL", "the fake has no room for a tree", {
+        metadata: { outcome: "NOT_COMMITTED" },
+      });
+    },
     RebuildIndex: (_call, reply) => reply(null, { paths: BigInt(fake.files.size), revisions: 0n }),
   };
 }

@@ -44,13 +44,9 @@ const MARK = "\ufeff";
 const SAVED: Readonly<Record<string, string | Uint8Array>> = {
   "UTF-8": SETTINGS,
   "UTF-8 with a mark": MARK + SETTINGS,
-  "UTF-16": utf16(SETTINGS),
-  "UTF-16 with a mark": utf16(MARK + SETTINGS),
-  "big-endian UTF-16": utf16(SETTINGS).swap16(),
-  "big-endian UTF-16 with a mark": utf16(MARK + SETTINGS).swap16(),
   "lines that end like on Windows": SETTINGS.replaceAll("\n", "\r\n"),
   "lines that end like on an old Mac": SETTINGS.replaceAll("\n", "\r"),
-  "UTF-16 with a mark and Windows line ends": utf16(MARK + SETTINGS.replaceAll("\n", "\r\n")),
+  "UTF-8 with a mark and Windows line ends": MARK + SETTINGS.replaceAll("\n", "\r\n"),
   "no line end": SETTINGS.trimEnd(),
   JSON: JSON.stringify({ volumeRoot: "/mnt/Größe", leaseMs: 5000, redisUrls: ["redis://a", "redis://b", "redis://c"] }),
 };
@@ -70,16 +66,14 @@ test("without a file, or with an empty one, all settings have their defaults", a
   for (const empty of ["", "\n", "# nothing\n", "---\n", MARK, "{}"]) assert.deepEqual(await load(empty), defaults);
 });
 
-test("a file that is not UTF-8 is refused with line, column, character and a way to fix it", async () => {
-  for (const ending of ["\n", "\r\n", "\r"]) {
-    const said = await problems(Buffer.from(SETTINGS.slice(8).replaceAll("\n", ending), "latin1"));
-    assert.match(said, /^safefile\.yaml, line 1: column 20 .*0xF6.*"ö".*: save the file as UTF-8, .*iconv/);
-  }
-  assert.match(await problems(Buffer.from("volumeName: a\n# caf\xe9\n", "latin1")), /line 2: column 6 .*0xE9.*"é"/);
-  assert.match(await problems(Buffer.from("# \xe9", "latin1")), /line 1: column 3 .*0xE9/);
-  assert.match(await problems(Buffer.from("\xef\xbb\xbf# ü \xe9 x", "latin1")), /line 1: column 3 .*0xFC/);
-  assert.match(await problems(utf16("leaseMs: 5000\n").subarray(0, -1)), /UTF-16LE.*save the file as UTF-8/);
-  assert.match(await problems("leaseMs: 5000\n\0"), /line 2: .*zero byte/);
+test("a file in another encoding is refused with its name and that cause", async () => {
+  const others = [
+    Buffer.from(SETTINGS, "latin1"),
+    utf16(MARK + SETTINGS),
+    utf16("leaseMs: 5000\n"),
+    "leaseMs: 5000\n\0",
+  ];
+  for (const file of others) assert.match(await problems(file), /^safefile\.yaml.*UTF-8/);
 });
 
 const BROKEN: readonly [file: string, says: RegExp][] = [
@@ -94,6 +88,7 @@ const BROKEN: readonly [file: string, says: RegExp][] = [
   ["leaseMs=5000\n", /^safefile\.yaml, line 1: "leaseMs=5000" is no setting/],
   ["\n\nLeaseMs: 5000\n", /^LeaseMs: no such setting; it is spelled leaseMs \(safefile\.yaml, line 3\)$/],
   ["uploadEndRequired: true\n", /^uploadEndRequired: .* no longer exists, so delete it; every upload .*line 1\)$/],
+  ["chunkBytes: 1024\n", /^chunkBytes: .* no longer exists, so delete it; contents are always sent /],
   ["lease_ms: 5000\n", /^lease_ms: no such setting; it is spelled leaseMs/],
   ["SAFEFILE_LEASE_MS: 5000\n", /it is spelled leaseMs/],
   ["limits:\n  leaseMs: 5000\n", /^limits: .*all stand at the left margin \(safefile\.yaml, line 1\)$/],

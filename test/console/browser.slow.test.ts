@@ -174,8 +174,7 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
 
   await step("follows a restore that waits for a lock, and cancels it", async () => {
     const { acquireLock, releaseLock } = LockService.method;
-    // A link of version 0.3.0.
-    await open("web", "&view=changes");
+    await open("web", "&view=operations");
     await tab.follow("Deleted files");
     await tab.row("prices.csv").getByRole("link", { name: "to before this…" }).click();
     await page.getByLabel("only deleted files").check();
@@ -271,10 +270,11 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     assert.equal(await page.title(), `${name} · Safefile`);
   });
 
-  await step("reads text in other encodings, is told what is not shown, and downloads any file", async () => {
+  await step("reads text as Windows saves it, is told what is not shown, and downloads any file", async () => {
     const binary = randomBytes(3_000_000).fill(0, 0, 8);
     const cases = [
-      ["utf-16", Buffer.from("\ufeffGrüße\r\n", "utf16le"), /^Grüße$/],
+      ["marked", "\ufeffGrüße\r\n", /^Grüße$/],
+      ["utf-16", Buffer.from("\ufeffGrüße\r\n", "utf16le"), /no text in UTF-8/],
       ["latin-1", Buffer.from("Grüße\n", "latin1"), /no text in UTF-8/],
       ["empty", "", /file is empty/],
       ["long", `${"ü".repeat(99)}.\n`.repeat(1_400), /only the beginning/],

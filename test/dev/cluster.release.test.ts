@@ -1,6 +1,6 @@
 /** `safefile-server dev`, and the test helper of the TypeScript client. */
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { chmodSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import test from "node:test";
 import { SafefileClient } from "@safefile/client";
@@ -30,12 +30,9 @@ test("replicas share a volume, come back at their ports, and end with a killed s
   await project.assertNothingLeft();
 });
 
-test("a named volume is kept, and `dev` alone still serves a volume of that name", async (t) => {
+test("a named volume is kept, and `dev` alone is refused beside a volume of that name", async (t) => {
   const project = await Project.make(t);
   project.write("dev/file", "one");
-  assert.match(await project.run("safefile-server dev", {}, 78), /both a command and a directory/);
-  assert.deepEqual(readdirSync(`${project.dir}/dev`), ["file"]);
-
   const cluster = project.start("safefile-server dev dev --replicas 2");
   const [, SAFEFILE_ADDRESS] = await cluster.waitFor(/export SAFEFILE_ADDRESS=(.*)\n/);
   project.install("safefile", process.execPath, MAIN);
@@ -46,15 +43,13 @@ test("a named volume is kept, and `dev` alone still serves a volume of that name
   await project.assertNothingLeft();
   assert.equal(readFileSync(`${project.dir}/dev/copy`, "utf8"), "one");
 
-  const released = project.start("safefile-server dev", { SAFEFILE_LISTEN: "127.0.0.1:0" });
-  assert.equal((await released.waitFor(/Its volume is (.*)\.\n/))[1], `${project.dir}/dev`);
+  assert.match(await project.run("safefile-server dev", {}, 78), /both a command and a volume/);
 });
 
 test("a refused start says why, and leaves nothing", async (t) => {
   const project = await Project.make(t);
   for (const [words, reason] of [
     ["missing", /"missing" does not exist/],
-    ["--listen 127.0.0.1:0", /"dev" does not exist/],
     ["--json --config file", /reads no file/],
   ] as const)
     assert.match(await project.run(`safefile-server dev ${words}`, {}, 78), reason);

@@ -78,7 +78,7 @@ test("after a script has ruined a quarter of a share", {
       const id = /\b[0-9A-Z]{26}\b/.exec(await admin("safefile schedules"))?.[0];
       return id && id !== last ? id : assert.fail("no capture has begun");
     });
-    await act(`safefile watch-capture ${last}`);
+    await act(`safefile jobs watch ${last}`);
   };
   await nextCapture(timed);
   assert.deepEqual(await openIncidents(), []);
@@ -91,7 +91,7 @@ test("after a script has ruined a quarter of a share", {
     await root(
       "kill -9 $(cat /run/safefile-[12].pid); rm /run/safefile-[12].pid; systemctl restart safefile-1 safefile-2",
     );
-    t.diagnostic(await admin(`safefile captures ${last}`));
+    t.diagnostic(await admin(`safefile jobs ${last}`));
     return await timed(watch);
   });
   const alarm = await timed("safefile incidents --unresolved");
@@ -116,7 +116,7 @@ test("after a script has ruined a quarter of a share", {
     assert.deepEqual([first, lines.length > 0, lines.every((line, at) => line === `${at + 1}`)], ["begun", true, true]);
   };
   const undoLast = async (): Promise<void> => {
-    const id = /\b[0-9A-Z]{26}\b/.exec(await admin("safefile restores"))![0];
+    const id = /\b[0-9A-Z]{26}\b/.exec(await admin("safefile jobs | grep -v ' capture '"))![0];
     await timed(`safefile undo --restore ${id}`);
   };
 

@@ -208,13 +208,13 @@ test("the log of a directory has one entry for a transaction, whose id works for
   );
 });
 
-test("with --json, a directory that has revisions shows those, unless operations are asked for", async () => {
+test("with --json, a directory shows its operations, unless its own revisions are asked for", async () => {
   await client.makeDirectory("made");
   await write("made/parent/file", "x");
   const logged = async (...args: string[]) =>
     jsonLines((await run("--json", "log", ...args)).stdout).map((line) => line.kind ?? line.kinds);
-  assert.deepEqual(await logged("made"), ["make_directory"]);
-  assert.deepEqual(await logged("made", "--operations"), [{ write: 1 }, { make_directory: 1 }]);
+  assert.deepEqual(await logged("made", "--revisions"), ["make_directory"]);
+  assert.deepEqual(await logged("made"), [{ write: 1 }, { make_directory: 1 }]);
   assert.deepEqual(await logged("made/parent"), [{ write: 1 }]);
   assert.equal((await run("log", "made/never", "--operations")).code, 3);
 });

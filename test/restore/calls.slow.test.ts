@@ -75,7 +75,7 @@ test("apply-plan reports and keeps what has changed since the dry run, and undo 
   assert.equal(await text("plan/quiet"), "then");
   assert.match((await hinted(done)).stdout, /^restored plan\/quiet to revision 2\n1 restored/);
   for (const name of between) assert.equal(await text(name), "between");
-  const listed = jsonLines((await command("restores", "--json")).stdout).slice(0, 3);
+  const listed = jsonLines((await command("jobs", "--json")).stdout).slice(0, 3);
   assert.deepEqual(
     listed.map(({ kind }) => kind),
     ["undo", "apply-plan", "restore"],
@@ -108,7 +108,7 @@ test("a job that waits for its tree is listed as active, and can be cancelled on
     );
   assert.deepEqual(await active(), [id]);
   for (const request of [undoOf(id), planOf(id)]) await assert.rejects(start(client, request), isMisfit);
-  assert.match((await command("cancel-restore", id)).stdout, /cancelled/);
+  assert.match((await command("jobs", "cancel", id)).stdout, /cancelled/);
   await assert.rejects(client.cancelRestore(id), isMisfit);
   assert.deepEqual(await active(), []);
   await client.locks.release(lockId);

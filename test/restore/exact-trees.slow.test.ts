@@ -161,7 +161,7 @@ test("a name whose file has changed since the plan comes back as a copy, and say
   const { id: restoreId, items, seen } = await run(client, planOf(id));
   assert.match(items.find(({ path }) => path === "t/b/kept")?.note ?? "", /hard link of t\/a\/kept, and is a copy/);
   assert.deepEqual([fs.readFileSync(at("t/b/kept"), "utf8"), seen.at(-1)?.hardLinksNotKept], ["same", 1n]);
-  const { code, stderr } = await safefile(["watch-restore", restoreId], { address });
+  const { code, stderr } = await safefile(["jobs", "watch", restoreId], { address });
   assert.equal(code, 7, stderr);
   assert.match(stderr, /t\/b\/kept.*is a copy now/);
 });

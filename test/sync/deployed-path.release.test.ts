@@ -301,9 +301,11 @@ test("a program syncs, deploys and switches back through the library", async () 
   assert.equal(served("lib/index"), "1");
 });
 
-test("the JSON of a captured change has the identity of the capture's caller", async () => {
+test("the JSON of a captured change names the capture's caller, and no author", async () => {
   plant(`${volume}/found`, { a: "" });
   await ends(0, "capture found");
-  for (const path of ["found", "found/a"])
-    assert.equal(JSON.parse((await ends(0, `--json log ${path}`)).split("\n")[0]!).identity, "token:ops");
+  for (const path of ["found", "found/a"]) {
+    const { identity, capturedBy } = JSON.parse((await ends(0, `--json log ${path}`)).split("\n")[0]!);
+    assert.deepEqual([identity, capturedBy], ["", "token:ops"]);
+  }
 });

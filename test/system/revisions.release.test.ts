@@ -56,7 +56,7 @@ test("a diff of a reversed text ends, and other calls are answered meanwhile", a
 test("undelete brings back the last content once, whoever deleted it, and replaces nothing", async () => {
   await write("u/file", "old", "new");
   await client.remove("u", { recursive: true });
-  assert.match((await run("undelete", "u/file", "--request-id", "u")).stdout, /revision 4, with the content of 2/);
+  assert.match((await run("restore", "u/file", "--request-id", "u")).stdout, /revision 4, with the content of 2/);
   assert.equal((await stat(`${volume}/u/file`)).mode & 0o777, 0o640);
   assert((await client.undelete("u/file", { requestId: "u" })).replayed);
   await assert.rejects(client.undelete("u/file", { revision: 1 }), { reason: "ALREADY_EXISTS" });

@@ -2,6 +2,7 @@ import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { createGzip } from "node:zlib";
 import type { ImportOptions } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, volumePath } from "./command-context.js";
 import { asOfFrom, type PointFlags } from "./commands/point.js";
 import { decompressedLocally } from "./decompressor.js";
@@ -11,7 +12,6 @@ import { type LocalTarget, targetOf, writeTarget } from "./local-target.js";
 import { onDisk, shownName } from "./names.js";
 import { counted } from "./progress.js";
 import { watchRestore } from "./restore/restore.js";
-import { sizeText } from "./shown.js";
 import { treeExcludes } from "./tree-excludes.js";
 import { unsteadyLines } from "./unsteady.js";
 

@@ -1,4 +1,5 @@
 import { type FileInfo, FileType, type LeftOutEntry } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, volumePath } from "./command-context.js";
 import type { PointFlags } from "./commands/point.js";
 import { noteRelease } from "./deployed-path.js";
@@ -15,7 +16,6 @@ import {
   modeText,
   nameOf,
   secondText,
-  sizeText,
   timeText,
   xattrText,
 } from "./shown.js";
@@ -112,7 +112,6 @@ export async function stat(context: CommandContext, typed: string, flags: PointF
   ];
   // The service does not report the attributes of the root directory.
   if (path !== "") rows.push(["mode", modeText(file.mode)], ["changed", timeText(file.updateTime) ?? "unknown"]);
-  // A server of version 0.1.0 does not report the owner.
   if (file.uid !== undefined) rows.push(["owner", `${file.uid}:${file.gid}`]);
   if (file.type === FileType.SYMLINK)
     rows.push(["target", shownName(file.linkTarget)], ["revision", revisionText(file)], ["etag", file.etag]);

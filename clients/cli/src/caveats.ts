@@ -16,12 +16,8 @@ export interface Caveats extends Uncopied {
   readonly hardLinksNotKept?: number;
   readonly directoryTimesNotKept?: number;
   readonly undatedPaths?: readonly string[];
-  readonly limitedByOlderReplica?: boolean;
   readonly revision?: number | { readonly path: string; readonly unsteady?: boolean } | null;
 }
-
-const LIMITED =
-  "safefile: a replica of version 0.3.0 runs, so the capture has left out hard links, new times, and files that keep changing. Upgrade or stop that replica";
 
 export function caveatsOf(document: Caveats): string[] {
   const { ownersNotKept, filesUnsteady, hardLinksNotKept, directoryTimesNotKept, revision } = document;
@@ -59,7 +55,7 @@ export function caveatsOf(document: Caveats): string[] {
       hardLinksNotKept,
       "hard link has come back as a copy:",
       "hard links have come back as copies:",
-      "the volume refused the link, the other name had changed, or a replica of version 0.3.0 runs",
+      "the volume refused the link, or the other name had changed",
     ),
     ...line(
       directoryTimesNotKept,
@@ -68,7 +64,6 @@ export function caveatsOf(document: Caveats): string[] {
       `only the owner of a directory, or root, can set that${undated.length > 0 ? ` (${undated.join(", ")})` : ""}`,
     ),
     ...uncopiedNotes(document).map((note) => `safefile: ${note}`),
-    ...(document.limitedByOlderReplica ? [LIMITED] : []),
     ...(typeof revision === "object" && revision?.unsteady ? unsteadyLines([revision.path]) : []),
   ];
 }

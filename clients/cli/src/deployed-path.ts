@@ -4,14 +4,12 @@
  * then prints the release's path, or warns that the command affects only the link and not the files.
  */
 import { FileOpsService, isReason, type PathResolution } from "@safefile/client";
-import { releaseOf } from "@safefile/client/internal/paths/release-link";
 import { pointMessage } from "@safefile/client/internal/point";
 import type { Command } from "commander";
 import { RPC_TABLE, type RpcName } from "#services/access/rpc-table.js";
 import type { DeployedUse } from "#services/access/rpcs/row.js";
-import { baseName, type CommandContext, volumePath } from "./command-context.js";
+import { type CommandContext, volumePath } from "./command-context.js";
 import { asOfFrom, type PointFlags } from "./commands/point.js";
-import { CliError, EXIT } from "./failure.js";
 import { isLastingRefusal } from "./lasting-refusal.js";
 
 /**
@@ -32,14 +30,6 @@ interface Flags extends PointFlags {
   readonly followReleases?: boolean;
 }
 
-interface Resolution extends Omit<PathResolution, "$typeName"> {
-  /**
-   * Set if the replica is older than version 0.5 and cannot resolve links, so that `resolutionOf` has read the live
-   * link instead. `releasePath` is then in the current release, even if a past state was requested.
-   */
-  readonly isOfOldReplica?: boolean;
-}
-
 export const hasMetLink = (error: unknown): boolean =>
   isReason(error, "PATH_INVALID") && error.metadata.what === "symlink";
 
@@ -51,35 +41,15 @@ export async function resolutionOf(
   context: CommandContext,
   path: string,
   flags: PointFlags = {},
-): Promise<Resolution | undefined> {
+): Promise<PathResolution | undefined> {
   const { client, volume, signal } = context;
   if (path === "") return undefined;
   const asOf = asOfFrom(flags);
   const request = { volume, path, resolve: { point: asOf && pointMessage(asOf) } };
-  const answer = await client
-    .call(FileOpsService.method.statFile, request, { signal })
-    .catch(async (error: unknown) => {
-      if (hasMetLink(error)) return "below a link" as const;
-      if (isLastingRefusal(error)) return undefined;
-      throw error;
-    });
-  if (answer === "below a link") {
-    const above = await resolutionOf(context, path.slice(0, Math.max(0, path.lastIndexOf("/"))));
-    return above?.releasePath ? { ...above, releasePath: `${above.releasePath}/${baseName(path)}` } : above;
-  }
-  if (answer?.resolution?.linkPath) return answer.resolution;
-  // A replica before version 0.5 ignores `resolve` and returns a plain stat. Derive the release from the link's target.
-  const linkTarget = answer?.file?.linkTarget;
-  if (!linkTarget?.length) return undefined;
-  const release = releaseOf(path, linkTarget);
-  return {
-    linkPath: path,
-    linkTarget,
-    currentRelease: BigInt(release ?? 0),
-    releasePath: release ? `${path}.releases/${release}` : "",
-    linkWarning: `this reaches only the link${release ? `; the deployed files lie in ${path}.releases` : ""}`,
-    isOfOldReplica: true,
-  };
+  const answer = await client.call(FileOpsService.method.statFile, request, { signal }).catch((error: unknown) => {
+    if (!isLastingRefusal(error)) throw error;
+  });
+  return answer?.resolution?.linkPath ? answer.resolution : undefined;
 }
 
 /** Prints the release path that a deployed path resolves to, and returns it. */
@@ -116,17 +86,10 @@ export async function withRelease(
   action: (args: readonly unknown[]) => Promise<void>,
 ): Promise<void> {
   const call = typeof use === "string" ? { rpc: use } : use?.(args.at(-2) as Flags);
-  if (!call) return await action(args);
-  await action(await argumentsFor(context, args, call, false)).catch(async (error: unknown) => {
-    // A replica before version 0.5 does not follow the link, and fails the read. In that case, resolve the link here
-    // and retry with the release's path. Doing so before the first attempt would cost every read an extra RPC.
-    const resolved = hasMetLink(error) ? await argumentsFor(context, args, call, true) : args;
-    if (resolved === args) throw error;
-    await action(resolved);
-  });
+  await action(call ? await argumentsFor(context, args, call) : args);
 }
 
-async function argumentsFor(context: CommandContext, args: readonly unknown[], call: PathCall, isRefusedRead: boolean) {
+async function argumentsFor(context: CommandContext, args: readonly unknown[], call: PathCall) {
   const { output } = context;
   const command = args.at(-1) as Command;
   const flags = args.at(-2) as Flags;
@@ -137,13 +100,13 @@ async function argumentsFor(context: CommandContext, args: readonly unknown[], c
   const isAtPoint = asOfFrom(flags) !== undefined;
   const isChange = audit === "change";
   const asksFirst = isAtPoint || isChange || treatment !== "read";
-  if (!treatment || typeof typed !== "string" || asksFirst === isRefusedRead) return args;
+  if (!treatment || typeof typed !== "string" || !asksFirst) return args;
   const path = volumePath(typed);
   const found = await resolutionOf(context, path, flags);
   if (!found) return args;
-  const { linkPath, currentRelease, releasePath, linkWarning, isOfOldReplica } = found;
+  const { linkPath, currentRelease, releasePath, linkWarning } = found;
   if (treatment === "link" || !releasePath) {
-    const missesReleases = isOfOldReplica || deployed === "link" || (deployed === "opt-in" && !flags.followReleases);
+    const missesReleases = deployed === "link" || (deployed === "opt-in" && !flags.followReleases);
     // The service itself warns of a restore that reaches only a link.
     const isOfLink = treatment === "release" && linkPath === path && !(isChange && isAtPoint);
     const isMissed = treatment === "link" ? missesReleases && currentRelease > 0n : isOfLink;
@@ -151,11 +114,6 @@ async function argumentsFor(context: CommandContext, args: readonly unknown[], c
     return args;
   }
   if (deployed === "entry" && !call.isCopy && linkPath === path) return args;
-  if (isOfOldReplica && (isAtPoint || flags.every !== undefined)) {
-    const what = isAtPoint ? "find the release of a point" : "schedule its releases";
-    const advice = `Nothing was done; upgrade it, or name ${isAtPoint ? "a release in " : ""}${linkPath}.releases.`;
-    throw new CliError(`${linkPath} is deployed, and this replica is too old to ${what}. ${advice}`, EXIT.usage);
-  }
   if (flags.every !== undefined) return args;
   noteRelease(context, path, releasePath);
   // A restore to a point also switches the link, so the service must get the deployed path.

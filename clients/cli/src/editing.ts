@@ -2,13 +2,14 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { type Environment, type FileInfo, isReason, type MutationResult, SafefileError } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { changedLine, changeOptions } from "./change.js";
 import type { ChangeFlags } from "./change-flags.js";
 import { baseName, type CommandContext, filePath } from "./command-context.js";
 import { Editor } from "./editor.js";
 import { CliError, EXIT, type Failure, failureOf } from "./failure.js";
 import { shellWord } from "./names.js";
-import { resultDocument, sizeText } from "./shown.js";
+import { resultDocument } from "./shown.js";
 
 /** The size limit for editing, because both the original and the edited content are held in memory. */
 const BYTES_MAX = 64 * 1024 * 1024;

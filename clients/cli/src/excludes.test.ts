@@ -56,7 +56,7 @@ test("a file of rsync excludes what rsync excludes", { skip: spawnSync("rsync").
   }
 });
 
-test("encodings, line ends and comments make no difference", async () => {
+test("a byte-order mark, line ends and comments make no difference", async () => {
   const wanted = ENTRIES.filter((entry) => !/^up|\.env$/.test(entry));
   for (const [first, second] of [
     ["/up/", ".env"],
@@ -66,12 +66,15 @@ test("encodings, line ends and comments make no difference", async () => {
       `\ufeff${first}\r\n\r\n${second}`,
       `${first}\r${second}  \r`,
       `${first}\n\ufeff${second}\n`,
-      Buffer.from(`\ufeff${first}\r\n# é\r\n${second}\r\n`, "utf16le"),
       Buffer.from(`# größe\n${first}\n${second}\n`, "latin1"),
     ])
       assert.deepEqual(await takenBy(write(content)), wanted, JSON.stringify(content));
     assert.deepEqual(await takenBy([], [first!, second!]), wanted);
   }
+});
+
+test("a file in UTF-16 is refused, since none of its patterns would match", async () => {
+  await assert.rejects(takenBy(write(Buffer.from("\ufeff.env\r\n", "utf16le"))), /rules0 .* not in UTF-8/);
 });
 
 test("a line that would silently match nothing is refused, with its place", async () => {

@@ -8,7 +8,6 @@ import { readContent } from "./local-content.js";
 import { sourceName } from "./local-source.js";
 import type { Output } from "./output.js";
 import { isFilterRule, isOfRsync, ruleOf, translated } from "./rsync-patterns.js";
-import { textOf } from "./text.js";
 
 export interface ExcludeFlags {
   readonly exclude?: readonly string[];
@@ -129,9 +128,10 @@ const isForRsync = (lines: readonly Line[]): boolean =>
   lines[0]?.isOfGit ? lines.every(({ text }) => /^[-+] \S/.test(text)) : lines.some(({ text }) => isOfRsync(text));
 
 function linesIn(bytes: Buffer, name: string): Line[] {
-  // Keep bytes that are not valid UTF-8, as git and rsync do, because file names may contain them. A file with zero
-  // bytes is probably UTF-16, and is decoded instead.
-  return (bytes.includes(0) ? textOf(bytes, name) : rawTextOf(bytes))
+  // In UTF-16, no pattern would match, and --delete would then delete what the file is meant to protect.
+  if (bytes.includes(0)) refuse(`${name} has a zero byte, so it is not in UTF-8: save the file as UTF-8`);
+  // Keep bytes that are not valid UTF-8, as git and rsync do, because file names may contain them.
+  return rawTextOf(bytes)
     .split(LINE_END)
     .map((text, at) => ({ text: text.replace(/^\ufeff/, ""), origin: `${name}, line ${at + 1}:` }))
     .filter(({ text }) => text.trim() !== "" && !text.startsWith("#"));

@@ -73,17 +73,17 @@ export function locationsOf(absolute: string): HostLocation[] {
  * given path. The answers are cached until the command ends.
  */
 export class ServedVolume {
-  private reported: Promise<GetVersionResponse | undefined> | undefined;
+  private reported: Promise<GetVersionResponse> | undefined;
   private readonly known = new Map<string, Promise<boolean>>();
 
   constructor(private readonly context: CommandContext) {}
 
   /**
-   * Picks the location that lies in the served volume, by the inode of `.safefile`. Returns "unknown" if the replica is
-   * too old to report that inode.
+   * Picks the location that lies in the served volume, by the inode of `.safefile`. Returns "unknown" if the replica
+   * could not read that inode.
    */
   async among(locations: readonly HostLocation[]): Promise<HostLocation | "unknown" | undefined> {
-    const { storeInode, storeCreateTime } = (await this.version()) ?? {};
+    const { storeInode, storeCreateTime } = await this.version();
     if (!storeInode) return "unknown";
     return locations.find(({ store: { ino, birthtimeMs, birthtimeNs, ctimeNs } }) => {
       // Two new file systems may assign the same inode number, so birth times are compared, too. That comparison is
@@ -105,7 +105,7 @@ export class ServedVolume {
     // Answer "no" without a call if the caller may read nothing at or below `path`. The user did not ask for this
     // lookup, so it must not appear as a denied call in the audit trail.
     const isNear = (tree: string) => tree === "" || `${path}/`.startsWith(`${tree}/`) || tree.startsWith(`${path}/`);
-    if (reported?.storeInode && !reported.readablePaths.some(isNear)) return false;
+    if (!reported.readablePaths.some(isNear)) return false;
     const answers = (call: Promise<unknown>): Promise<boolean> =>
       call.then(Boolean, (error: unknown) => {
         if (error instanceof SafefileError && NO.some((each) => each === error.reason || each === error.status))
@@ -117,12 +117,9 @@ export class ServedVolume {
     );
   }
 
-  private version(): Promise<GetVersionResponse | undefined> {
+  private version(): Promise<GetVersionResponse> {
     const { client, signal } = this.context;
-    this.reported ??= client.call(AdminService.method.getVersion, {}, { signal }).catch((error: unknown) => {
-      if (error instanceof SafefileError && error.status === "UNIMPLEMENTED") return undefined;
-      throw error;
-    });
+    this.reported ??= client.call(AdminService.method.getVersion, {}, { signal });
     return this.reported;
   }
 }
@@ -132,4 +129,4 @@ export class ServedVolume {
  * present. Failing on it would block writes, which work without the index. A wrong "no" could make a restore of a
  * deleted tree pick the wrong path, but that restore needs the index too, and so fails anyway.
  */
-const NO = ["PATH_NOT_FOUND", "PATH_INVALID", "PERMISSION_DENIED", "INDEX_UNAVAILABLE", "UNIMPLEMENTED"];
+const NO = ["PATH_NOT_FOUND", "PATH_INVALID", "PERMISSION_DENIED", "INDEX_UNAVAILABLE"];

@@ -4,14 +4,14 @@
  */
 import { SafefileError } from "@safefile/client";
 import { watchCapture } from "./capture/capture.js";
-import { cancelCapture, captures } from "./capture/jobs.js";
+import { cancelCapture, showCapture } from "./capture/jobs.js";
 import { captureDocument } from "./capture/shown.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
-import { cancelRestore, restoreDocument, restores } from "./restore/jobs.js";
+import { cancelRestore, restoreDocument, showRestore } from "./restore/jobs.js";
 import { watchRestore } from "./restore/restore.js";
-import { cancelTreeJob, treeJobDocument, treeJobs, watchTreeJob } from "./tree-jobs.js";
+import { cancelTreeJob, showTreeJob, treeJobDocument, watchTreeJob } from "./tree-jobs.js";
 
 /** A job in the list. `document` also has the fields that are specific to its kind. */
 interface Listed {
@@ -42,8 +42,11 @@ const KINDS: readonly Kind[] = [
       }
     },
     get: ({ client, signal }, id) => client.getRestore(id, { signal }),
-    show: (context, id) => restores(context, id, {}),
-    watch: (context, id) => watchRestore(context, id, {}),
+    show: showRestore,
+    async watch(context, id) {
+      const { request } = await context.client.getRestore(id, { signal: context.signal });
+      await watchRestore(context, id, { dryRun: request?.dryRun ?? false });
+    },
     cancel: cancelRestore,
   },
   {
@@ -55,7 +58,7 @@ const KINDS: readonly Kind[] = [
       }
     },
     get: ({ client, signal }, id) => client.captures.get(id, { signal }),
-    show: (context, id) => captures(context, id, {}),
+    show: showCapture,
     watch: watchCapture,
     cancel: cancelCapture,
   },
@@ -69,14 +72,11 @@ const KINDS: readonly Kind[] = [
       }
     },
     get: ({ client, signal }, id) => client.treeJobs.get(id, { signal }),
-    show: (context, id) => treeJobs(context, id, {}),
+    show: showTreeJob,
     watch: watchTreeJob,
     cancel: cancelTreeJob,
   },
 ];
-
-const hasStatus = (error: unknown, ...statuses: string[]): boolean =>
-  error instanceof SafefileError && statuses.includes(error.status);
 
 /** `jobs [JOB_ID]` */
 export async function jobs(context: CommandContext, jobId: string | undefined, flags: { readonly active?: boolean }) {
@@ -84,12 +84,7 @@ export async function jobs(context: CommandContext, jobId: string | undefined, f
   output.onlyPrints();
   if (jobId !== undefined) return await withJob("show")(context, jobId);
   const lists = KINDS.map((kind) => kind.list(context, flags.active ?? false));
-  // An older replica answers UNIMPLEMENTED for the kinds of jobs that it lacks. Treat those lists as empty.
-  const next = (list: AsyncGenerator<Listed>): Promise<Listed | undefined> =>
-    list.next().then(
-      ({ value }) => value,
-      (error: unknown) => (hasStatus(error, "UNIMPLEMENTED") && list !== lists[0] ? undefined : Promise.reject(error)),
-    );
+  const next = async (list: AsyncGenerator<Listed>): Promise<Listed | undefined> => (await list.next()).value;
   const heads = await Promise.all(lists.map(next));
   if (!heads.some(Boolean)) output.note(flags.active ? "No job is running." : "There is no recent job.");
   while (heads.some(Boolean)) {
@@ -117,7 +112,7 @@ export const withJob =
   async (context: CommandContext, jobId: string): Promise<void> => {
     for (const kind of KINDS) {
       const isFound = await kind.get(context, jobId).then(Boolean, (error: unknown) => {
-        if (!hasStatus(error, "NOT_FOUND", "UNIMPLEMENTED")) throw error;
+        if (!(error instanceof SafefileError && error.status === "NOT_FOUND")) throw error;
       });
       if (isFound) return void (await kind[action](context, jobId));
     }

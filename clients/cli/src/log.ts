@@ -1,9 +1,10 @@
 import { type MoveEnd, type Revision, RevisionKind } from "@safefile/client";
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shellWord } from "./names.js";
-import { arrowText, authorText, nameOf, revisionDocument, sizeText, timeText } from "./shown.js";
+import { arrowText, authorText, nameOf, revisionDocument, timeText } from "./shown.js";
 
 const PAGE_SIZE = 1_000;
 

@@ -1,9 +1,10 @@
 import { type Mirror, type MirrorCounts, SafefileError } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { Progress } from "./progress.js";
 import { agrees } from "./question.js";
-import { msOf, sizeText, timeText } from "./shown.js";
+import { msOf, timeText } from "./shown.js";
 import { uncapturedIn, uncapturedText } from "./uncaptured.js";
 
 /** After `mirror wait` has timed out, the deadline of the status call that finds the reason. */

@@ -1,8 +1,8 @@
 import type { SingleBar } from "cli-progress";
+import { sizeText } from "#services/model/size-text.js";
 import { cliProgress } from "./late-packages.js";
 import { shownLine } from "./names.js";
 import type { Output } from "./output.js";
-import { sizeText } from "./shown.js";
 
 /**
  * Whether to show progress: true for --progress, false for --no-progress. If undefined, a bar is shown only when stderr

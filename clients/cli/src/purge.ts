@@ -1,10 +1,11 @@
 import { type PurgeRevisionsResponse, RemainingReason } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { agrees } from "./question.js";
 import { Reasons } from "./reasons.js";
 import { showRemoved } from "./retention.js";
-import { sizeText, timeText } from "./shown.js";
+import { timeText } from "./shown.js";
 
 interface PurgeFlags {
   readonly revision?: number;

@@ -39,8 +39,6 @@ const FOR_DIRECTORY: Readonly<Record<string, Advice>> = {
   cp: (output, path, isTarget) => (isTarget ? into(output, path, true) : "Add -r to copy it with all that is in it."),
   diff: () => "Say with --from since when to compare it.",
   rollback: (output, path) => `${output.proposal`restore ${path} --as-of TIME`} brings a directory back.`,
-  undelete: (output, path) =>
-    `${output.proposal`ls ${path} --deleted`} lists what is gone from it, and \`safefile restore\` brings it back.`,
   restore: (_, __, isTarget) =>
     isTarget ? "Name the new file with --to." : "A directory goes back to a point: give --as-of or --snapshot.",
   pin: keep,
@@ -124,10 +122,6 @@ async function causeOf(error: SafefileError, context: CommandContext, command: C
   if (file.type === FileType.DIRECTORY) {
     const advice = FOR_DIRECTORY[command.name()]!(output, path, [operand("target"), command.opts().to].includes(path));
     return { sentence: `${path} is a directory.`, advice };
-  }
-  if (command.name() === "undelete" && reason === "ALREADY_EXISTS") {
-    const advice = `${output.proposal`restore ${path} --revision NUMBER`} brings back a revision from ${output.proposal`log ${path}`}.`;
-    return { sentence: `${path} exists already.`, advice };
   }
   return wantsRevision ? noRevision(file, reason === "PRECONDITION_FAILED", output) : undefined;
 }

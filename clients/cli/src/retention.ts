@@ -1,11 +1,11 @@
 import type { PolicyFields, RetentionPolicy, RevisionRange } from "@safefile/client";
 import { InvalidArgumentError } from "commander";
+import { sizeText } from "#services/model/size-text.js";
 import { durationText } from "#services/model/when.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { isKnown, literalPath } from "./known-path.js";
 import { shellWord } from "./names.js";
-import { sizeText } from "./shown.js";
 
 const COUNTS = ["keepLast", "keepHourly", "keepDaily", "keepWeekly", "keepMonthly", "keepYearly"] as const;
 /** Size units in bytes. The largest comes first, because `inUnit` takes the first that divides a size. */

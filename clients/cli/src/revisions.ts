@@ -46,14 +46,14 @@ function modeLine({ base, target }: DiffRevisionsResponse): string | undefined {
   return `The mode changed from ${modeText(base.mode)} to ${modeText(target.mode)}.`;
 }
 
-/** `undelete PATH` */
+/** `restore PATH` of a deleted file. It never replaces anything. */
 export async function undelete(
   { client, output, signal }: CommandContext,
   typed: string,
-  options: ChangeFlags & { readonly revision?: number },
+  options: ChangeFlags,
 ): Promise<void> {
   const path = filePath(typed);
-  const result = await client.undelete(path, { ...changeOptions(options), revision: options.revision, signal });
+  const result = await client.undelete(path, { ...changeOptions(options), signal });
   const { revision, sourceRevision } = result.revision ?? {};
   await output.result(
     resultDocument(result),

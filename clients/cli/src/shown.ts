@@ -97,9 +97,7 @@ export function revisionDocument(revision: Revision) {
     baseRevision: Number(revision.baseRevision),
     sourceRevision: Number(revision.sourceRevision),
     operationId: revision.operationId,
-    // A change that another program made directly on the volume has no caller identity. For compatibility with version
-    // 0.3.0, this field then names the caller who started the capture that recorded the change.
-    identity: revision.identity || revision.capturedBy,
+    identity: revision.identity,
     ...(revision.outside && { outside: true }),
     ...(revision.capturedBy && { capturedBy: revision.capturedBy }),
     labels: revision.labels,
@@ -285,14 +283,4 @@ export function msOf({ seconds, nanos }: WireTime): number {
 
 export function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("hex");
-}
-
-const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
-
-/** The size for people, as "1.4 MiB". */
-export function sizeText(sizeBytes: number): string {
-  let size = sizeBytes;
-  let unit = 0;
-  for (; size >= 1_024 && unit < UNITS.length - 1; unit++) size /= 1_024;
-  return `${unit === 0 ? size : size.toFixed(1)} ${UNITS[unit]}`;
 }

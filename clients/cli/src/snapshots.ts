@@ -1,10 +1,11 @@
 import { type Incident, type Snapshot, type SnapshotProgress, SnapshotRole } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { noteAlarms, notingAlarms, openAlarms } from "./capture/open-alarms.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import { Progress } from "./progress.js";
-import { nameOf, sizeText, timeText } from "./shown.js";
+import { nameOf, timeText } from "./shown.js";
 import { excludeText, noteStored, treeExcludes, withoutRepeats } from "./tree-excludes.js";
 import { unsteadyLines } from "./unsteady.js";
 
@@ -44,11 +45,10 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
     awaited = awaitedIncarnation;
   };
   const options = { lifetimeMs: expires && expires * 1_000, exclude, skipCapture: !capture, requestId, lockId };
-  const { snapshot, progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings } =
-    await client.snapshots
-      .create(volumePath(typed), name, { ...options, onProgress, signal })
-      .finally(() => bar?.stop())
-      .catch(notingAlarms(context, volumePath(typed)));
+  const { snapshot, progress, leftOut, replayed, unsteadyPaths, warnings } = await client.snapshots
+    .create(volumePath(typed), name, { ...options, onProgress, signal })
+    .finally(() => bar?.stop())
+    .catch(notingAlarms(context, volumePath(typed)));
   noteStored(context, snapshot.exclude, exclude);
   const entriesSeen = Number(progress?.entriesSeen ?? 0);
   const entriesRecorded = Number(progress?.entriesRecorded ?? 0);
@@ -61,7 +61,6 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
       leftOut: leftOut.map(({ path, problem }) => ({ path, problem })),
       ...(unsteadyPaths.length > 0 && { unsteadyPaths }),
       ...(warnings.length > 0 && { warnings }),
-      ...(limitedByOlderReplica && { limitedByOlderReplica }),
     },
     ...leftOut.map(({ path, problem }) => `left out: ${shownName(path)} ${problem}`),
     ...withoutRepeats(warnings),
@@ -82,15 +81,6 @@ export async function listSnapshots(context: CommandContext, typed: string | und
   const snapshots = await client.snapshots.list(volumePath(typed ?? ""), { signal });
   const hasAlarm = !output.json && snapshots.some(({ role }) => role === SnapshotRole.GOOD_STATE);
   const alarms = hasAlarm ? await openAlarms(context, "") : [];
-  // A snapshot is "suspect" if it may hold the damage that raised an alarm. A replica before version 0.5 does not set
-  // that flag, so derive the warning from the open alarms.
-  if (!snapshots.some(({ suspect }) => suspect))
-    for (const { path, alarm } of alarms)
-      if (snapshots.slice(0, -1).some(({ name }) => name === alarm?.snapshot))
-        output.doubt(
-          path,
-          `an alarm is open, so any snapshot of this tree after ${alarm?.snapshot} may hold its damage`,
-        );
   const width = Math.max(0, ...snapshots.map(({ name }) => name.length));
   await output.items(snapshots, documentOf, (each) => lineOf(each, width, alarmNote(each, alarms)));
 }

@@ -5,32 +5,19 @@ import { parseJson } from "./json-text.js";
 import { textOf } from "./text.js";
 
 const TEXT = '[{"action": "write",\r\n  "text": "größer 😀"}]';
-const utf16le = (text: string) => Buffer.from(text, "utf16le");
-const utf16be = (text: string) => Buffer.from(text, "utf16le").swap16();
 
-test("a document saved by an editor of Windows or by PowerShell is read correctly", () => {
-  for (const [name, bytes] of [
-    ["UTF-8", Buffer.from(TEXT)],
-    ["UTF-8 with a mark", Buffer.from(`\ufeff${TEXT}`)],
-    ["UTF-16LE with a mark", utf16le(`\ufeff${TEXT}`)],
-    ["UTF-16BE with a mark", utf16be(`\ufeff${TEXT}`)],
-    ["UTF-16LE", utf16le(TEXT)],
-    ["UTF-16BE", utf16be(TEXT)],
-  ] as const) {
-    assert.equal(textOf(bytes, "a"), TEXT.replace("\r\n", "\n"), name);
-    assert.deepEqual(parseJson(textOf(bytes, "a"), "a"), [{ action: "write", text: "größer 😀" }], name);
-  }
+test("a document may have a byte-order mark and the line ends of Windows", () => {
+  for (const saved of [TEXT, `\ufeff${TEXT}`])
+    assert.deepEqual(parseJson(textOf(Buffer.from(saved), "a"), "a"), [{ action: "write", text: "größer 😀" }]);
 });
 
-test("an unsupported encoding is refused by name and never read as wrong letters", () => {
-  for (const [bytes, says] of [
-    [Buffer.from('[\n "gr\xf6\xdfer"]', "latin1"), /a: line 2: column 5 .*no UTF-8 \(in Windows-1252/],
-    [Buffer.from([0xff, 0xfe, 0, 0, 0x5b, 0, 0, 0]), /a: it is in UTF-32/],
-    [Buffer.from([0x5b, 0, 0, 0, 0x5d, 0, 0, 0]), /a: it is in UTF-32/],
-    [Buffer.from([0xff, 0xfe, 0x5b, 0, 0x5d]), /a: it begins like UTF-16LE and does not go on like it/],
-  ] as const) {
-    assert.throws(() => textOf(bytes, "a"), isUsage(says));
-  }
+test("another encoding is refused with that cause, and never read as wrong letters", () => {
+  for (const bytes of [
+    Buffer.from(TEXT, "latin1"),
+    Buffer.from(`\ufeff${TEXT}`, "utf16le"),
+    Buffer.from("[]", "utf16le"),
+  ])
+    assert.throws(() => textOf(bytes, "a"), isUsage(/^a: .*UTF-8/));
 });
 
 test("an error in a document is reported with its line and column", () => {

@@ -2,7 +2,7 @@ import { textOf as decode, TextError } from "#services/config/text.js";
 import { CliError, EXIT } from "./failure.js";
 
 /**
- * Decodes a text file by the same rules as the server uses for its configuration files: UTF-8 or UTF-16, with any line
+ * Decodes a text file by the same rules as the server uses for its configuration files: UTF-8, with any line
  * endings. `name` is the file's name for error messages.
  */
 export function textOf(bytes: Buffer, name: string): string {

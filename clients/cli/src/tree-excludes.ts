@@ -30,8 +30,6 @@ export async function treeExcludes(
   if (exclude.length === 0) return exclude;
   const warnings = await client.captures.checkExcludes(path, exclude, { signal }).catch((error: unknown) => {
     if (!(error instanceof SafefileError)) throw error;
-    if (error.status === "UNIMPLEMENTED" && patterns.length > 0)
-      throw new CliError("This replica is too old for --exclude-from. Nothing was done; upgrade it.", EXIT.usage);
     // Rethrow only if the replica does not answer. This call merely collects warnings. If the path, a permission or a
     // glob is wrong, the command's main call fails next and reports that.
     if (error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED") throw error;

@@ -24,7 +24,7 @@ export async function inBatches(context: CommandContext, work: TreeWork, flags: 
   if (watch) await watchTreeJob(context, jobId);
 }
 
-/** `watch-tree-job JOB_ID` */
+/** Follows a job to its end, and throws unless it is complete. */
 export async function watchTreeJob(context: CommandContext, jobId: string): Promise<void> {
   const { output } = context;
   const job = await follow(context, jobId);
@@ -37,20 +37,11 @@ export async function watchTreeJob(context: CommandContext, jobId: string): Prom
   throw new CliError(resultOf(output, job), batchesDone ? EXIT.partial : EXIT.failed, { details });
 }
 
-/** `tree-jobs [JOB_ID]` */
-export async function treeJobs(
-  context: CommandContext,
-  jobId: string | undefined,
-  { active = false }: { readonly active?: boolean },
-): Promise<void> {
-  const { client, output, signal } = context;
-  output.onlyPrints();
-  if (jobId !== undefined) return await show(output, await client.treeJobs.get(jobId, { signal }));
-  for await (const job of client.treeJobs.list({ activeOnly: active, signal }))
-    await output.item(treeJobDocument(job), lineOf(job));
+export async function showTreeJob({ client, output, signal }: CommandContext, jobId: string): Promise<void> {
+  await show(output, await client.treeJobs.get(jobId, { signal }));
 }
 
-/** `cancel-tree-job JOB_ID`. It returns when the job has ended. */
+/** Returns when the job has ended. */
 export async function cancelTreeJob({ client, output, signal }: CommandContext, jobId: string): Promise<void> {
   let job = await client.treeJobs.cancel(jobId, { signal });
   for await (const each of client.treeJobs.watch(jobId, { signal })) job = each;

@@ -39,7 +39,7 @@ const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
         "sync",
         "deploy",
       ],
-      ...["import", "restore", "rollback", "undelete", "undo", "prune", "purge", "unpin", "unschedule"],
+      ...["import", "restore", "rollback", "undo", "prune", "purge", "unpin", "unschedule"],
     ].map((name) => [name, always]),
   ),
   releases: ({ back, to }) => back || to,
@@ -228,7 +228,7 @@ async function hostPathMeant(
   const isServed = typeof served === "object";
   const { root, entrance, path } = isServed ? served : locations[0]!;
   // Suppose that the volume is mounted at /data and has a top-level directory `data`. Then /data/a could mean the
-  // volume path `a` or `data/a`. It is read as `data/a`, as it was up to version 0.3.0.
+  // volume path `a` or `data/a`. It is read as `data/a`.
   //
   // The choice depends only on whether `data` exists or has existed, not on which of the two files exists. Otherwise
   // running `rm /data/a` twice would delete both files. `data` is looked up on the host as well as through the replica,
@@ -243,7 +243,7 @@ async function hostPathMeant(
   if (isServed) return inVolume(path, typed);
   const why =
     served === "unknown"
-      ? "and the replica is too old to tell whether it serves that one"
+      ? "and the replica cannot tell whether it serves that one"
       : `which does not seem to be the one that ${context.address} serves`;
   throw new CliError(
     `${shownName(typed)} lies in the volume ${shownName(root)}, ${why}. Nothing was done.`,

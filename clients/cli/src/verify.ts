@@ -1,10 +1,11 @@
 import { type VerifyFinding, VerifyProblem, type VerifySummary } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError } from "./failure.js";
 import { shellWord } from "./names.js";
 import type { Output } from "./output.js";
 import { Progress } from "./progress.js";
-import { msOf, nameOf, sizeText } from "./shown.js";
+import { msOf, nameOf } from "./shown.js";
 
 interface VerifyFlags {
   readonly dryRun?: boolean;

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { AdminService, SafefileError } from "@safefile/client";
+import { AdminService } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import type { Invocation } from "./invocation.js";
 import { shownName } from "./names.js";
@@ -16,18 +16,12 @@ export async function version(invocation: Invocation, flags: { readonly client?:
   try {
     if (flags.client) return;
     server = await invocation.withClient(serverVersion);
-    lines.push(`server ${shownName(server ?? "too old to tell its version")} at ${invocation.address}`);
+    lines.push(`server ${shownName(server)} at ${invocation.address}`);
   } finally {
     await invocation.output.result({ client: VERSION, server: server ?? null }, ...lines);
   }
 }
 
-/** The version of the replica. Undefined for the first release, which cannot report it. */
-export async function serverVersion({ client, signal }: CommandContext): Promise<string | undefined> {
-  try {
-    return (await client.call(AdminService.method.getVersion, {}, { signal })).version;
-  } catch (error) {
-    if (error instanceof SafefileError && error.status === "UNIMPLEMENTED") return undefined;
-    throw error;
-  }
+async function serverVersion({ client, signal }: CommandContext): Promise<string> {
+  return (await client.call(AdminService.method.getVersion, {}, { signal })).version;
 }

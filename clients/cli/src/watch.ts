@@ -1,7 +1,8 @@
 import { RevisionKind } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import type { CommandContext } from "./command-context.js";
 import { literalPath } from "./known-path.js";
-import { arrowText, nameOf, revisionDocument, sizeText, timeText } from "./shown.js";
+import { arrowText, nameOf, revisionDocument, timeText } from "./shown.js";
 
 export interface WatchFlags {
   readonly recursive?: boolean;

@@ -39,11 +39,10 @@ export async function download(path: string, version: Version): Promise<void> {
   setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_START_MS);
 }
 
-/** UTF-8, or UTF-16 with its byte order mark. Other encodings are not guessed. */
+/** Undefined for anything but UTF-8 without zero bytes. Other encodings are not guessed. */
 function textOf(content: Uint8Array, isCut: boolean): string | undefined {
-  const encoding = { "255,254": "utf-16le", "254,255": "utf-16be" }[content.subarray(0, 2).join()] ?? "utf-8";
   try {
-    const text = new TextDecoder(encoding, { fatal: true }).decode(content, { stream: isCut });
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(content, { stream: isCut });
     return text.includes("\0") ? undefined : text;
   } catch {
     return undefined;
@@ -77,7 +76,7 @@ export function Content({ path, version }: { path: string; version: Version }) {
 }
 
 function Lines({ text, isCut }: { text: string | undefined; isCut: boolean }) {
-  if (text === undefined) return <p class="empty">This is no text in UTF-8 or UTF-16. Download it to open it.</p>;
+  if (text === undefined) return <p class="empty">This is no text in UTF-8. Download it to open it.</p>;
   if (text === "") return <p class="empty">The file is empty.</p>;
   const lines = text.replace(/\r?\n$/, "").split(/\r?\n/);
   return (

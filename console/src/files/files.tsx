@@ -68,8 +68,7 @@ function Present({ path, args }: { path: string; args: Arguments }) {
           if (found === "file") return <FileHistory path={path} args={args} />;
           if (view === "protection") return <Protection path={path} />;
           if (view === "sizes") return <Sizes key={tab} path={path} hasFiles={tab !== "directories"} />;
-          // Links of version 0.3.0 call it "changes".
-          if (found === "missing" || view === "operations" || view === "changes")
+          if (found === "missing" || view === "operations")
             return <Operations path={path} tab={tab} isMissing={found === "missing"} />;
           return <Directory path={path} />;
         }}

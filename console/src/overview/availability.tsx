@@ -14,9 +14,7 @@ export function useAvailability(everyMs: number): Finding[] {
   const query = useQuery(String(mayAdminister), load, everyMs);
   if (!mayAdminister) return [];
   return findingsOf(query, (report) => {
-    // Behind a load balancer, an older replica may answer.
-    if (!report?.availability) return [{ level: "unknown", text: "Not known to a replica before 0.5.0." }];
-    const { replicasServing, outages } = report.availability;
+    const { replicasServing, outages } = report!.availability!;
     const text = (
       <>
         <a href={linkTo("cluster")}>{counted(replicasServing, "replica")} serving</a>

@@ -25,8 +25,7 @@ export function CaptureDialog({ path, room, onStarted, onClose }: CaptureDialogP
     <Dialog title={`Capture ${visible(path) || "the whole volume"}?`} verb="Capture" action={action} onClose={onClose}>
       <p class="muted">
         Each entry that differs from its history gets a revision. No live file changes.
-        {room && ` It needs up to ${bytes(room.neededBytes)}, and may use ${bytes(room.freeBytes)}.`} Afterwards,
-        replicas of older versions cannot serve this volume.
+        {room && ` It needs up to ${bytes(room.neededBytes)}, and may use ${bytes(room.freeBytes)}.`}
       </p>
       <label>
         Leave out, besides what a schedule excludes (one glob a line)

@@ -1,22 +1,12 @@
-/** A content as text. */
-export interface Text {
-  readonly text: string;
-  readonly encoding: "UTF-8" | "UTF-16LE" | "UTF-16BE";
-}
+import { isUtf8 } from "node:buffer";
 
 /**
- * Decodes UTF-8, or UTF-16 that has a byte-order mark (BOM). Returns undefined for anything else, since guessing a code
- * page could show the wrong letters. A UTF-8 BOM stays in the text, so that `patch` can apply the diff to the file.
+ * Decodes UTF-8 without zero bytes. Returns undefined for anything else, since guessing an encoding could show the
+ * wrong letters. A byte-order mark stays in the text, so that `patch` can apply the diff to the file.
  */
-export function textOf(bytes: Uint8Array): Text | undefined {
-  const mark = ((bytes[0] ?? 0) << 8) | (bytes[1] ?? 0);
-  const encoding = mark === 0xfffe ? "UTF-16LE" : mark === 0xfeff ? "UTF-16BE" : "UTF-8";
-  try {
-    const text = new TextDecoder(encoding, { fatal: true, ignoreBOM: encoding === "UTF-8" }).decode(bytes);
-    return text.includes("\0") ? undefined : { text, encoding };
-  } catch {
-    return undefined;
-  }
+export function textOf(bytes: Uint8Array): string | undefined {
+  if (!isUtf8(bytes) || bytes.includes(0)) return undefined;
+  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
 }
 
 const withoutMark = (text: string): string => text.replace(/^\ufeff/, "");
@@ -37,17 +27,8 @@ function differInEndingsOnly(base: string, target: string): boolean {
   return left === base.length && right === target.length;
 }
 
-/**
- * Notes on differences that are invisible in a diff, such as the encoding. Call it only if the two sides' bytes differ.
- */
-export function notesOn(base: Text, target: Text): string[] {
-  const encodings = [...new Set([base, target].filter(({ text }) => text !== "").map(({ encoding }) => encoding))];
-  const notes: string[] = [];
-  if (encodings.length > 1) notes.push(`The encoding changed from ${base.encoding} to ${target.encoding}.`);
-  else if (encodings[0]?.startsWith("UTF-16")) notes.push(`The file is in ${encodings[0]}; the diff is in UTF-8.`);
-  if (withoutMark(base.text) === withoutMark(target.text))
-    notes.push(encodings.length > 1 ? "The text is the same." : "Only the byte-order mark differs.");
-  else if (differInEndingsOnly(withoutMark(base.text), withoutMark(target.text)))
-    notes.push("Only the line endings differ.");
-  return notes;
+/** Notes on differences that are invisible in a diff. Call it only if the two sides' bytes differ. */
+export function notesOn(base: string, target: string): string[] {
+  if (withoutMark(base) === withoutMark(target)) return ["Only the byte-order mark differs."];
+  return differInEndingsOnly(withoutMark(base), withoutMark(target)) ? ["Only the line endings differ."] : [];
 }

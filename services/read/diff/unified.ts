@@ -24,16 +24,16 @@ export interface UnifiedDiff {
 /** Makes a unified diff. Besides the two texts, it takes memory only for its answer and for a window of their lines. */
 export function unified(pair: Pair, searchMsMax: number): UnifiedDiff {
   const [base, target] = [pair.base, pair.target].map((bytes) => textOf(bytes ?? new Uint8Array()));
-  if (!base || !target) {
-    const note = `The ${base ? "newer" : "older"} side is not text in UTF-8, nor in UTF-16 with a byte-order mark.`;
+  if (base === undefined || target === undefined) {
+    const note = `The ${base === undefined ? "older" : "newer"} side is not text in UTF-8.`;
     return { binary: true, diff: "", truncated: false, note, isShortest: true };
   }
-  const edits = editsOf(base.text, target.text, DIFF_BYTES_MAX, searchMsMax);
+  const edits = editsOf(base, target, DIFF_BYTES_MAX, searchMsMax);
   const notes = pair.base && pair.target ? notesOn(base, target) : [];
   if (!edits) notes.push("The sides differ too much to compare line by line, so the diff replaces the whole text.");
-  const whole = { base: { from: 0, to: base.text.length }, target: { from: 0, to: target.text.length } };
+  const whole = { base: { from: 0, to: base.length }, target: { from: 0, to: target.length } };
   const names = `--- ${nameOf("a", pair.path, pair.base)}\n+++ ${nameOf("b", pair.path, pair.target)}\n`;
-  const lines = linesOfHunks(base.text, target.text, edits ?? [whole], pair.contextLines);
+  const lines = linesOfHunks(base, target, edits ?? [whole], pair.contextLines);
   return { binary: false, ...fitting(names, lines), note: notes.join(" "), isShortest: edits !== undefined };
 }
 

@@ -8,10 +8,7 @@ const SEQUENCE = /^(0|[1-9][0-9]{0,15})$/;
 /** The length of a resume token's checksum, in hex digits. It detects truncated or mistyped tokens, but not forgery. */
 const CHECK_DIGITS = 8;
 
-/**
- * Joins the view of a ReadFiles call to the generation. A replica before 0.6 would refuse a token with another field. This
- * one it takes for a token of another log, and begins the watch with a gap.
- */
+/** Joins the view of a ReadFiles call to the generation. Callers keep tokens across upgrades, so the form must stay. */
 const BEFORE_VIEW = "/view/";
 
 const checkOf = (body: string): string => hash("sha256", body).slice(0, CHECK_DIGITS);

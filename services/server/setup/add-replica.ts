@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { isMap, isSeq, parseDocument } from "yaml";
 import { addressProblem, hostAndPortOf } from "../../config/address.js";
-import { shellWord } from "../../model/shell-word.js";
+import { shellWord } from "../../model/paths/shown-name.js";
 import { StartError } from "../start-error.js";
 import { addressOf, movedBy, portWarnings, type ReplicaAddresses } from "./addresses.js";
 import { SetupLayout } from "./layout.js";

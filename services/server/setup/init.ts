@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, symlinkSync } from "node:fs";
 import { homedir, userInfo } from "node:os";
 import path from "node:path";
-import { shellWord } from "../../model/shell-word.js";
+import { shellWord } from "../../model/paths/shown-name.js";
 import { StartError } from "../start-error.js";
 import { Account } from "./account.js";
 import { portWarnings } from "./addresses.js";

@@ -7,7 +7,7 @@ import { addressProblem, hostAndPortOf } from "../../config/address.js";
 import { loadConfig } from "../../config/config.js";
 import { mirrorProblem } from "../../config/mirror.js";
 import { parseMirrorUrl } from "../../config/mirror-url.js";
-import { shellWord } from "../../model/shell-word.js";
+import { shellWord } from "../../model/paths/shown-name.js";
 import { findRedis } from "../redis-program.js";
 import { StartError } from "../start-error.js";
 import { movedBy, type ReplicaAddresses, WILDCARDS } from "./addresses.js";

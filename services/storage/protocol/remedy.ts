@@ -1,6 +1,6 @@
 import { meaningOf } from "../../errors/index.js";
 import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
-import { shellWord } from "../../model/shell-word.js";
+import { shellWord } from "../../model/paths/shown-name.js";
 import { volumeUser } from "../../volume/user.js";
 import { codeOf, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
 

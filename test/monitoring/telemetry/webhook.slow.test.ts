@@ -83,6 +83,6 @@ test("settings that cannot work are refused without their secrets", async (t) =>
     await writeFile(webhookSecretFile, secret);
     await refused({ webhookUrl, webhookSecretFile }, /24 to 64 bytes/);
   }
-  await writeFile(webhookSecretFile, `whsec_${"A".repeat(32)}`, "utf16le");
+  await writeFile(webhookSecretFile, `\ufeffwhsec_${"A".repeat(32)}\r\n`);
   assert.ok(await Endpoint.open({ webhookUrl, webhookSecretFile }, files));
 });

@@ -15,7 +15,6 @@ const NO_LIMIT_MS = 60_000;
 const PATH = "my notes.txt";
 const diffOf = (base: Buffer | string, target: Buffer | string, searchMsMax = NO_LIMIT_MS) =>
   unified({ path: PATH, base: Buffer.from(base), target: Buffer.from(target), contextLines: 3 }, searchMsMax);
-const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, "utf16le");
 
 test("git turns the older side into the newer one by each diff, also when the search ran out of time", async (t) => {
   const cwd = await tempDir(Cleanup.of(t));
@@ -39,16 +38,14 @@ test("git turns the older side into the newer one by each diff, also when the se
 test("differences that a person cannot see are named", () => {
   assert.equal(diffOf("a\nb\n", "a\r\nb\r\n").note, "Only the line endings differ.");
   assert.equal(diffOf("a\n", "\ufeffa\n").note, "Only the byte-order mark differs.");
-  assert.equal(diffOf("ä\n", utf16("ä\n")).note, "The encoding changed from UTF-8 to UTF-16LE. The text is the same.");
   assert.equal(diffOf("a\n", "b\n").note, "");
 });
 
-test("UTF-16 is compared as text; other encodings are not guessed", () => {
-  assert.match(diffOf(utf16("ä\r\n").swap16(), utf16("ö\r\n").swap16()).diff, /\n-ä\r\n\+ö\r\n$/);
+test("any encoding but UTF-8 counts as binary", () => {
   for (const other of [
     Buffer.from("ä\n", "latin1"),
     Buffer.from("a\n", "utf16le"),
-    Buffer.from("fffe000061000000", "hex"),
+    Buffer.from("\ufeffa\n", "utf16le"),
   ])
     assert.partialDeepStrictEqual(diffOf("a\n", other), { binary: true, diff: "" });
 });

@@ -120,7 +120,7 @@ async function rescue(t: TestContext, { on, percent, attack, fills, kills }: Row
     await replica.exited;
     watcher.close();
     replica = await start();
-    command = `safefile jobs watch ${/\w{26}/.exec((await run("safefile restores")).stdout)}`;
+    command = `safefile jobs watch ${/^\w{26}(?!.* capture )/m.exec((await run("safefile jobs")).stdout)}`;
   }
   await succeeds(command);
   assert.deepEqual(digestsIn(share), good);

@@ -21,8 +21,8 @@ export const captures: Chapter = {
     const tree = await outside("team", "cp -a $SAMPLES/large/. .");
     await run("status team --check", { code: 8 });
     const { captureId } = (await run("capture team --no-watch --json")).last;
-    await run(`watch-capture ${captureId}`);
-    assert.equal((await run(`captures ${captureId} --json`)).json.entriesNew, Object.keys(tree).length);
+    await run(`jobs watch ${captureId}`);
+    assert.equal((await run(`jobs list ${captureId} --json`)).json.entriesNew, Object.keys(tree).length);
     await run("status team --check");
     await shows("team", tree);
 
@@ -35,7 +35,7 @@ export const captures: Chapter = {
     ]);
     const { entriesNew, entriesChanged, entriesDeleted } = (await run("capture team --json")).last;
     assert.deepEqual([entriesNew, entriesChanged, entriesDeleted], [1, 1, 1]);
-    await run("undelete team/run.sh");
+    await run("restore team/run.sh");
     await run("rollback team/index.html 1");
     await run("rm team/new.txt");
     await shows("team", tree);
@@ -48,7 +48,7 @@ export const captures: Chapter = {
     await run("capture images");
     assert((await run("du images/moved --json")).last.storedBytes < 100_000);
     await outside("images", "rm moved");
-    await run("undelete images/moved");
+    await run("restore images/moved");
     await shows("images", tree);
   },
 
@@ -100,8 +100,8 @@ export const captures: Chapter = {
     const damage = "echo bad > a; mv d d.scrambled";
     await outside("shelf", damage);
     await run("capture shelf");
-    const { operationId, identity } = (await run("log shelf -n 1 --operations --json")).last;
-    assert.equal(identity, "token:alice");
+    const { operationId, capturedBy } = (await run("log shelf -n 1 --operations --json")).last;
+    assert.equal(capturedBy, "token:alice");
     await run(`undo --operation ${operationId}`);
     await shows("shelf", tree);
     await outside("shelf", damage);
@@ -157,10 +157,13 @@ export const captures: Chapter = {
     // The lock holds the capture up for three seconds. On a slow machine it has left the file out by then.
     const { lockId } = (await run("lock spool/file --ttl 600 --json")).json;
     const { captureId } = await (await client()).captures.start("spool");
-    await run(`cancel-capture ${captureId}`);
+    await run(`jobs cancel ${captureId}`);
     await run(`unlock ${lockId}`);
     await run("capture spool");
-    assert.deepEqual((await run("captures --active --json")).lines, []);
+    assert.deepEqual(
+      (await run("jobs list --active --json")).lines.filter(({ kind }) => kind === "capture"),
+      [],
+    );
     assert.equal((await run("cat spool/file --revision 1")).stdout, "waiting\n");
   },
 };

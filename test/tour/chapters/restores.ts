@@ -11,9 +11,9 @@ export const restores: Chapter = {
     const plan = (await run("restore shop --tree --snapshot before-the-script --delete-extra --dry-run --json")).last;
     await shows("shop", wrecked);
     const { restoreId } = (await run(`apply-plan ${plan.restoreId} --no-watch --json`)).json;
-    await run(`watch-restore ${restoreId}`);
+    await run(`jobs watch ${restoreId}`);
     await shows("shop", sound);
-    const { state, filesFailed, filesDeleted } = (await run(`restores ${restoreId} --json`)).json;
+    const { state, filesFailed, filesDeleted } = (await run(`jobs list ${restoreId} --json`)).json;
     assert.deepEqual([state, filesFailed, filesDeleted], ["succeeded", 0, 1]);
     await run(`undo --restore ${restoreId}`);
     await shows("shop", wrecked);
@@ -37,7 +37,7 @@ export const restores: Chapter = {
     const waiting = async (): Promise<string> =>
       (await run(`restore drafts --as-of-operation ${operationId} --no-watch --json`)).json.restoreId;
     const restoreId = await waiting();
-    await run(`cancel-restore ${restoreId}`);
+    await run(`jobs cancel ${restoreId}`);
     await run(`jobs watch ${restoreId}`, { code: 1 });
     await run(`jobs cancel ${await waiting()}`);
     await run(`unlock ${lockId}`);

@@ -55,8 +55,8 @@ export const trees: Chapter = {
     await run("mv projects/b projects/c");
     await shows("projects/c", tree);
     const { jobId } = (await run("mv projects/c projects/d --in-batches --no-watch --json")).last;
-    await run(`watch-tree-job ${jobId}`);
-    assert.equal((await run(`tree-jobs ${jobId} --json`)).json.state, "succeeded");
+    await run(`jobs watch ${jobId}`);
+    assert.equal((await run(`jobs list ${jobId} --json`)).json.state, "succeeded");
     await shows("projects/d", tree);
     await run("rm -r projects/d");
     for (const name of ["b", "c", "d"]) await shows(`projects/${name}`, NOTHING);
@@ -92,10 +92,10 @@ export const trees: Chapter = {
     const tree = await outside("kept", "echo kept > file");
     const { lockId } = (await run("lock kept --tree --ttl 600 --json")).json;
     const { jobId } = (await run("rm -r kept --in-batches --no-watch --json")).last;
-    await run(`cancel-tree-job ${jobId}`);
-    await run(`watch-tree-job ${jobId}`, { code: 1 });
+    await run(`jobs cancel ${jobId}`);
+    await run(`jobs watch ${jobId}`, { code: 1 });
     await run(`unlock ${lockId}`);
-    assert.equal((await run("tree-jobs --json")).lines.find((job) => job.jobId === jobId).state, "cancelled");
+    assert.equal((await run("jobs list --json")).lines.find((job) => job.jobId === jobId).state, "cancelled");
     await shows("kept", tree);
   },
 };

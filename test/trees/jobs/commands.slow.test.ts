@@ -45,7 +45,7 @@ test("a tree moves in batches with its history, and the printed command takes th
   await assert.rejects(client.stat("top/a"), { reason: "PATH_NOT_FOUND" });
   const followed = await collect(client.revisions("top/b/sub/3", { follow: true }));
   assert.equal(followed.at(-1)?.path, "top/a/sub/3");
-  const [job] = jsonLines(await run(0, "tree-jobs", "--json"));
+  const [job] = jsonLines(await run(0, "jobs", "--json"));
   assert.deepEqual([job?.state, job?.entriesDone, job?.batchesDone], ["succeeded", 10, 4]);
   await run(0, ...(/undo top --label tree-job=\w+ --keep-times/.exec(reported)?.[0].split(" ") ?? []));
   assert.deepEqual(await shown(volume, "top/a"), tree);
@@ -89,7 +89,7 @@ test("a job waits for the lock of another and can be cancelled, and acts under a
   const { jobId } = await client.treeJobs.start(remove, { requestId: "once" });
   assert.equal((await client.treeJobs.start(remove, { requestId: "once" })).jobId, jobId);
   await until(async () => (await client.locks.waitGraph()).edges.length > 0);
-  assert.match(await run(0, "cancel-tree-job", jobId), /cancelled.*Nothing was changed/s);
+  assert.match(await run(0, "jobs", "cancel", jobId), /cancelled.*Nothing was changed/s);
   const { progress } = await client.treeJobs.run(remove, { lockId });
   assert.deepEqual([progress?.state, progress?.entriesDone], [TreeJobState.SUCCEEDED, 10n]);
   await assert.rejects(client.stat("top/c"), { reason: "PATH_NOT_FOUND" });

@@ -41,7 +41,7 @@ export async function capture(context: CommandContext, typed: string | undefined
   if (flags.watch) await watchCapture(context, captureId);
 }
 
-/** `watch-capture CAPTURE_ID` */
+/** Follows a capture to its end, and throws unless it is complete. */
 export async function watchCapture(context: CommandContext, captureId: string): Promise<void> {
   const { output } = context;
   const ended = await follow(context, captureId);
@@ -54,8 +54,6 @@ export async function watchCapture(context: CommandContext, captureId: string): 
     const details = [ended.error?.message ?? ""];
     throw new CliError(`The capture could not go on. What was captured stays; ${rest}`, EXIT.failed, { details });
   }
-  // `incompleteError` is the service's explanation of what the capture lacks. A replica up to version 0.4.0 does not
-  // send it, so fall back to a generic message.
   const what = incompleteError?.message ?? "The capture is not complete.";
   throw new CliError(`${what} ${rest}`, state === CaptureState.PARTIALLY_FAILED ? EXIT.partial : EXIT.failed);
 }

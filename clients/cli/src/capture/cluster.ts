@@ -12,11 +12,7 @@ export async function clusterPart({ client, volume, signal }: CommandContext, { 
   if (!mayAdminister) return { document: {}, lines: [] };
   const request = { volume, availabilityOnly: true };
   const { availability } = await client.call(AdminService.method.getReport, request, { signal });
-  if (!availability) {
-    const text = "not known to a replica before 0.5.0; `safefile report` lists the replicas";
-    return { document: { cluster: null }, lines: [line("cluster", text)] };
-  }
-  const { replicasServing, outages } = availability;
+  const { replicasServing, outages } = availability!;
   const documents = outages.map(({ kind, address, message, incarnation, lastSeenTime, replicas }) => ({
     kind: nameOf(OutageKind, kind),
     address,

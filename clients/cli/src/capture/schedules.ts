@@ -29,8 +29,6 @@ export async function schedule(
 ): Promise<void> {
   const before = (await client.captures.schedules({ signal })).find((each) => each.path === path);
   const stored = await client.captures.schedule(path, intervalMs, { ...options, signal });
-  if (options.keep && !stored.keep)
-    throw new CliError("The schedule is stored, but this replica is too old to keep restore points. Upgrade it.");
   const dropped = before?.exclude.filter((each) => !stored.exclude.includes(each)) ?? [];
   if (dropped.length > 0)
     output.note(`The schedule replaces one that had other excludes: ${dropped.map(excludeText).join(", ")}.`);

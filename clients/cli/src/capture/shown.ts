@@ -1,8 +1,9 @@
 /** Formats captures, their problems and their disk space, as text and as JSON. */
 import { type Capture, type CaptureProblem, type CaptureRoom, CaptureState } from "@safefile/client";
 import { spelled } from "#services/model/paths/spelling.js";
+import { sizeText } from "#services/model/size-text.js";
 import { shownName, textOfName } from "../names.js";
-import { nameOf, sizeText, timeText } from "../shown.js";
+import { nameOf, timeText } from "../shown.js";
 import { unsteadyLines } from "../unsteady.js";
 
 /** `1 entry`, `2 entries`. */
@@ -53,7 +54,6 @@ export function captureDocument(capture: Capture) {
     error: capture.error?.message ?? null,
     problems: capture.problems.map(problemDocument),
     unsteadyPaths: capture.unsteadyPaths,
-    ...(progress?.limitedByOlderReplica && { limitedByOlderReplica: true }),
   };
 }
 

@@ -6,11 +6,12 @@ import {
   type StatusOptions,
   type StatusSummary,
 } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, volumePath } from "../command-context.js";
 import type { ExcludeFlags } from "../excludes.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
-import { nameOf, sizeText } from "../shown.js";
+import { nameOf } from "../shown.js";
 import { excludeText, excludeWords, treeExcludes } from "../tree-excludes.js";
 import { unsteadyDocument } from "../unsteady.js";
 import { safetyOf, withHint } from "./safety.js";
@@ -44,10 +45,7 @@ export async function status(context: CommandContext, typed: string | undefined,
   const { entriesExamined, entriesFailed, entriesSkipped, room, gone, storedExclude } = summary;
   const differing = differingIn(summary);
   const unlisted = differing + entriesFailed + entriesSkipped - listed;
-  // `protection` is the service's verdict on whether the history has the current state of every entry. A replica before
-  // version 0.5 does not set it, so the verdict is then derived from the counts.
-  const isJudged = summary.protection !== Protection.UNSPECIFIED;
-  const isProtected = isJudged ? summary.protection === Protection.COMPLETE : differing + entriesFailed === 0n && !gone;
+  const isProtected = summary.protection === Protection.COMPLETE;
   const command = `${output.proposal`capture ${path}`.slice(0, -1)}${excludeWords(flags)}\``;
   const safety = await safetyOf(context, path);
   // An alarm means that a capture has found signs of damage, such as a mass deletion. Once the capture has stored the
@@ -58,7 +56,7 @@ export async function status(context: CommandContext, typed: string | undefined,
     {
       ...summaryDocument(summary),
       protected: isProtected,
-      ...(isJudged && { safe: summary.safe }),
+      safe: summary.safe,
       ...(summary.damageKnown && { damageKnown: true }),
       ...safety.document,
       ...(summary.directoriesUnrestorable > 0n && { directoriesUnrestorable: Number(summary.directoriesUnrestorable) }),
@@ -76,8 +74,6 @@ export async function status(context: CommandContext, typed: string | undefined,
     ...safety.lines,
     ...summary.restoreWarnings.map((warning) => `${"WARNING".padEnd(16)}${shownName(warning)}`),
   );
-  if (checkSafe && !isJudged)
-    throw new CliError("This replica is too old for --check-safe. Upgrade it, or read `alarms` from --json.");
   return (check && !isProtected) || (checkSafe && !summary.safe) ? EXIT.unprotected : EXIT.ok;
 }
 

@@ -1,6 +1,5 @@
 import { type Command, Option } from "commander";
-import { capture, watchCapture } from "../capture/capture.js";
-import { cancelCapture, captures } from "../capture/jobs.js";
+import { capture } from "../capture/capture.js";
 import { schedules, unschedule } from "../capture/schedules.js";
 import { type StatusFlags, status } from "../capture/status.js";
 import type { Invocation } from "../invocation.js";
@@ -58,19 +57,6 @@ export function addCapture(program: Command, invocation: Invocation): void {
         invocation.exitCode = await status(context, path, flags);
       }, "GetStatus"),
     );
-  program
-    .command("captures [capture-id]")
-    .description("list the recent captures, or show one with what it has left out")
-    .option("--active", "only captures that have not ended")
-    .action(connected(captures));
-  program
-    .command("watch-capture <capture-id>")
-    .description("show the progress of a capture until it ends")
-    .action(connected(watchCapture));
-  program
-    .command("cancel-capture <capture-id>")
-    .description("stop a capture; what it has stored stays")
-    .action(connected(cancelCapture));
   program
     .command("schedules")
     .description("list the schedules of captures, each with its last result")

@@ -111,7 +111,9 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .action(connected(change.rm));
   changing(program.command("rollback <path>"))
     .argument("<revision>", "a revision from `safefile log`, as 3 or OLDPATH@3", parseRevisionName)
-    .description("make an earlier revision the live file again, as `restore --revision` does")
+    .description(
+      "make an earlier revision the live file again, as `restore --revision` does, but with conditions or labels",
+    )
     .action(connected(change.rollback));
   changing(program.command("append <path> [local]"))
     .description("add a local file or stdin (-, the default) at the end; at most 1 MiB, except with --in-place")

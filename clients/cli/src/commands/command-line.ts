@@ -49,12 +49,7 @@ const DEPENDENCES: readonly Dependence[] = [
     (flag): Dependence => ({ commands: ["diff"], flag, hasEffect: ({ from }) => from, only: "with --from" }),
   ),
   { commands: ["report"], flag: "--series", hasEffect: ({ json }) => json, only: "with --json" },
-  {
-    commands: ["list", "restores", "captures", "tree-jobs"],
-    flag: "--active",
-    hasEffect: (_, [id]) => id === undefined,
-    only: "without an id",
-  },
+  { commands: ["list"], flag: "--active", hasEffect: (_, [id]) => id === undefined, only: "without an id" },
 ];
 
 /**

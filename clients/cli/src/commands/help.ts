@@ -39,6 +39,7 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
     restore: "bring back a file, a deleted file or a directory",
     undo: "take back an operation, a job or an agent's work",
     "apply-plan": "do what a dry run of restore or undo listed",
+    rollback: "go back to a revision, with conditions or labels",
   },
   Files: {
     ls: "list a directory; --deleted lists what is gone",
@@ -103,31 +104,24 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
     version: "show the versions of command and replica",
     help: "show the options of a command",
   },
-  "Older forms of restore and jobs": {
-    rollback: "as restore --revision",
-    undelete: "as restore of a deleted file",
-    restores: "as jobs, for restores, undos and imports",
-    "watch-restore": "as jobs watch, for those",
-    "cancel-restore": "as jobs cancel, for those",
-    captures: "as jobs, for captures",
-    "watch-capture": "as jobs watch, for captures",
-    "cancel-capture": "as jobs cancel, for captures",
-    "tree-jobs": "as jobs, for changes with --in-batches",
-    "watch-tree-job": "as jobs watch, for those",
-    "cancel-tree-job": "as jobs cancel, for those",
-  },
 };
 
 export const summaryOf = (name: string): string | undefined =>
   Object.values(GROUPS).find((group) => Object.hasOwn(group, name))?.[name];
 
-/** Advice for words that newcomers try as commands, where a spelling suggestion would not find the right command. */
+/** Advice for words that people try as commands, where a spelling suggestion would not find the right command. */
 const GUESSES: ReadonlyMap<string, string> = new Map([
   ["alarms", "`safefile incidents --unresolved` lists the open alarms"],
   ["backup", "`safefile capture` stores a tree"],
   ["rebuild", "`safefile-server rebuild` makes a lost volume anew from its mirror"],
   ["schedule", "`safefile capture --every` stores a schedule"],
   ["snapshots", "`safefile snapshot list` lists the snapshots"],
+  ["undelete", "`safefile restore PATH` brings a deleted file back"],
+  ...["restore", "capture", "tree-job"].flatMap((kind): [string, string][] => [
+    [`${kind}s`, "`safefile jobs` lists the jobs, and `safefile jobs ID` shows one"],
+    [`watch-${kind}`, "`safefile jobs watch ID` shows the progress of a job"],
+    [`cancel-${kind}`, "`safefile jobs cancel ID` stops a job"],
+  ]),
 ]);
 
 export const adviceFor = (guess: string): string | undefined => GUESSES.get(guess);
@@ -150,7 +144,7 @@ export function addHelp(program: Command): void {
 }
 
 function commandIn(parent: Command, name: string): Command {
-  const found = parent.commands.find((each) => [each.name(), ...each.aliases()].includes(name));
+  const found = parent.commands.find((each) => each.name() === name);
   if (found) return found;
   const advice = adviceFor(name) ?? "`safefile help --all` lists them";
   throw new CliError(`There is no command ${shownName(name)}; ${advice}.`, EXIT.usage);

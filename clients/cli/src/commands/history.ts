@@ -7,13 +7,13 @@ import { diffTree, parseSide, type TreeDiffFlags } from "../past/tree-diff.js";
 import { purge } from "../purge.js";
 import { parseKeepSize, prune, retention } from "../retention.js";
 import { parseRevisionName, type RevisionName } from "../revision-name.js";
-import { diff, pin, undelete, unpin } from "../revisions.js";
+import { diff, pin, unpin } from "../revisions.js";
 import { parseKeepWithin } from "../when.js";
-import { identified, positive, whole } from "./options.js";
+import { positive, whole } from "./options.js";
 
 /**
- * Adds the commands that work on single revisions (diff, undelete, pin, unpin), and those that remove history
- * (retention, prune, purge).
+ * Adds the commands that work on single revisions (diff, pin, unpin), and those that remove history (retention,
+ * prune, purge).
  */
 export function addHistory(program: Command, { connected, around }: Invocation): void {
   const side = (text: string) => parseSide(text, around.now());
@@ -33,10 +33,6 @@ export function addHistory(program: Command, { connected, around }: Invocation):
     .option("--to <point>", "with --from: up to this point (default: now)", side)
     .option("-p, --patch", "with --from: print a patch for `git apply`")
     .action(connected(diffAny));
-  identified(program.command("undelete <path>"))
-    .description("bring a deleted file back, as `restore` does; never replaces anything")
-    .option("--revision <number>", "this revision, and not the newest with content", revision)
-    .action(connected(undelete));
   program
     .command("pin <path>")
     .description("protect a revision from retention")

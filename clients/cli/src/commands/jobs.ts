@@ -9,7 +9,6 @@ export function addJobs(program: Command, { connected }: Invocation): void {
     .description("list, show, watch or cancel restores, undos, imports, captures and changes in batches");
   group
     .command("list [job-id]", { isDefault: true })
-    .alias("show")
     .description("list the recent jobs, newest first, or show one with its failures; the word list may be left out")
     .option("--active", "only jobs that have not ended")
     .action(connected(jobs));

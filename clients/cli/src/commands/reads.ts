@@ -65,10 +65,7 @@ export function addReads(program: Command, { connected, around }: Invocation): v
     .option("--no-follow", "only the revisions of this path")
     .option("--revisions", "for a directory: its own revisions, and not the operations on its tree")
     .addOption(
-      new Option("--operations", "the operations, also with --json on a directory that has revisions").conflicts([
-        "revisions",
-        "follow",
-      ]),
+      new Option("--operations", "the operations, also if the path is a file").conflicts(["revisions", "follow"]),
     )
     .action(connected(logAny));
   program

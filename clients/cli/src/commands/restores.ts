@@ -1,7 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Invocation } from "../invocation.js";
-import { cancelRestore, restores } from "../restore/jobs.js";
-import { applyPlan, watchRestore } from "../restore/restore.js";
+import { applyPlan } from "../restore/restore.js";
 import { restore } from "../restore/ways.js";
 import { parseRevisionName } from "../revision-name.js";
 import { undo } from "../undo/undo.js";
@@ -60,11 +59,6 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .addHelpText("after", RESTORE_HELP)
     .action(connected(restore, (flags) => ({ rpc: asOfFrom(flags) ? "StartRestore" : "UndeleteFile" })));
   program
-    .command("watch-restore <restore-id>")
-    .description("show the progress of a restore until it ends")
-    .option("--cursor <cursor>", "continue after this event")
-    .action(connected(watchRestore));
-  program
     .command("apply-plan <restore-id>")
     .description("do what a dry run of restore or undo listed; files that have changed since are left alone")
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
@@ -73,15 +67,6 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("--yes", "for a plan of --make-room: do not ask")
     .addOption(underLock())
     .action(connected(applyPlan));
-  program
-    .command("restores [restore-id]")
-    .description("list the restore jobs of the last 30 days, or show one with its failures")
-    .option("--active", "only jobs that have not ended")
-    .action(connected(restores));
-  program
-    .command("cancel-restore <restore-id>")
-    .description("stop a restore job; restored files stay restored")
-    .action(connected(cancelRestore));
   program
     .command("undo [path]")
     .description(

@@ -4,13 +4,9 @@ import type { Invocation } from "../invocation.js";
 import { deploy } from "../sync/deploy.js";
 import { releases } from "../sync/switch.js";
 import { sync } from "../sync/sync.js";
-import { cancelTreeJob, treeJobs, watchTreeJob } from "../tree-jobs.js";
 import { excluding, identified, labelled, positive } from "./options.js";
 
-/**
- * Adds `sync`, `deploy` and `releases`. Also adds the commands that list, watch and cancel the jobs which `mv`, `rm`
- * and `cp` start with --in-batches.
- */
+/** Adds `sync`, `deploy` and `releases`. */
 export function addTrees(program: Command, { connected }: Invocation): void {
   compared(identified(program.command("sync <local> <path>")))
     .description("make a directory equal to a local one, in one transaction; sends only what differs")
@@ -27,19 +23,6 @@ export function addTrees(program: Command, { connected }: Invocation): void {
     .addOption(new Option("--back", "switch to the release before the current one").conflicts("to"))
     .option("--to <number>", "switch to this release", positive)
     .action(connected(releases));
-  program
-    .command("tree-jobs [job-id]")
-    .description("list the recent jobs of mv, rm and cp with --in-batches, or show one")
-    .option("--active", "only jobs that have not ended")
-    .action(connected(treeJobs));
-  program
-    .command("watch-tree-job <job-id>")
-    .description("show the progress of a job in batches until it ends")
-    .action(connected(watchTreeJob));
-  program
-    .command("cancel-tree-job <job-id>")
-    .description("stop a job in batches; the batches that are done stay")
-    .action(connected(cancelTreeJob));
 }
 
 const compared = (command: Command): Command =>

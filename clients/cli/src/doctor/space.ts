@@ -1,5 +1,5 @@
 import path from "node:path";
-import { sizeText } from "../shown.js";
+import { sizeText } from "#services/model/size-text.js";
 import { type Check, fail, ok, warn } from "./check.js";
 import type { Scratch } from "./scratch.js";
 

@@ -13,7 +13,6 @@ export class Losses {
    */
   readonly #groups = new Map<string, Rights & { count: number }>();
 
-  /** A replica up to version 0.4.0 sends no `defaults`. Lost owners and SELinux labels are then not counted. */
   constructor(public defaults?: Download["defaultOwnership"]) {}
 
   add({ mode, isStripped = false, ownership }: Rights): this {

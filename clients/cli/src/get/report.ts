@@ -1,9 +1,10 @@
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "../left-out.js";
 import { Progress } from "../progress.js";
 import { Reasons } from "../reasons.js";
-import { linkDocument, sizeText } from "../shown.js";
+import { linkDocument } from "../shown.js";
 import { unsteadyDocument, unsteadyLines } from "../unsteady.js";
 import type { WithLocalPath } from "./entry.js";
 import { Losses } from "./losses.js";

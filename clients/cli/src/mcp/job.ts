@@ -109,7 +109,7 @@ export class Job {
       const kept = isChange(item) ? this.changes : this.problems;
       if (kept.length < ITEMS_MAX) kept.push(item);
     });
-    await checkFinished(context, id, last);
+    checkFinished(id, last);
     // Take this count from the job's progress, because the service sends no item for a path that the caller may not
     // read.
     counts.failed = Number(last.filesFailed);

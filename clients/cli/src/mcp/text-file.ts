@@ -1,9 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { isReason } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import type { CommandContext } from "../command-context.js";
 import { CliError } from "../failure.js";
 import { shownName } from "../names.js";
-import { sizeText } from "../shown.js";
 
 /** The largest file that tools read or write. They hold it in memory. */
 export const TEXT_BYTES_MAX = 4 * 1024 * 1024;
@@ -66,11 +66,7 @@ export function tooLarge(what: string): NoTextError {
 function decoded(path: string, content: Uint8Array): string {
   const bytes = Buffer.from(content);
   if (isUtf8(bytes) && !bytes.includes(0)) return bytes.toString();
-  const isMarked = ["fffe", "feff"].includes(bytes.toString("hex", 0, 2));
-  const unmarked = bytes.includes(0)
-    ? "is binary, or in another encoding such as UTF-16 without a byte-order mark"
-    : "is in another encoding such as Windows-1252, or binary";
-  const problem = isMarked ? "is in UTF-16 or UTF-32" : unmarked;
+  const problem = "is binary, or in another encoding such as UTF-16 or Windows-1252";
   throw new NoTextError(`${path} ${problem}. These tools handle only UTF-8 text; nothing was changed.`, problem);
 }
 

@@ -1,8 +1,8 @@
 import { type Edit, type FileInfo, isReason, type TransactionStep } from "@safefile/client";
 import { z } from "zod";
+import { sizeText } from "#services/model/size-text.js";
 import { filePath } from "../command-context.js";
 import { CliError } from "../failure.js";
-import { sizeText } from "../shown.js";
 import { PATCH, plannedPatch, plannedWrite, repeated, textIfReadable, WRITE } from "./change-tools.js";
 import { GUARDED, guardOf, MOVE, plannedMove } from "./path-tools.js";
 import { partOf, rangeOf } from "./text-file.js";

@@ -1,7 +1,8 @@
 import { type DeletedEntry, FileType, RevisionKind } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { shellWord } from "../names.js";
-import { nameOf, revisionDocument, secondText, sizeText } from "../shown.js";
+import { nameOf, revisionDocument, secondText } from "../shown.js";
 
 const PAGE_SIZE = 1_000;
 const MARKS: Readonly<Partial<Record<FileType, string>>> = { [FileType.DIRECTORY]: "/", [FileType.SYMLINK]: "@" };

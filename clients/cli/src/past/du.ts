@@ -1,8 +1,8 @@
 import type { PathUsage } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
-import { sizeText } from "../shown.js";
 
 export interface DuFlags {
   readonly depth: number;

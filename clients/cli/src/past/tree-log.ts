@@ -1,4 +1,4 @@
-import { FileType, isReason, type LoggedOperation, RevisionKind, SafefileError } from "@safefile/client";
+import { FileType, isReason, type LoggedOperation, RevisionKind } from "@safefile/client";
 import { type CommandContext, count, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { isLastingRefusal } from "../lasting-refusal.js";
@@ -24,17 +24,10 @@ export async function logAny(
     return;
   }
   const type = options.revisions || options.follow !== undefined ? "file" : await typeOf(context, path);
-  // Version 0.2.0 printed a directory's own revisions (its creation and removal), not the operations on the files below
-  // it. Scripts may rely on that, so with --json keep doing so if the directory has such revisions.
-  const isAsReleased = type === "directory" && context.output.json && (await hasRevisions(context, path));
-  if (type === "file" || isAsReleased) return await log(context, typed, options);
-  const shown = await logTree(context, path, options).catch((error: unknown) => {
-    // An older replica cannot list operations. Fall back to the directory's own revisions.
-    if (path === "" || !(error instanceof SafefileError) || error.status !== "UNIMPLEMENTED") throw error;
-  });
-  // Fall back to the revision log in two cases: the replica cannot list operations (`shown` is undefined), or the path
-  // is unknown. In the second case, `log` throws the service's "not found" error.
-  if (shown === undefined || (shown === 0 && type === "unknown")) await log(context, typed, options);
+  if (type === "file") return await log(context, typed, options);
+  const shown = await logTree(context, path, options);
+  // For an unknown path, `log` throws the service's "not found" error.
+  if (shown === 0 && type === "unknown") await log(context, typed, options);
   else if (shown === 0) {
     const { output } = context;
     output.note(`${path || "The volume"} has no history. ${output.proposal`capture ${path}`} protects what is in it.`);
@@ -63,16 +56,6 @@ async function typeOf({ client, signal }: CommandContext, path: string): Promise
   );
 }
 
-const hasRevisions = async ({ client, signal }: CommandContext, path: string): Promise<boolean> =>
-  path !== "" &&
-  (await client.getRevision(path, 0, { signal }).then(
-    () => true,
-    (error: unknown) => {
-      if (!isLastingRefusal(error)) throw error;
-      return !isReason(error, "BACKUP_VERSION") && !isReason(error, "PATH_NOT_FOUND");
-    },
-  ));
-
 /** Returns how many operations it has printed. */
 async function logTree(
   { client, output, signal }: CommandContext,
@@ -97,7 +80,7 @@ async function logTree(
 const documentOf = (operation: LoggedOperation) => ({
   operationId: operation.operationId,
   createTime: timeText(operation.createTime),
-  identity: operation.identity || operation.capturedBy,
+  identity: operation.identity,
   ...(operation.capturedBy && { capturedBy: operation.capturedBy }),
   labels: operation.labels,
   capture: operation.capture,

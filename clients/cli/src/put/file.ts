@@ -6,11 +6,12 @@ import { type FileInfo, FileType, isReason, type MutationResult } from "@safefil
 import { timeOf } from "@safefile/client/internal/modified-time";
 import type { LocalFile } from "@safefile/client/internal/sync/local-tree";
 import { verifying } from "@safefile/client/internal/sync/target-tree";
+import { sizeText } from "#services/model/size-text.js";
 import { changeOptions } from "../change.js";
 import type { CommandContext } from "../command-context.js";
 import type { ExcludeFlags } from "../excludes.js";
 import { onDisk } from "../names.js";
-import { hex, msOf, sizeText } from "../shown.js";
+import { hex, msOf } from "../shown.js";
 import { SourceFile } from "../source-file.js";
 
 export interface PutOptions extends ExcludeFlags {

@@ -1,10 +1,11 @@
 import type { MutationResult } from "@safefile/client";
 import type { LocalFile, LocalLink, LocalTree } from "@safefile/client/internal/sync/local-tree";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "../left-out.js";
 import { shellWord } from "../names.js";
-import { ownersDocument, sizeText } from "../shown.js";
+import { ownersDocument } from "../shown.js";
 import { type PutOptions, widenedDocument } from "./file.js";
 
 export const sizeOf = (entry: LocalFile | LocalLink): number => ("target" in entry ? 0 : entry.sizeBytes);

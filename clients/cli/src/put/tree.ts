@@ -9,7 +9,7 @@ import type { CommandContext } from "../command-context.js";
 import { excludesOf } from "../excludes.js";
 import { CliError, failureOf } from "../failure.js";
 import { shownName } from "../names.js";
-import { isUnimplemented, observed, transfer } from "../sync/transfer.js";
+import { observed, transfer } from "../sync/transfer.js";
 import { isRefusal, type Piece, pieceOf, sameIn, writtenIn } from "./batches.js";
 import { PutDirectories } from "./directories.js";
 import type { PutOptions } from "./file.js";
@@ -82,13 +82,11 @@ class TreePut {
         const advice = [isUnreached && failure.advice, againWith(requestId)].filter(Boolean).join(" ");
         throw new CliError(failure.message, failure.exitCode, { failure: { ...failure, requestId, advice } });
       }
-      if (!isUnimplemented(error)) {
-        requestId = `${this.#run}.singly-${this.#batchesDone}`;
-        const cause = isLocal
-          ? `${shownName(error.local)} has changed meanwhile`
-          : "the tree cannot be written in one transaction";
-        context.output.note(`safefile: ${cause}, so each file is written by itself`);
-      }
+      requestId = `${this.#run}.singly-${this.#batchesDone}`;
+      const cause = isLocal
+        ? `${shownName(error.local)} has changed meanwhile`
+        : "the tree cannot be written in one transaction";
+      context.output.note(`safefile: ${cause}, so each file is written by itself`);
     }
     const directories = new PutDirectories(context, options, this.#pathOf);
     await directories.make(this.tree.directories, (path, error) => report.fail(path, error));
@@ -126,11 +124,7 @@ class TreePut {
     const writes = steps.filter(({ action }) => action !== "directory");
     const requestId = `${this.#run}.${digestOfSteps(writes.length > 0 ? writes : steps, options.label)}`;
     try {
-      const { result } = await transfer(context, `put ${this.target || "."}`, steps, {
-        ...options,
-        requestId,
-        keepFormat: true,
-      });
+      const { result } = await transfer(context, `put ${this.target || "."}`, steps, { ...options, requestId });
       this.report.operationIds.push(result.operationId);
       this.report.countCaveats(result, options);
     } catch (error) {

@@ -9,9 +9,10 @@ import {
   ReplicaState,
   type ResultSummary,
 } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { count } from "../command-context.js";
 import { shownName } from "../names.js";
-import { nameOf, sizeText, timeText } from "../shown.js";
+import { nameOf, timeText } from "../shown.js";
 
 type Row = readonly string[];
 
@@ -34,12 +35,6 @@ const counts = (of: Readonly<Record<string, bigint>> = {}): string =>
     .map(([name, number]) => `${number} ${shownName(name)}`)
     .join(", ") || "none";
 
-/**
- * Names a replica by its address. A replica before version 0.5.0 does not report its address, so it is named by its
- * host and the last characters of its incarnation id.
- */
-const replicaName = ({ address, host, incarnation }: ReplicaReport): string =>
-  address || `${host}/${incarnation.slice(-4)}`;
 const replicaState = ({ state, silent }: ReplicaReport): string => (silent ? "silent" : nameOf(ReplicaState, state));
 
 export const outageText = ({ message, lastSeenTime }: Outage): string =>
@@ -160,9 +155,7 @@ export function callerLines({ busiestCallers, refusedCallers }: GetReportRespons
 /** What each replica did within the window. */
 export function replicaLines({ replicas }: GetReportResponse): string[] {
   const rows = replicas.map((each) => [
-    ...[replicaName(each), each.incarnation, each.host, each.version, replicaState(each)].map((text) =>
-      shownName(text),
-    ),
+    ...[each.address, each.incarnation, each.host, each.version, replicaState(each)].map((text) => shownName(text)),
     String(each.activity?.calls?.duration?.count ?? 0),
     percent(each.activity?.calls?.successRate),
     times(each.activity?.calls?.duration)[1]!,
@@ -179,7 +172,7 @@ export function taskLines({ replicas }: GetReportResponse): string[] {
     `${(duration ? durationMs(duration) / 1_000 : 0).toFixed(1)} s`;
   const rows = replicas.flatMap((each) =>
     each.tasks.map(({ name, age, waitsFor, wait }) =>
-      [replicaName(each), name, seconds(age), waitsFor ? `has waited ${seconds(wait)} for ${waitsFor}` : "runs"].map(
+      [each.address, name, seconds(age), waitsFor ? `has waited ${seconds(wait)} for ${waitsFor}` : "runs"].map(
         (text) => shownName(text),
       ),
     ),
@@ -192,7 +185,7 @@ export function taskLines({ replicas }: GetReportResponse): string[] {
 /** What each replica does now. */
 export function loadLines({ replicas }: GetReportResponse): string[] {
   const rows = replicas.map((each) => [
-    shownName(replicaName(each)),
+    shownName(each.address),
     replicaState(each),
     ...[each.callsPerSecond, each.operationsPerSecond].map((rate) => rate.toFixed(1)),
     ...[each.operationsActive, each.operationsWaiting].map(String),

@@ -16,19 +16,11 @@ const KINDS = {
 };
 const POLL_MS = 200;
 
-/** `restores [RESTORE_ID]` */
-export async function restores(
-  context: CommandContext,
-  restoreId: string | undefined,
-  { active = false }: { readonly active?: boolean },
-): Promise<void> {
-  const { client, output, signal } = context;
-  if (restoreId !== undefined) return await show(context, await client.getRestore(restoreId, { signal }));
-  for await (const each of client.restores({ activeOnly: active, signal }))
-    await output.item(restoreDocument(each), lineOf(each));
+export async function showRestore(context: CommandContext, restoreId: string): Promise<void> {
+  await show(context, await context.client.getRestore(restoreId, { signal: context.signal }));
 }
 
-/** `cancel-restore RESTORE_ID`. It returns when the job has ended, so that an undo can follow. */
+/** Returns when the job has ended, so that an undo can follow. */
 export async function cancelRestore(context: CommandContext, restoreId: string): Promise<void> {
   const { client, signal } = context;
   let restore = await client.cancelRestore(restoreId, { signal });

@@ -7,14 +7,15 @@ import {
   SafefileError,
   type StartRestoreResponse,
 } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count, volumePath } from "../command-context.js";
 import { asOfFrom, type PointFlags } from "../commands/point.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import { Reasons } from "../reasons.js";
-import { itemDocument, nameOf, progressDocument, sizeText } from "../shown.js";
+import { itemDocument, nameOf, progressDocument } from "../shown.js";
 import { treeExcludes, withoutRepeats } from "../tree-excludes.js";
-import { checkSaveTo, saveDrops, tooOldToSave } from "./save-drops.js";
+import { checkSaveTo, saveDrops } from "./save-drops.js";
 import { confirmDrops, proposeMakeRoom, savingLine, spaceLines } from "./space.js";
 import { checkComplete, checkFinished, followJob } from "./watch.js";
 
@@ -82,8 +83,6 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
     // If `plansFirst` is set here, the dry run found nothing to drop. Turn `makeRoom` off then: if free space has shrunk
     // since, the job must not drop data that nobody has saved or confirmed.
     started = await start(plansFirst ? { makeRoom: false } : {});
-    if (flags.makeRoom && !plansFirst && !started.restore?.request?.makeRoom)
-      context.output.doubt(path, "this replica is too old for --make-room, and drops nothing");
     await showStarted(context, started, flags);
   } catch (error) {
     await proposeMakeRoom(context, path, flags, started?.restoreId, error);
@@ -110,7 +109,7 @@ async function restoreByPlan(
   for (let plans = 1; ; plans++) {
     const { restoreId: planId } = await start({ dryRun: true, requestId: undefined });
     const last = await listDrops(context, planId, savesDrops);
-    await checkFinished(context, planId, last);
+    checkFinished(planId, last);
     if (last.room?.fits === false) checkComplete(planId, last, {});
     if (last.contentsDropped === 0n) return false;
     if (!savesDrops) await confirmDrops(context, planId);
@@ -152,11 +151,7 @@ async function startPlan(
 ): Promise<StartRestoreResponse> {
   const { client, signal } = context;
   const unsavedPaths = saveTo === undefined ? undefined : await saveDrops(context, planId, saveTo);
-  return await client.startPlan(planId, { requestId, lockId, unsavedPaths, signal }).catch((error: unknown) => {
-    const isOld =
-      error instanceof SafefileError && error.reason === "ARGUMENT_INVALID" && error.metadata.field === "make_room";
-    throw isOld ? tooOldToSave() : error;
-  });
+  return await client.startPlan(planId, { requestId, lockId, unsavedPaths, signal });
 }
 
 async function showStarted(
@@ -180,21 +175,20 @@ async function showStarted(
   await watchRestore(context, restoreId, { dryRun, isPlan: dryRun, isOwn: true, saveTo });
 }
 
-/** `watch-restore RESTORE_ID`. `restore` does the same unless --no-watch is given. */
+/** Follows a restore to its end, and throws unless it is complete. */
 export async function watchRestore(
   context: CommandContext,
   restoreId: string,
   flags: {
-    readonly dryRun?: boolean;
+    readonly dryRun: boolean;
     readonly isPlan?: boolean;
     /** Whether this command has started the job. */
     readonly isOwn?: boolean;
-    readonly cursor?: string;
     readonly saveTo?: string;
   },
 ): Promise<void> {
   const { output } = context;
-  const { dryRun = await isDryRun(context, restoreId), isPlan, cursor = "", saveTo } = flags;
+  const { dryRun, isPlan, saveTo } = flags;
   const notes = new Reasons();
   const failures = new Reasons();
   let named = 0n;
@@ -202,7 +196,7 @@ export async function watchRestore(
   const last = await followJob(
     context,
     restoreId,
-    { label: "restore", cursor, notableOnly, dryRun, savesDrops: saveTo !== undefined && !dryRun },
+    { label: "restore", notableOnly, dryRun, savesDrops: saveTo !== undefined && !dryRun },
     async (item, seen) => {
       const isFew = item.note === "" || notes.add(item.path, shownName(item.note));
       const isShown = dryRun ? !QUIET.has(item.action) : item.action === RestoreAction.LEFT && isFew;
@@ -215,7 +209,7 @@ export async function watchRestore(
     },
   );
   for (const line of [...notes.lines, ...failures.lines]) output.note(line);
-  if (last.filesFailed + last.filesLeft > named && cursor === "") output.note(`safefile: ${HIDDEN}`);
+  if (last.filesFailed + last.filesLeft > named) output.note(`safefile: ${HIDDEN}`);
   await output.item({ event: "end", restoreId, ...progressDocument(last) }, summary(last, dryRun));
   for (const line of remarksOn(last, dryRun)) output.note(`safefile: ${line}`);
   for (const line of spaceLines(last, dryRun, saveTo, !dryRun && !flags.isOwn)) output.note(line);
@@ -227,7 +221,7 @@ export async function watchRestore(
         ? `${output.proposal`undo PATH --restore ${restoreId}`} brings back what the history has kept of the replaced and deleted files at PATH`
         : `${output.proposal`undo --restore ${restoreId}`} takes this back`,
     );
-  await checkFinished(context, restoreId, last);
+  checkFinished(restoreId, last);
   if (isPlan && hasDrops) output.note(savingLine(context, restoreId, last, saveTo));
   if (hasChanges && isPlan && last.room?.fits !== false && !(hasDrops && saveTo))
     output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);
@@ -235,15 +229,6 @@ export async function watchRestore(
     nothing_selected:
       "`safefile log` shows since when a file has revisions; --include takes names relative to the path.",
   });
-}
-
-/**
- * Whether the job is a dry run. Returns false if the lookup fails, because an older replica does not implement
- * GetRestore. Other errors are not lost: the caller watches the job next, and that call fails in the same way.
- */
-async function isDryRun({ client, signal }: CommandContext, restoreId: string): Promise<boolean> {
-  const found = await client.getRestore(restoreId, { signal }).catch(() => undefined);
-  return found?.request?.dryRun ?? false;
 }
 
 export const HIDDEN = "Paths that you may not read are not named; the audit trail has those that were refused.";

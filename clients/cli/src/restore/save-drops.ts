@@ -2,12 +2,12 @@
 import path from "node:path";
 import { type Download, type DroppedContent, SafefileError } from "@safefile/client";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { locationsOf, ServedVolume } from "../host-volume.js";
 import { shownName } from "../names.js";
 import { Progress } from "../progress.js";
-import { sizeText } from "../shown.js";
 import { memoryUnder } from "./in-memory.js";
 import { SaveDirectory } from "./save-directory.js";
 import { contentName } from "./space.js";
@@ -93,12 +93,8 @@ async function dropsOf({ client, signal }: CommandContext, planId: string): Prom
     throw new CliError(
       `The plan drops ${count(planned - drops.length, "content")} that you may not read, and so cannot save. Nothing was changed; get the right to read them, or restore a smaller tree.`,
     );
-  if (drops.some(({ revision, etag }) => revision === 0n && etag === "")) throw tooOldToSave();
   return drops;
 }
-
-export const tooOldToSave = (): CliError =>
-  new CliError("This replica is too old for --save-to. Nothing was changed; upgrade the replicas to version 0.7.");
 
 async function copy(context: CommandContext, drops: readonly DroppedContent[], directory: SaveDirectory) {
   const { output } = context;

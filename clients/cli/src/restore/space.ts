@@ -3,11 +3,11 @@
  * content that other programs wrote after the point being restored.
  */
 import { type DroppedContent, type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import { agrees } from "../question.js";
-import { sizeText } from "../shown.js";
 
 /** The options that `proposeMakeRoom` copies into the command that it suggests, by their names in commander. */
 const REPEATED =

@@ -18,7 +18,6 @@ export async function followJob(
     readonly label: string;
     readonly dryRun?: boolean;
     readonly savesDrops?: boolean;
-    readonly cursor?: string;
     readonly notableOnly?: boolean;
   },
   onItem: (item: RestoreItem, cursor: string) => Promise<void>,
@@ -55,18 +54,9 @@ export async function followJob(
 }
 
 /** Throws, with the cause, unless the job has processed all its files. */
-export async function checkFinished(
-  { client, signal }: CommandContext,
-  restoreId: string,
-  last: RestoreProgress,
-): Promise<void> {
-  if (last.state === RestoreState.SUCCEEDED || last.state === RestoreState.PARTIALLY_FAILED) return;
-  // A replica up to version 0.4.0 does not put the cause into the progress message, so ask GetRestore. An even older
-  // replica cannot report the cause at all, so an error of that call is ignored.
-  const found = last.incompleteError
-    ? undefined
-    : await client.getRestore(restoreId, { signal }).catch(() => undefined);
-  checkComplete(restoreId, last, { failed: found?.error?.message });
+export function checkFinished(restoreId: string, last: RestoreProgress): void {
+  if (last.state !== RestoreState.SUCCEEDED && last.state !== RestoreState.PARTIALLY_FAILED)
+    checkComplete(restoreId, last, {});
 }
 
 const EXITS: Readonly<Record<string, (typeof EXIT)[keyof typeof EXIT]>> = {

@@ -98,7 +98,7 @@ async function restoreFile(context: CommandContext, { path, last }: DeletedEntry
   if (flags.to !== undefined || flags.dryRun || flags.keepTimes)
     return await restoreRevision(context, path, { number: Number(last.revision) }, flags, true);
   refuseTreeOptions(path, flags);
-  await undelete(context, path, { ...flags, revision: undefined });
+  await undelete(context, path, flags);
 }
 
 async function restoreRevision(

@@ -1,6 +1,6 @@
 import type { SyncChange, SyncSummary } from "@safefile/client";
+import { sizeText } from "#services/model/size-text.js";
 import type { CommandContext } from "../command-context.js";
-import { sizeText } from "../shown.js";
 
 export interface ReportFlags {
   readonly dryRun?: boolean | undefined;

@@ -2,21 +2,19 @@
  * Connects the client library's tree transfers (sync, deploy and large transactions) to the command's output. It prints
  * their progress and notices, and converts their errors.
  */
-import { SafefileError, SyncError, type TreeStep } from "@safefile/client";
+import { SyncError, type TreeStep } from "@safefile/client";
 import type { SyncContext } from "@safefile/client/internal/sync/context";
 import { transfer as send } from "@safefile/client/internal/sync/transfer";
+import { sizeText } from "#services/model/size-text.js";
 import type { ChangeFlags } from "../change-flags.js";
 import type { CommandContext } from "../command-context.js";
 import { CliError, EXIT, type Failure, failureOf } from "../failure.js";
 import { leftOutLine } from "../left-out.js";
 import { Progress } from "../progress.js";
-import { sizeText } from "../shown.js";
 import { TransferGarbage } from "../transfer-garbage.js";
 
 export interface TransferFlags extends Pick<ChangeFlags, "requestId" | "label" | "lockId"> {
   readonly dryRun?: boolean | undefined;
-  /** Fail with UNIMPLEMENTED instead of upgrading the volume's storage format. */
-  readonly keepFormat?: boolean;
 }
 
 export function observed({ client, signal, timeoutMs, output, progress: options }: CommandContext): SyncContext {
@@ -63,9 +61,6 @@ export function observed({ client, signal, timeoutMs, output, progress: options 
 export const transfer = (context: CommandContext, task: string, steps: readonly TreeStep[], flags: TransferFlags) =>
   send(observed(context), task, steps, { ...flags, labels: flags.label });
 
-export const isUnimplemented = (error: unknown): boolean =>
-  error instanceof SafefileError && error.status === "UNIMPLEMENTED";
-
 /**
  * Converts the error of a failed transaction into the command's error, with advice. The advice is mostly to run the
  * command again, because a rerun compares the trees afresh and does only what is left.
@@ -76,10 +71,6 @@ export function explained(thrown: unknown, { address, signal }: CommandContext):
   if (error === own) return own;
   if (own?.problem === "overtaken")
     return new CliError(own.message, EXIT.conflict, { details: [failureOf(error, address).message] });
-  if (isUnimplemented(error))
-    return new CliError(
-      "This replica has no large transactions. Nothing was changed; upgrade it, or use `safefile put -r`.",
-    );
   const isConflict = own?.problem === "target-changed";
   const failure = { ...failureOf(error, address), ...(isConflict && { exitCode: EXIT.conflict }) };
   const before = batch && `That is about batch ${batch.number} of ${batch.count}; those before it are done.`;

@@ -4,7 +4,6 @@ import { type CommandContext, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { checkFinished, followJob } from "../restore/watch.js";
 import { treeExcludes } from "../tree-excludes.js";
-import { serverVersion } from "../version.js";
 import { Report } from "./report.js";
 
 type Labels = Readonly<Record<string, string>>;
@@ -21,8 +20,6 @@ export interface UndoFlags {
   readonly dryRun?: boolean;
   readonly lockId?: string;
 }
-
-const TOO_OLD = "This replica is too old for undo. Nothing was changed; upgrade it, or use `safefile restore`.";
 
 /** `undo [PATH]` */
 export async function undo(context: CommandContext, typed: string | undefined, flags: UndoFlags): Promise<void> {
@@ -41,14 +38,11 @@ export async function undo(context: CommandContext, typed: string | undefined, f
     });
   if (since && !labels)
     throw new CliError("--since goes only with --label. `safefile restore --as-of` goes back to a time.", EXIT.usage);
-  if ((await serverVersion(context)) === undefined) throw new CliError(TOO_OLD);
   const exclude = await treeExcludes(context, volumePath(typed ?? ""), flags);
-  const { restoreId: undoId } = await client
-    .undo(volumePath(typed ?? ""), changes, { ...flags, exclude, signal })
-    .catch(asTooOld);
+  const { restoreId: undoId } = await client.undo(volumePath(typed ?? ""), changes, { ...flags, exclude, signal });
   const report = new Report(context.output, dryRun);
   const last = await followJob(context, undoId, { label: "undo" }, (item) => report.item(item));
-  await checkFinished(context, undoId, last);
+  checkFinished(undoId, last);
   await report.end(undoId, last);
 }
 
@@ -61,21 +55,13 @@ export async function undoLast(
   const { client, volume, signal } = context;
   const point = { case: "undo" as const, value: { labels, lastOnly: true } };
   const request = { volume, path, point, labels, requestId: randomUUID() };
-  const { restoreId } = await client.call(RecoveryService.method.startRestore, request, { signal }).catch(asTooOld);
+  const { restoreId } = await client.call(RecoveryService.method.startRestore, request, { signal });
   let found: RestoreItem | undefined;
   const last = await followJob({ ...context, progress: false }, restoreId, { label: "undo" }, async (item) => {
     // The undo of a move reports both the source and the target, so pick the item for `path`.
     if (item.path === path) found = item;
   });
-  await checkFinished(context, restoreId, last);
+  checkFinished(restoreId, last);
   if (found?.error) throw SafefileError.fromStatus(found.error);
   return found;
-}
-
-/**
- * Rethrows the error of an undo request. An undo is sent as a restore whose `point` field has the case "undo". An older
- * replica does not know that case, and complains that `point` is missing. That error is replaced by TOO_OLD.
- */
-function asTooOld(error: unknown): never {
-  throw error instanceof SafefileError && error.metadata.field === "point" ? new CliError(TOO_OLD) : error;
 }

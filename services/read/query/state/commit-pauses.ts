@@ -30,10 +30,7 @@ export class CommitPauses {
     leases.pauseHeard.subscribe((words) => this.hear(words));
   }
 
-  /**
-   * Begins a pause of exactly these paths and all below them, which lasts for `ms` or until the result is disposed of. A
-   * replica before 0.7 heeds only the first 16.
-   */
+  /** Begins a pause of exactly these paths and all below them. It lasts for `ms`, or until its disposal. */
   begin(paths: readonly string[], ms: number): Disposable {
     const id = randomUUID();
     this.send([id, String(ms), ...paths.map(encode)]);
