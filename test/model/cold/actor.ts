@@ -37,8 +37,8 @@ export interface Context {
    * Whether each call of a birth is a step. Larger scenarios take a birth as one step, which the small ones justify.
    */
   readonly isBirthInSteps: boolean;
-  /** Whether the actor begins its birth without knowing of `lean-commits`, as an older or outdated replica does. */
-  readonly isBehind: boolean;
+  /** Others can stop an actor's births for ever. It gives up after so many, as it does at its deadline. */
+  readonly birthsMax: number;
   readonly reached: Set<Situation>;
 }
 

@@ -1,6 +1,7 @@
 /** Writers, locks, readers, retirement and other programs. */
 import { NOTHING } from "../state.js";
 import { type Actor, DONE, type Ends } from "./actor.js";
+import { bornAtOnce } from "./birth.js";
 import {
   afterRmdir,
   type Baton,
@@ -103,11 +104,7 @@ export const lock: Actor<Taking> = function* (state, place, context) {
 /** A writer of long ago wakes at any moment, makes a blank baton, and dies. */
 export const lateBirth: Actor<Ends> = function* (state, { at }, context) {
   if (at === "start" && !state.directory?.length)
-    yield ["makes a blank baton", withDirectory(state, [blank(blankName(context, 0))]), DONE];
-};
-
-export const featureEnabler: Actor<Ends> = function* (state, { at }) {
-  if (at === "start") yield ["enables lean-commits", manifestSynced(swapped(state, { isLean: true })), DONE];
+    yield ["makes a blank baton", bornAtOnce(state, blankName(context, 0)), DONE];
 };
 
 type Reading =
@@ -130,7 +127,7 @@ export const reader: Actor<Reading> = function* (state, place, { plant, reached 
     }
     case "judge": {
       const { seen, acknowledged } = place;
-      const counts = !manifest.isLean || state.intents?.includes(seen.owner) || plant === "reader trusts a blank";
+      const counts = state.intents.includes(seen.owner) || plant === "reader trusts a blank";
       return yield ["looks for the intent", state, counts ? { at: "ask", acknowledged } : { ...place, at: "discard" }];
     }
     case "discard":

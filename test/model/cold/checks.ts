@@ -5,8 +5,8 @@ import type { ColdPlant } from "./plants.js";
 import { type Baton, batonOf, chain, isBlank, isFinished, isWithin, need, packedHead, type State } from "./state.js";
 
 export function check(state: State, plant: ColdPlant | undefined): void {
-  // With `lean-commits`, a blank baton may lie anywhere. It counts only while its intent exists.
-  const counts = (each: Baton) => !state.manifest.isLean || !isBlank(each) || state.intents?.includes(each.owner);
+  // A blank baton may lie anywhere. It counts only while its intent exists.
+  const counts = (each: Baton) => !isBlank(each) || state.intents.includes(each.owner);
   need((state.directory?.filter(counts).length ?? 0) <= 1, "a path has two batons");
   const baton = batonOf(state);
   if (!baton) need(packedHead(state.manifest) === state.head, "a cold path's head is not in the packs");

@@ -4,29 +4,21 @@ export const COLD_PLANTS = {
     fault: "a birth goes on although its mkdir found a directory",
     foundIn: "two births",
   },
-  "rival births left": {
-    fault: "a birth leaves the files of its rivals in births/",
+  "rival intents left": {
+    fault: "a birth leaves the intents of its rivals",
     foundIn: "two births",
   },
-  "rival intents left": {
-    fault: "a lean birth leaves the intents of its rivals",
-    foundIn: "two lean births",
-  },
   "intent not confirmed": {
-    fault: "a lean birth takes its blank baton although its intent is gone",
-    foundIn: "two lean births",
+    fault: "a birth takes its blank baton although its intent is gone",
+    foundIn: "two births",
   },
   "rival's intended blank taken": {
-    fault: "a writer takes the blank baton of a lean birth, whose repeated request makes it again",
-    foundIn: "two lean births",
-  },
-  "any blank taken": {
-    fault: "a birth that began without lean-commits goes on after it has found the feature",
-    foundIn: "lean births begin",
+    fault: "a writer takes the blank baton of a birth, whose repeated request makes it again",
+    foundIn: "two births",
   },
   "reader trusts a blank": {
     fault: "a reader takes a blank baton without an intent for a cold path",
-    foundIn: "lean births and a reader",
+    foundIn: "two births and a reader",
   },
   "manifest before the blank": {
     fault: "a writer reads the manifest before it has a blank baton",

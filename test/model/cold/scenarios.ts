@@ -1,7 +1,7 @@
 /** Small worlds of one path in which every order of steps can be searched. */
 import { NOTHING } from "../state.js";
 import type { Situation } from "./actor.js";
-import { featureEnabler, lateBirth, lock, otherProgram, reader, retirer, writer } from "./actors.js";
+import { lateBirth, lock, otherProgram, reader, retirer, writer } from "./actors.js";
 import { transaction } from "./claims.js";
 import { capturer, forgetter } from "./reservations.js";
 import { type Operations, OUTSIDE, type State } from "./state.js";
@@ -11,7 +11,6 @@ export const ACTORS = {
   B: writer(false),
   C: capturer,
   D: writer(true),
-  E: featureEnabler,
   F: forgetter,
   G: reader,
   K: lock,
@@ -25,6 +24,9 @@ export const ACTORS = {
   Y: otherProgram(NOTHING),
 };
 
+/** The actors that take batons. */
+export const TAKERS = "ABDKL";
+
 export interface ColdScenario {
   readonly start: State;
   /** Letters of ACTORS. */
@@ -33,13 +35,11 @@ export interface ColdScenario {
   readonly mortal: Operations;
   readonly reaches: readonly Situation[];
   readonly isBirthInSteps?: true;
-  /** The actor whose birth ignores `lean-commits`. */
-  readonly behind?: string;
 }
 
 const NEW: State = {
   directory: null,
-  births: [],
+  intents: [],
   manifest: { generation: 0, epochFloor: 0, packed: [], passed: "", offer: NOTHING, forgotten: "" },
   live: NOTHING,
   records: [],
@@ -92,24 +92,19 @@ const of = (start: State, actors: string, mortal: Operations, ...reaches: Situat
 });
 const inSteps = (scenario: ColdScenario): ColdScenario => ({ ...scenario, isBirthInSteps: true });
 
-const lean = (state: State): State => ({ ...state, intents: [], manifest: { ...state.manifest, isLean: true } });
-
 const STRAY = "blank beside a baton";
 const COMMITTED = "transaction committed";
 const DROPPED = "offer dropped by a writer";
 
 export const COLD_SCENARIOS = {
-  "two births": inSteps(of(NEW, "AL", "", "birth stopped by a rival")),
-  "two births and retirement": inSteps(of(COLD, "ALR", "", "birth stopped by a rival", "retired")),
   "a birth and a reader": inSteps(of(HOT, "AGR", "", "born again", "read cold")),
   "a birth and forgetting": inSteps(of(DELETED, "AFR", "A", "created after forgetting", DROPPED)),
-  "two lean births": inSteps(of(lean(NEW), "AL", "A", "birth stopped by a rival", "blank of a rival removed", STRAY)),
-  "three lean births": inSteps(of(lean(NEW), "AKL", "", STRAY)),
-  "lean births and retirement": inSteps(of(lean(COLD), "ALR", "", STRAY, "retired")),
-  "lean births and a reader": inSteps(of(lean(COLD), "AGL", "", STRAY, "read cold")),
-  "a lean birth and capture": inSteps(of(lean(COLD), "ACX", "A", "captured", DROPPED)),
-  "a lean birth and a transaction": inSteps(of(lean(COLD), "ATR", "", COMMITTED, "claim stopped")),
-  "lean births begin": { ...inSteps(of({ ...COLD, intents: [] }, "AEGL", "", STRAY, "read cold")), behind: "L" },
+  "two births": inSteps(of(NEW, "AL", "A", "birth stopped by a rival", "blank of a rival removed", STRAY)),
+  "three births": inSteps(of(NEW, "AKL", "", STRAY)),
+  "two births and retirement": inSteps(of(COLD, "ALR", "", "birth stopped by a rival", STRAY, "retired")),
+  "two births and a reader": inSteps(of(COLD, "AGL", "", STRAY, "read cold")),
+  "a birth and capture": inSteps(of(COLD, "ACX", "A", "captured", DROPPED)),
+  "a birth and a transaction": inSteps(of(COLD, "ATR", "", COMMITTED, "claim stopped")),
   "two writers and retirement": of(
     NEW,
     "ABR",

@@ -3,7 +3,7 @@ import { type Actor, DONE, type Moves, type ProgramState, type Situation } from 
 import { checkpoint, close, compact } from "./background.js";
 import { check } from "./checks.js";
 import type { ColdPlant } from "./plants.js";
-import { ACTORS, type ColdScenario } from "./scenarios.js";
+import { ACTORS, type ColdScenario, TAKERS } from "./scenarios.js";
 import type { State } from "./state.js";
 
 /** Gives equal values one number. */
@@ -83,8 +83,9 @@ export class ColdSpace implements Space<Node> {
     const { plant, reached, scenario } = this;
     // An actor gets only program positions that it has yielded itself.
     const actor = ACTORS[me as keyof typeof ACTORS] as unknown as Actor<ProgramState>;
-    const isBehind = scenario.behind === me;
-    return actor(state, place, { me, plant, reached, isBehind, isBirthInSteps: scenario.isBirthInSteps ?? false });
+    // No blank's name is used twice, so a second writer or lock stands for the second try of the first.
+    const birthsMax = [...scenario.actors].filter((each) => TAKERS.includes(each)).length > 1 ? 1 : 2;
+    return actor(state, place, { me, plant, reached, birthsMax, isBirthInSteps: scenario.isBirthInSteps ?? false });
   }
 
   private *background(state: State, place: ProgramState): Moves<ProgramState> {

@@ -3,7 +3,7 @@
  * answers are compared. A step returns a new state. Each operation is one letter and has an incarnation of its own.
  *
  * The model leaves out several paths, publication by link or through `committed/`, contents, Redis, and lost replies
- * outside lean births. A swap of the manifest, a checkpoint, a compaction, a survivor's work and a replay are one step
+ * outside births. A swap of the manifest, a checkpoint, a compaction, a survivor's work and a replay are one step
  * each.
  */
 import { Violation } from "../search.js";
@@ -52,8 +52,6 @@ export interface Manifest {
   readonly offer: Operation;
   /** The large transaction that has claimed the path. */
   readonly claim?: { readonly owner: Operation; readonly isCommitted: boolean } | undefined;
-  /** The feature `lean-commits`. */
-  readonly isLean?: true;
   /** For the checks alone: the changes that were forgotten. */
   readonly forgotten: Operations;
 }
@@ -68,10 +66,8 @@ export interface Promises {
 
 export interface State {
   readonly directory: Directory;
-  /** The path's files in `births/`. */
-  readonly births: readonly string[];
-  /** The same in the subdirectory of `births/`, where a birth without `lean-commits` does not look. */
-  readonly intents?: readonly string[];
+  /** The path's intents in `births/`. */
+  readonly intents: readonly string[];
   readonly manifest: Manifest;
   readonly live: Content;
   readonly records: readonly Change[];

@@ -1,27 +1,33 @@
 /**
- * The birth of a baton with the feature `lean-commits` (services/storage/protocol/birth.ts). As on NFS, a request may
- * take effect and be sent again after any steps of others. As on distributed GlusterFS, no directory is renamed, no
- * link is trusted to fail, and a listing of the path's directory proves nothing about the names that it leaves out.
+ * The birth of a baton (services/storage/protocol/birth.ts). As on NFS, a request may take effect and be sent again
+ * after any steps of others. As on distributed GlusterFS, no directory is renamed, no link is trusted to fail, and a
+ * listing of the path's directory proves nothing about the names that it leaves out.
  */
 import type { Context, Moves } from "./actor.js";
 import { batonOf, blank, holds, including, type State, unlinked, withDirectory } from "./state.js";
 
-export interface LeanBirth {
+export interface Birth {
   readonly at: "intend" | "list intents" | "cancel" | "mkdir" | "create" | "confirm" | "withdraw" | "born" | "lost";
   readonly rivals?: readonly string[];
 }
 
-export const withoutIntent = (state: State, name: string): State =>
-  state.intents ? { ...state, intents: state.intents.filter((each) => each !== name) } : state;
+export const withoutIntent = (state: State, name: string): State => ({
+  ...state,
+  intents: state.intents.filter((each) => each !== name),
+});
 
-const cancelling = (rivals: readonly string[]): LeanBirth =>
+/** A whole birth without a rival's step in between. The path's directory must be missing or empty. */
+export const bornAtOnce = (state: State, name: string): State =>
+  withDirectory({ ...state, intents: [name] }, [blank(name)]);
+
+const cancelling = (rivals: readonly string[]): Birth =>
   rivals.length > 0 ? { at: "cancel", rivals } : { at: "mkdir" };
 
-export function* bearLean(state: State, place: LeanBirth, name: string, context: Context): Moves<LeanBirth> {
+export function* bear(state: State, place: Birth, name: string, context: Context): Moves<Birth> {
   const { plant, reached } = context;
-  const { intents = [], directory } = state;
+  const { intents, directory } = state;
   /** The reply arrives, or it is lost and the request is repeated. */
-  function* request(label: string, after: State, at: LeanBirth["at"]): Moves<LeanBirth> {
+  function* request(label: string, after: State, at: Birth["at"]): Moves<Birth> {
     yield [label, after, { at }];
     yield [`${label}, and the reply is lost`, after, place];
   }
@@ -38,8 +44,9 @@ export function* bearLean(state: State, place: LeanBirth, name: string, context:
       return yield [`unlinks the intent ${rival}`, withoutIntent(state, rival), cancelling(rest)];
     }
     case "mkdir":
-      if (directory) return yield ["mkdir: EEXIST", withoutIntent(state, name), { at: "lost" }];
-      return yield* request("mkdir", withDirectory(state, []), "create");
+      if (directory && plant !== "birth in an old directory")
+        return yield ["mkdir: EEXIST", withoutIntent(state, name), { at: "lost" }];
+      return yield* request("mkdir", withDirectory(state, directory ?? []), "create");
     case "create": {
       if (!directory) return yield ["create: ENOENT", withoutIntent(state, name), { at: "lost" }];
       if (batonOf(state)) reached.add("blank beside a baton");
