@@ -5,7 +5,6 @@ import { bornAtOnce } from "./birth.js";
 import {
   afterRmdir,
   type Baton,
-  blank,
   type Change,
   type Content,
   chain,

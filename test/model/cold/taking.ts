@@ -8,10 +8,8 @@ import { meet, type Publishing, publishing } from "./claims.js";
 import {
   afterRmdir,
   type Baton,
-  batonOf,
   blank,
   fence,
-  including,
   isBlank,
   isFinished,
   isStopped,
@@ -25,7 +23,6 @@ import {
   type State,
   swapped,
   unlinked,
-  withDirectory,
 } from "./state.js";
 
 /** What the baton is taken from. */
