@@ -47,10 +47,10 @@ export interface MirrorState extends StateName {
   readonly schedules: readonly { readonly place: string; readonly text: string }[];
   /**
    * The files that list suspect snapshots, which may contain damaged data. Such a snapshot was taken while an alarm
-   * about mass deletion or damage was open, and the lists outlive the alarm. Version 0.4.0 ignores this field.
+   * about mass deletion or damage was open, and the lists outlive the alarm.
    */
   readonly suspects?: MirrorState["schedules"] | undefined;
-  /** The details of the open alarms, such as the tree to restore. Versions before 0.6.0 ignore this field. */
+  /** The details of the open alarms, such as the tree to restore. States before 0.6.0 have none. */
   readonly alarms?: readonly { readonly incident: string; readonly details: object }[] | undefined;
   /** The keys of files that were damaged on the volume before they reached the mirror. */
   readonly lost: readonly string[];

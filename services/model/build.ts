@@ -1,7 +1,7 @@
 /**
  * Threads and parser processes start on demand, from the files on disk. If those were replaced meanwhile, as by
  * `npm install --global`, a worker would misread the jobs of the running replica. So each worker compares its build
- * with that of its parent, and refuses all work if they differ. Versions before 0.6 name no build, and are refused, too.
+ * with that of its parent, and refuses all work if they differ.
  */
 import { getEnvironmentData, isMainThread, setEnvironmentData } from "node:worker_threads";
 import { VERSION } from "./version.js";

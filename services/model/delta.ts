@@ -57,8 +57,8 @@ export const DELTA_CONTENT_BYTES_MIN = 256;
  * Whether a content may be a delta base even below DELTA_CONTENT_BYTES_MIN. This applies to contents recorded by
  * versions up to 0.4.0, which lack `systemXattrs`.
  *
- * After an upgrade, the first scan of the tree makes new revisions of unchanged files, only to add those attributes.
- * Storing them as deltas avoids a second copy of their bytes.
+ * A capture makes new revisions of such unchanged files, only to add those attributes. Storing them as deltas avoids a
+ * second copy of their bytes.
  */
 export const isBaseAtAnySize = (content: { readonly sizeBytes: number; readonly systemXattrs: unknown } | undefined) =>
   content !== undefined && content.sizeBytes > 0 && content.systemXattrs === undefined;

@@ -32,10 +32,7 @@ export interface Snapshot {
   /** Who made it; empty for a caller without a name. */
   readonly identity: string;
   readonly requestId: string;
-  /**
-   * The number of files that changed while the capture read them. This field and the next two are set only if the
-   * volume's format has the feature flag `exact-trees`.
-   */
+  /** The number of files that changed while the capture read them. */
   readonly unsteady?: number | undefined;
   /**
    * True if the capture also recorded unusual names, such as those that are not UTF-8. Version 0.3.0 skipped them
@@ -64,9 +61,9 @@ export type Role =
   | { readonly is: "restore point" }
   /**
    * A provisional snapshot, taken before a capture records deletions or damage. If an alarm follows, it is the state to
-   * restore. `isOver` is a legacy field of version 0.4.0.
+   * restore.
    */
-  | { readonly is: "precaution"; readonly isOver?: boolean | undefined }
+  | { readonly is: "precaution" }
   /**
    * A state from before the damage, kept while the alarm `incident` is open. An alarm may keep several snapshots. The
    * one that has `finding` is the one to restore.

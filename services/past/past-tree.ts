@@ -5,7 +5,7 @@ import { yieldIfDue } from "../model/async/event-loop.js";
 import type { UncapturedPaths } from "../model/captured-state.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
-import { type FilePath, needsExactTrees } from "../model/paths/path.js";
+import { type FilePath, oldSnapshotsMayLack } from "../model/paths/path.js";
 import { changeOf } from "../model/record.js";
 import { isCaptured } from "../model/snapshot.js";
 import { RevisionLostError } from "../read/query/lost.js";
@@ -217,7 +217,7 @@ export class PastTree {
    */
   private hasSeen(whole: Whole, path: string): boolean {
     const mayLackNames = this.isInPlace && this.snapshot && !this.snapshot.hasAllNames;
-    return isCaptured(whole, path) && !(mayLackNames && needsExactTrees(path));
+    return isCaptured(whole, path) && !(mayLackNames && oldSnapshotsMayLack(path));
   }
 
   /**

@@ -1,7 +1,7 @@
 import { type At, administer, NEEDS_MAX, need, nothing, SUBTREE } from "./needs.js";
 import type { Need, RpcRow } from "./row.js";
 
-/** The longest turn that the clients ask for, since version 0.6.0. */
+/** The longest turn that the clients ask for. */
 const TURN_MS_MAX = 10_000;
 /** The protobuf value LOCK_MODE_SHARED, repeated here for the same reason as SUBTREE. */
 const SHARED = 2;

@@ -52,7 +52,7 @@ export function wasOf(seen: ObservedEntry): Removal["was"] {
 /**
  * The target of a move whose source could not be staged as a hard link. A copy of the source is published at `path`
  * first, and the source is later renamed over that copy. `copy` is the expected state of the copy ("" for a special
- * file, which is not copied). Version 0.3.0 ignores the target, and unlinks the source.
+ * file, which is not copied).
  */
 export type MoveTarget = readonly [path: FilePath, copy: ObservedEntry];
 

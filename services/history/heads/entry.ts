@@ -11,7 +11,7 @@ import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 
 /** The stored number of a type is its index here. */
 const TYPES = ["forgotten", "nothing", "file", "directory", "link"] as const;
-/** Flag bits in the type byte. They are set only on volumes with the format feature `exact-trees`. */
+/** Flag bits in the type byte. */
 const CHANGING = 0x20;
 const LINKED = 0x40;
 const UNSTEADY = 0x80;
@@ -91,8 +91,7 @@ export function fromRow({ key, value }: HeadRow): HeadEntry {
  * Writes seconds and nanoseconds separately, since file times can overflow 64 bits of nanoseconds.
  *
  * `isMarked` hides a flag in the time: 5.2 s is written as 4 s and 1,200,000,000 ns. `toRow` sets it on the ctime to
- * say that `mayLackXattrs` is false. A new flag bit could not be used, because version 0.4.0 rejects unknown bits. That
- * version reads a marked time correctly, and writes it back unmarked.
+ * say that `mayLackXattrs` is false. Tables of versions up to 0.4.0 have no marked times.
  */
 function writeTime(value: Buffer, timeNs: bigint, at: number, isMarked = false): void {
   const seconds = timeNs / NS - (isMarked ? 1n : 0n);

@@ -113,7 +113,7 @@ export class TrustedTime {
     // A replica unaware of the confirmation has overwritten the note, so write it again.
     if (this.last && (note?.agreements ?? 0) < this.last.agreements) this.notedMs = Number.NEGATIVE_INFINITY;
     if (this.last && (note?.agreements ?? 0) <= this.last.agreements) return;
-    // Without a valid note, start from the time at which another replica was last active. Version 0.2.0 writes no note,
+    // Without a valid note, start from the time at which another replica was last active. The note may be deleted,
     // and a power cut may leave a partly written one.
     note ??= { clockMs: await lastSeenMs(volume, incarnation), jumps: [], bootId: "", uptimeMs: 0, agreements: 0 };
     if (note.clockMs === 0) return;

@@ -33,7 +33,7 @@ export interface CaptureMarker {
   readonly tree: FilePath | "";
 }
 
-/** The revision in the entry of a `CaptureMarker`. No change has it, so replicas before 0.7 skip the entry. */
+/** The revision in the entry of a `CaptureMarker`. No change has it. */
 export const MARKER_REVISION = "0";
 
 export interface ChangesPage {

@@ -50,7 +50,7 @@ type Rolls = ReadonlyMap<string, Readonly<Record<string, string>>>;
  * Finds out whether this replica shares its index and a majority of its lock servers with its running peers. URLs cannot
  * show that, since one server has many names. So each replica enters itself in the hash `replicas` of all its servers,
  * as `<its heartbeat on the volume> <number of its lock servers> <roles of that server>`, and looks for the others.
- * Of a replica without an entry, only the index is known, from the hash `members`.
+ * If Redis has lost all entries of a replica, its heartbeat or the hash `members` must show that it shares the index.
  *
  * A replica that starts beside a missing peer is refused. Of two that already serve, the younger one yields. When a
  * split ends, the index is rebuilt, which gives it the other side's request ids (I5), and watchers a gap.

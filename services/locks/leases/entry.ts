@@ -23,7 +23,6 @@ export interface Owner {
   /**
    * How the change of a tree treats client locks (client-locks/passing-lease.ts). With "pass", neither a held lock nor
    * a request that waits for one blocks it. With "drain" they do, but the wait ends by itself, and so is no deadlock.
-   * Replicas up to 0.6.0 ignore this field, and see an ordinary lease.
    */
   readonly atLocks?: "pass" | "drain" | undefined;
   readonly priority: number;

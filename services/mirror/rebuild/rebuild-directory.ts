@@ -5,13 +5,13 @@ import { assertUnused } from "../../history/pairing.js";
 import {
   checkFormat,
   createFormat,
+  FORMAT_VERSION,
   formatLeft,
   HISTORY_ROOT,
   isUnfinished,
   parseFormat,
   REBUILDING,
   REBUILDING_IN_PLACE,
-  FORMAT_VERSION,
   wasServed,
   writeFormat,
 } from "../../storage/protocol/format.js";
@@ -85,12 +85,12 @@ const USE_ANOTHER = "Rebuild into an empty directory, or move this one aside. --
  * Gives a rebuild exclusive use of its target directory. The directory passes through these states:
  *
  *     empty        or missing
- *       ↓          `open` locks `rebuild/lock`, and writes a `format` with the feature `rebuilding`
+ *       ↓          `open` locks `rebuild/lock`, and writes a `format` with the flag `rebuilding`
  *     rebuilding   replicas, `recover` and `repair` refuse it. After a kill, `open` resumes here
- *       ↓          `finish` syncs the file system, and drops the feature
+ *       ↓          `finish` syncs the file system, and drops the flag
  *     a volume     with a new id, so that it uses neither the Redis index nor the mirror of the old one
  *
- * `openInPlace` also accepts a non-empty directory, keeps the old id, and sets the feature `rebuilding-in-place`.
+ * `openInPlace` also accepts a non-empty directory, keeps the old id, and sets the flag `rebuilding-in-place`.
  */
 export class RebuildDirectory implements AsyncDisposable {
   private drafts = 0;

@@ -28,11 +28,8 @@ export const hasSnapshotsName = (path: string): boolean => SNAPSHOTS.test(path);
 export const isReserved = (name: string): boolean =>
   RESERVED.test(name) || RESERVED_IN_ROOT.test(name) || SNAPSHOTS.test(name);
 
-/**
- * Whether a path is valid now, but an older replica would refuse or misread it. Such a path may be stored only once the
- * volume's format has the feature flag `exact-trees`.
- */
-export const needsExactTrees = (path: string): boolean => hasEscapes(path) || ONCE_RESERVED.test(path);
+/** Whether the capture of a snapshot without `hasAllNames` may have skipped this valid path. */
+export const oldSnapshotsMayLack = (path: string): boolean => hasEscapes(path) || ONCE_RESERVED.test(path);
 
 /**
  * Matches paths of only ASCII letters, digits, `_`, `-` and non-leading dots. Such a path is always valid if it is

@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 
-export { hasSnapshotsName, isReserved, needsExactTrees, problemOfPath, spellingOf } from "./path-problem.js";
+export { hasSnapshotsName, isReserved, oldSnapshotsMayLack, problemOfPath, spellingOf } from "./path-problem.js";
 
 /**
  * A path below the volume's root: relative, separated by `/`, each name escaped as in spelling.ts. `api/grpc/fields.ts`

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { needsExactTrees, problemOfPath } from "./path.js";
+import { oldSnapshotsMayLack, problemOfPath } from "./path.js";
 import { bytesOfRawText, bytesOfSpelling, comparable, rawTextOf, spelled } from "./spelling.js";
 
 const latin1 = (text: string): Buffer => Buffer.from(text, "latin1");
@@ -56,12 +56,13 @@ test("the limit of a name counts its bytes on the disk", () => {
   }
 });
 
-test("only what Safefile or a file system owns is reserved, and what 0.3.0 refused needs the feature", () => {
+test("only what Safefile or a file system owns is reserved, and old snapshots may lack the other unusual names", () => {
   for (const path of [".safefile", "a/.SAFEFILE/b", "a/.nfs000a", "lost+found/a", ".glusterfs"])
     assert.match(problemOfPath(path) ?? "valid", /reserved/, path);
   const added = [".Trash-1000/a", "a/.snapshots/b", ".snapshot", "a/lost+found", ".nfs-notes", ".safefile-x", "�E9�"];
-  for (const path of added) assert.deepEqual([problemOfPath(path), needsExactTrees(path)], [undefined, true], path);
-  for (const path of ["a.snapshots", ".snapshots2/a", "café", ".git"]) assert.equal(needsExactTrees(path), false, path);
+  for (const path of added) assert.deepEqual([problemOfPath(path), oldSnapshotsMayLack(path)], [undefined, true], path);
+  for (const path of ["a.snapshots", ".snapshots2/a", "café", ".git"])
+    assert.equal(oldSnapshotsMayLack(path), false, path);
 });
 
 test("all normal forms of a path compare as one", () => {

@@ -6,8 +6,8 @@
  *   manifest holds the excludes of every snapshot.
  * - `in:/TREE//ENTRY`: an entry that is relative to TREE, and not to the path of the request.
  *
- * Each form contains `//`, which is invalid in a glob. So an older version rejects it, and does not mistake it for a
- * glob that matches nothing. Responses abbreviate a long .gitignore as `sha256://HEX`, which is invalid in a request.
+ * Each form contains `//`, which is invalid in a glob. So none is mistaken for a glob. Responses abbreviate a long
+ * .gitignore as `sha256://HEX`, which is invalid in a request.
  */
 
 import { createHash } from "node:crypto";

@@ -1,6 +1,6 @@
 /**
  * Detects *foreign* excludes: patterns in another tool's syntax, or with a path of the host. Safefile reads them as
- * literal names, so they match nothing. It cannot reject them, because earlier versions accepted them. Instead it
+ * literal names, so they match nothing. It cannot reject them, because they are valid globs. Instead it
  * warns, and does not delete the files that the patterns were probably meant to protect.
  */
 import { parseExclude } from "./exclude.js";

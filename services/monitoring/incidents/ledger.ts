@@ -68,7 +68,6 @@ export class Ledger {
 
   /**
    * Durably stores the *suspects* of an alarm about mass deletion or damage: the snapshots that may contain the damage.
-   * They get their own file, because version 0.4.0 would reject a new field in the manifest's snapshots.
    */
   async addSuspects(suspects: Suspects): Promise<void> {
     const { name, text } = encodeSuspects(suspects);

@@ -27,10 +27,7 @@ export interface AvailabilityReport {
   readonly outages: readonly Outage[];
 }
 
-/**
- * The address to show for a replica. A replica reports none before it listens, or if it is older than version 0.5.0.
- * Its host name and a short id are then shown instead.
- */
+/** The address to show for a replica. Before it listens, that is its host name with a short id. */
 export const reportedAddressOf = ({ incarnation, status }: Pick<JudgedReplica, "incarnation" | "status">): string =>
   status.address ?? `${status.host}/${incarnation.slice(-4)}`;
 

@@ -22,14 +22,14 @@ const buckets = z.custom<Record<string, number>>(
 /** The status of a replica at one moment. */
 const ReplicaStatus = z.object({
   host: z.string(),
-  /** The replica's listening address. Missing until the replica listens, and for versions before 0.5.0. */
+  /** The replica's listening address. Missing until the replica listens. */
   address: z.string().optional(),
   version: z.string(),
   state: z.enum(["RECOVERING", "SERVING", "DRAINING", "STOPPED", "DEAD"]),
   startMs: count,
   timeMs: count,
   journalBytes: count,
-  /** The replica's current workload. Missing for a replica that has ended. */
+  /** The replica's current workload. Missing for a replica that has ended. Old pages lack the optional fields. */
   load: z
     .object({
       operations: count,
@@ -41,11 +41,11 @@ const ReplicaStatus = z.object({
       callsPerSecond: amount,
       operationsPerSecond: amount,
       processorCores: amount,
-      /** The Redis servers that did not take the replica's last write. Missing for a replica before 0.5.0. */
+      /** The Redis servers that did not take the replica's last write. */
       redisUnreachable: z.array(z.string()).optional(),
-      /** For those of them that have answered, what they said. Missing before 0.6.0. */
+      /** For those of them that have answered, what they said. */
       redisRefusals: z.record(z.string(), z.string()).optional(),
-      /** The running background tasks. Missing for versions before 0.4.0. */
+      /** The running background tasks. */
       tasks: z
         .array(
           z.object({ name: z.string(), ageMs: count, awaited: z.object({ what: z.string(), ms: count }).optional() }),

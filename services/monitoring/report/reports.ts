@@ -116,8 +116,7 @@ export class Reports {
     const warnings = [
       ...window.warnings,
       ...silent.map(
-        (id) =>
-          `Recent figures of replica ${id} are missing: it starts, hangs, cannot write to the volume, or is of an older version.`,
+        (id) => `Recent figures of replica ${id} are missing: it starts, hangs, or cannot write to the volume.`,
       ),
       !fileSystem && "The volume did not tell its size in time.",
       !backup && "The size of the history is missing: it is still being counted, or cannot be read.",

@@ -58,7 +58,7 @@ export interface StoredFigures {
   readonly sums: Readonly<Record<string, number>>;
   readonly peaks: Readonly<Record<string, number>>;
   readonly durations: Readonly<Record<string, StoredDurations>>;
-  /** Missing before version 0.7.0. */
+  /** Missing in pages that were stored before 0.7.0. */
   readonly callers?: NamedCaller[] | undefined;
 }
 

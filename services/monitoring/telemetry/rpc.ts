@@ -113,7 +113,7 @@ class MeasuredCall implements RpcSpan {
 
   end(): void {
     if (this.status === "OK") this.count(undefined);
-    // `rpc.response.status_code` is deprecated in the semantic conventions. It is kept for queries written for 0.4.0.
+    // `rpc.response.status_code` is deprecated in the semantic conventions. The manual documents both names.
     this.span?.setAttributes({ "rpc.status_code": this.status, "rpc.response.status_code": this.status }).end(nowMs());
   }
 

@@ -33,7 +33,7 @@ const LOCK = "move.lock";
 const FOUND_OF_HISTORY = /^([0-9A-Z]{26}\.)?(history|objects)\./;
 
 /**
- * Moves the history between `.safefile` and a *history root*, a directory on a second file system. Two feature flags
+ * Moves the history between `.safefile` and a *history root*, a directory on a second file system. Two flags
  * in the file `.safefile/format` (left column) say which copy is authoritative (right column):
  *
  *     neither                         `.safefile`; replicas serve
@@ -84,7 +84,7 @@ export class HistoryMove {
     if (!hasArrived) await this.copyAndCommit(volumeId, isMoving);
     await this.emptySource();
     if (!this.isBack) await new Witness(this.volume).note(await new Witness(tree).epoch());
-    await this.setFeature(MOVING_HISTORY, false);
+    await this.setFlag(MOVING_HISTORY, false);
     return true;
   }
 
@@ -95,7 +95,7 @@ export class HistoryMove {
     const other = await livingReplica(roots.tree, this.config.incarnationDeadMs);
     if (other) throw new HistoryRootError(`A replica (${other}) serves it. Stop all replicas first.`);
     if (!isMoving) await this.assertMovable();
-    await this.setFeature(MOVING_HISTORY, true);
+    await this.setFlag(MOVING_HISTORY, true);
     if (!this.isBack) {
       await closeToOthers(target);
       await createHistoryMark(roots, volumeId);
@@ -107,7 +107,7 @@ export class HistoryMove {
     // it has either seen `moving-history` and refused to start, or its registration shows in `heartbeats()`.
     if ((await this.heartbeats()) !== beats)
       throw new HistoryRootError("A replica has run meanwhile. Stop it, and run the same command again.");
-    await this.setFeature(HISTORY_ROOT, !this.isBack);
+    await this.setFlag(HISTORY_ROOT, !this.isBack);
   }
 
   private async assertMovable(): Promise<void> {
@@ -165,9 +165,9 @@ export class HistoryMove {
     return format;
   }
 
-  private async setFeature(feature: string, isSet: boolean): Promise<void> {
+  private async setFlag(flag: string, isSet: boolean): Promise<void> {
     const format = await this.format();
-    const features = [...format.features.filter((each) => each !== feature), ...(isSet ? [feature] : [])];
+    const features = [...format.features.filter((each) => each !== flag), ...(isSet ? [flag] : [])];
     // If the disk is full, use the space that the service has preallocated for emergencies. A full disk is the usual
     // reason to move the history, so this write must succeed there.
     await orFromReserve(() => writeFormat(this.roots.tree, { ...format, features }));

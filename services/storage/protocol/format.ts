@@ -27,12 +27,12 @@ export const FEATURES = [
   MIGRATING,
   ...["spread-staging", "upgraded", "exact-trees", "path-order", "lean-commits", "external-deltas"],
 ];
-/** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
+/** The history is moving out of `.safefile`, or back. No replica serves a volume with this flag. */
 export const MOVING_HISTORY = "moving-history";
-/** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
+/** A rebuild from a mirror is filling the directory. No replica serves a volume with this flag. */
 export const REBUILDING = "rebuilding";
 /**
- * As `REBUILDING`, for a rebuild that keeps the existing live files. The flag is separate so that no version resumes
+ * As `REBUILDING`, for a rebuild that keeps the existing live files. The flag is separate so that nothing resumes
  * the work as an ordinary rebuild, which would overwrite those files.
  */
 export const REBUILDING_IN_PLACE = "rebuilding-in-place";
