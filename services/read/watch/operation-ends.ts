@@ -18,7 +18,7 @@ const OPEN_MAX = 1_000;
 /** The followers of a tree begin at the same position, and meet the same operation together. */
 const earlierPages = new SingleFlights<ChangesPage | undefined>();
 
-export type Change = Required<ChangeKey>;
+export type WatchedChange = Required<ChangeKey>;
 
 /**
  * Finds out whether a change is the last of its operation that one watch reports. The log cannot say that: each watch
@@ -29,7 +29,7 @@ export class OperationEnds {
   /** The operations with a change still to come, the oldest first. None of the first `done` changes will come. */
   private readonly open = new Map<
     OperationId,
-    { readonly changes: readonly Change[]; done: number; readonly dueMs: number }
+    { readonly changes: readonly WatchedChange[]; done: number; readonly dueMs: number }
   >();
   private start: FeedPosition | undefined;
   /** The changes of the scope among the last `count` entries of the log before `start`. */
@@ -39,7 +39,7 @@ export class OperationEnds {
     private readonly log: Pick<ChangesReader, "after">,
     private readonly chains: ChangeChains,
     private readonly scope: WatchScope,
-    private readonly wasSent: (change: Change) => Promise<boolean>,
+    private readonly wasSent: (change: WatchedChange) => Promise<boolean>,
   ) {}
 
   /** The watch reports the changes after `position`, which may lie in the middle of an operation. */
@@ -54,7 +54,7 @@ export class OperationEnds {
     open ??= { changes: await this.chains.changesOf(record), done: 0, dueMs: performance.now() + OVERDUE_MS };
     const { changes } = open;
     for (; changes.length > 1 && open.done < changes.length; open.done++) {
-      const next = changes[open.done] as Change;
+      const next = changes[open.done] as WatchedChange;
       if (!isInScope(this.scope, next.path) || !isReported(next.path) || (await this.wasSent(next))) continue;
       if (this.earlier.count < changes.length + INTERLEAVED_MAX)
         await this.readEarlier(changes.length + 2 * INTERLEAVED_MAX);
@@ -77,7 +77,7 @@ export class OperationEnds {
   }
 
   /** Yields what may be left of the oldest operation, and then forgets it. */
-  *overdue(): Generator<Change> {
+  *overdue(): Generator<WatchedChange> {
     for (const [operation, { changes, done }] of this.open) {
       yield* changes
         .slice(done)
@@ -107,4 +107,4 @@ export class OperationEnds {
   }
 }
 
-const keyOf = ({ operation, path }: Change): string => `${operation} ${path}`;
+const keyOf = ({ operation, path }: WatchedChange): string => `${operation} ${path}`;

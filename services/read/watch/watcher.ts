@@ -14,7 +14,7 @@ import { revisionsOf } from "../query/revisions.js";
 import type { ChangeChains } from "./chains.js";
 import type { Feed } from "./feed.js";
 import { Inbox, type Overflow } from "./inbox.js";
-import { type Change, OperationEnds } from "./operation-ends.js";
+import { OperationEnds, type WatchedChange } from "./operation-ends.js";
 import { isWanted, type WatchScope } from "./scope.js";
 
 /** For at most this many paths a watch remembers the revision that it has sent last. */
@@ -204,14 +204,14 @@ export class Watcher {
    * A revision number that was already sent usually means a duplicate announcement. But numbering restarts at 1 after a
    * path's history is removed, so the change must not be newer by its time either.
    */
-  private async wasSent({ path, operation, revision }: Change): Promise<boolean> {
+  private async wasSent({ path, operation, revision }: WatchedChange): Promise<boolean> {
     const sent = this.sent.get(path);
     if (!sent || revision > sent.revision) return false;
     return (await this.chains.timeOf(path, operation, revision)) <= sent.timeMs;
   }
 
   /** Reads the announced change from the volume and sends it, after revisions of its path that were not sent yet. */
-  private async *deliver(hint: Change | CaptureMarker, position: FeedPosition): AsyncGenerator<WatchEvent> {
+  private async *deliver(hint: WatchedChange | CaptureMarker, position: FeedPosition): AsyncGenerator<WatchEvent> {
     if ("tree" in hint) return yield this.gap(position);
     const { path } = hint;
     const sent = this.sent.get(path);

@@ -5,10 +5,10 @@ import { TrustedTime } from "../../history/time/trusted-time.js";
 import type { IncarnationId } from "../../model/operation.js";
 import { Scheduler } from "../../scheduler/scheduler.js";
 import { isMember } from "../../storage/journal/members.js";
+import { DeadReplicaRecovery } from "../../storage/recovery/dead-replica-recovery.js";
 import { LostBatons } from "../../storage/recovery/lost-batons.js";
+import type { RecoveryIndex, RecoveryTails } from "../../storage/recovery/recovery-index.js";
 import { Replay } from "../../storage/recovery/replay.js";
-import { Survivor } from "../../storage/recovery/survivor.js";
-import type { SurvivorIndex, SurvivorTails } from "../../storage/recovery/survivor-index.js";
 import { ExpendableFiles } from "../../volume/expendable.js";
 import type { Reserve } from "../../volume/reserve/reserve.js";
 import { orFromReserve } from "../../volume/reserve/reserve-use.js";
@@ -17,7 +17,7 @@ import type { OfflineSession } from "./offline-session.js";
 const nothing = async (): Promise<undefined> => undefined;
 
 /** Leaves Redis as it is. The next replica that starts indexes each closed journal from its watermark (`Tails`). */
-const NO_INDEX: SurvivorIndex & SurvivorTails = {
+const NO_INDEX: RecoveryIndex & RecoveryTails = {
   connection: 0,
   watermark: async () => Infinity,
   lastBeat: nothing,
@@ -61,9 +61,9 @@ export class OfflinePacking {
     return { ...parts, history };
   }
 
-  private async survivor(): Promise<Survivor> {
+  private async survivor(): Promise<DeadReplicaRecovery> {
     const { reserve, session, config, warn } = this;
-    return new Survivor({
+    return new DeadReplicaRecovery({
       ...(await session.storage()),
       volume: reserve.volume,
       index: NO_INDEX,

@@ -46,9 +46,9 @@ import { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Part } from "../../storage/protocol/part.js";
 import { layoutOf, stagedNameIn } from "../../storage/protocol/staging.js";
 import { Takeover } from "../../storage/protocol/takeover.js";
+import { DeadReplicaRecovery } from "../../storage/recovery/dead-replica-recovery.js";
 import { LostBatons } from "../../storage/recovery/lost-batons.js";
 import { Replay } from "../../storage/recovery/replay.js";
-import { Survivor } from "../../storage/recovery/survivor.js";
 import { LargeTransactions } from "../../trees/large-transactions.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { VolumeFiller } from "../../volume/fill/filler.js";
@@ -294,7 +294,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       .catch((error: unknown) => listener.warn("the index could not be rebuilt; it is tried again", error));
   });
   const tails = new Tails(index, journals, checkpoints, batons, heads, config.recoverParallel);
-  const survivor = new Survivor({
+  const survivor = new DeadReplicaRecovery({
     ...{ ...storage, volume, index, tails },
     own: incarnation,
     deadMs: config.incarnationDeadMs,

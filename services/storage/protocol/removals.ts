@@ -10,7 +10,7 @@ import { committedName, DELETED, deleteLeaf } from "./names.js";
 import type { OutsideFiles } from "./outside-files.js";
 
 /** A change of a committed operation, with its place in the record. */
-export type Step = PathChange & { readonly index: number };
+export type IndexedChange = PathChange & { readonly index: number };
 
 /**
  * Publishes the deletions of a committed operation. Each entry is first renamed into a directory below `committed/`,
@@ -59,7 +59,7 @@ export class Removals {
   }
 
   /** Deletes a file or link. Only the operation's own call has `expected`. */
-  async removeFile(operation: OperationId, step: Step, expected: Expected | undefined): Promise<void> {
+  async removeFile(operation: OperationId, step: IndexedChange, expected: Expected | undefined): Promise<void> {
     const { volume, journals } = this;
     const { index, path } = step;
     const leaf = `${committedName(operation)}/${deleteLeaf(index)}`;

@@ -27,7 +27,7 @@ import {
 } from "./names.js";
 import { OutsideFiles } from "./outside-files.js";
 import { remedyOf } from "./remedy.js";
-import { Removals, type Step } from "./removals.js";
+import { type IndexedChange, Removals } from "./removals.js";
 import { fenceStaged, isStaged } from "./staging.js";
 import { UnpublishedError } from "./unpublished.js";
 
@@ -164,7 +164,11 @@ export class Resolver {
       return await this.appends.publish(record, isFresh);
     }
     const steps = await this.stepsOf(record);
-    const goThrough = (some: Iterable<Step>, parallel: number, take: (step: Step) => Promise<void>): Promise<void> =>
+    const goThrough = (
+      some: Iterable<IndexedChange>,
+      parallel: number,
+      take: (step: IndexedChange) => Promise<void>,
+    ): Promise<void> =>
       eachOf(some, parallel, (step) => take(step).catch((error: unknown) => failures.set(step.path, error)));
     // Publish new directories before their files. Otherwise publishing a file would create its missing parent with
     // default permissions.
@@ -228,7 +232,7 @@ export class Resolver {
     if (this.volume.kind === "local") await this.volume.syncAll();
   }
 
-  private async stepsOf({ operation, changes }: OperationRecord): Promise<Step[]> {
+  private async stepsOf({ operation, changes }: OperationRecord): Promise<IndexedChange[]> {
     const steps = changes.flatMap((change, index) => (change.captured ? [] : { ...change, index }));
     if (!this.journals.packed.mayHave(operation)) return steps;
     // Compaction strips details from an operation's record once its request id expires. So reload each unpublished
@@ -256,7 +260,11 @@ export class Resolver {
     return undefined;
   }
 
-  private async publishFile(operation: OperationId, step: Step, expected: Expected | undefined): Promise<void> {
+  private async publishFile(
+    operation: OperationId,
+    step: IndexedChange,
+    expected: Expected | undefined,
+  ): Promise<void> {
     const directory = committedName(operation);
     if (step.kind === "ATTRIBUTES" && (await this.publishAttributes(directory, step))) return;
     await this.publish(directory, writeLeaf(step.index), step.path, expected && "file", (leaf, live) =>
@@ -265,7 +273,10 @@ export class Resolver {
   }
 
   /** False unless the attributes of `step` were still to be set in place. */
-  private async publishAttributes(directory: string, { index, path, content, mtimeNs }: Step): Promise<boolean> {
+  private async publishAttributes(
+    directory: string,
+    { index, path, content, mtimeNs }: IndexedChange,
+  ): Promise<boolean> {
     const { volume } = this;
     for (const leafOf of [attributesLeaf, datedLeaf]) {
       const leaf = volume.control(`${directory}/${leafOf(index)}`);
@@ -296,7 +307,7 @@ export class Resolver {
     return undefined;
   }
 
-  private async publishDirectory(directory: string, step: Step, isFresh: boolean): Promise<void> {
+  private async publishDirectory(directory: string, step: IndexedChange, isFresh: boolean): Promise<void> {
     const leaf = directoryLeaf(step.index);
     const onLate = () => this.correctLateRights(step.path, step.directoryMode);
     if (!step.directoryBefore || !(await changeInPlace(this.volume, `${directory}/${leaf}`, step, onLate)))

@@ -14,7 +14,7 @@ import type { Resolver } from "../protocol/resolver.js";
 import { isInnerDirectory } from "../protocol/staging.js";
 import type { WaitingOperations } from "../protocol/waiting.js";
 import { Closing } from "./closing.js";
-import type { SurvivorIndex, SurvivorTails } from "./survivor-index.js";
+import type { RecoveryIndex, RecoveryTails } from "./recovery-index.js";
 
 /** What this replica last observed of another incarnation (one run of a replica process). */
 interface Watched {
@@ -24,13 +24,13 @@ interface Watched {
   readonly silentMs: number;
 }
 
-export interface SurvivorDependencies {
+export interface DeadReplicaDependencies {
   readonly volume: Volume;
   readonly journals: Journals;
   readonly checkpoints: Checkpoints;
-  readonly index: SurvivorIndex;
+  readonly index: RecoveryIndex;
   readonly batons: Batons;
-  readonly tails: SurvivorTails;
+  readonly tails: RecoveryTails;
   readonly resolver: Resolver;
   readonly waiting: WaitingOperations;
   readonly own: Incarnation;
@@ -56,13 +56,13 @@ const POLLS_MIN = 3;
  * operations away, after which they cannot commit. A replica that is wrongly declared dead loses its in-flight work,
  * never data: it finds its files gone, and exits.
  */
-export class Survivor {
+export class DeadReplicaRecovery {
   private readonly watched = new Map<IncarnationId, Watched>();
   /** When the volume answered the last probe, by this process's monotonic clock; undefined if it did not. */
   private answeredMs: number | undefined;
   private readonly closing: Closing;
 
-  constructor(private readonly on: SurvivorDependencies) {
+  constructor(private readonly on: DeadReplicaDependencies) {
     this.closing = new Closing(on.volume, on.batons);
   }
 
@@ -154,7 +154,10 @@ export class Survivor {
 
   /** As `Closing.closeOwn`. */
   closeOwn(): Promise<boolean> {
-    return this.closing.closeOwn(this.on.own.id, async (operation) => (await this.on.waiting.batonsOf(operation)).size > 0);
+    return this.closing.closeOwn(
+      this.on.own.id,
+      async (operation) => (await this.on.waiting.batonsOf(operation)).size > 0,
+    );
   }
 
   /**

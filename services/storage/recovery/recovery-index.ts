@@ -1,12 +1,12 @@
 /**
- * What `Survivor`, which recovers dead replicas, needs from the Redis index. It is an interface because the index is a
+ * What `DeadReplicaRecovery` needs from the Redis index. It is an interface because the index is a
  * higher layer than `storage/`. The index never decides whether an operation committed.
  */
 import type { IncarnationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { PackedReceipt } from "../journal/packed.js";
 
-export interface SurvivorIndex {
+export interface RecoveryIndex {
   /** A number that changes at each reconnection to Redis. After a reconnection, earlier writes to Redis may be lost. */
   readonly connection: number;
   /** The last heartbeat that the incarnation (one run of a replica process) sent to Redis. */
@@ -21,7 +21,7 @@ export interface SurvivorIndex {
 }
 
 /** Indexes the changes that a dead incarnation had committed but not yet sent to Redis. */
-export interface SurvivorTails {
+export interface RecoveryTails {
   indexPath(path: FilePath): Promise<unknown>;
   indexRecords(tail: AsyncIterable<PackedReceipt>, sequence: number): Promise<unknown>;
 }
