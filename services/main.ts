@@ -91,8 +91,8 @@ async function serve(config: Config): Promise<void> {
     return exit(code);
   };
 
-  const replica: Replica = await Replica.start(config, log, leave, () => end("DrainReplica")).catch(
-    (error) => refuse(error),
+  const replica: Replica = await Replica.start(config, log, leave, () => end("DrainReplica")).catch((error) =>
+    refuse(error),
   );
   const addresses = await replica.serve().catch((error) => refuse(error, replica));
   let signals = 0;

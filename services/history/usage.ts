@@ -1,7 +1,7 @@
 import type { OperationId } from "../model/operation.js";
 import { unless, type Volume } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
-import type { ListedPack, Manifest, PackCounts } from "./manifest/manifest.js";
+import type { ListedPack, PackCounts } from "./manifest/manifest.js";
 import { HISTORY } from "./manifest/manifests.js";
 import { Throttle } from "./packs/throttle.js";
 import { pathsOf, revisionsIn } from "./retention/retention.js";
@@ -51,7 +51,7 @@ export async function usageOf(dependencies: HistoryDependencies, counted?: Map<s
       usage.logicalBytes += sizeBytes;
     }
     for (const pack of manifest.packs) {
-      const counts = pack.counts ?? (counted && (await countsOf(dependencies, manifest, pack, counted)));
+      const counts = pack.counts ?? (counted && (await countsOf(dependencies, pack, counted)));
       usage.paths += counts?.paths ?? 0;
       usage.revisions += counts?.revisions ?? 0;
       usage.logicalBytes += pack.logicalBytes;
@@ -95,7 +95,6 @@ export async function overheadOf(volume: Volume, signal: AbortSignal): Promise<M
 
 async function countsOf(
   dependencies: HistoryDependencies,
-  manifest: Manifest,
   pack: ListedPack,
   counted: Map<string, PackCounts>,
 ): Promise<PackCounts> {

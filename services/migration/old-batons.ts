@@ -77,5 +77,8 @@ async function move(volume: Volume, name: string, baton: Baton): Promise<void> {
     await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
     // A path must never have two batons. A power cut can leave both names, and a lost manifest a superseded baton.
     if (newestBaton(baton, await list(volume, directory))) return;
-  } while (!(await succeeded(volume.rename(old, volume.control(batonName(baton))), GONE)) && (await volume.isThere(old)));
+  } while (
+    !(await succeeded(volume.rename(old, volume.control(batonName(baton))), GONE)) &&
+    (await volume.isThere(old))
+  );
 }

@@ -15,7 +15,9 @@ export async function restoreDirectories(volume: Volume): Promise<void> {
     if (!names) continue;
     await makeDirectories(volume, [current]);
     for (const name of names)
-      await succeeded(volume.rename(volume.control(`${old}/${name}`), volume.control(`${current}/${name}`)), ["ENOENT"]);
+      await succeeded(volume.rename(volume.control(`${old}/${name}`), volume.control(`${current}/${name}`)), [
+        "ENOENT",
+      ]);
     await volume.syncDirectory(volume.control(current));
     await removeTree(volume, old);
     await volume.syncDirectory(volume.control("."));

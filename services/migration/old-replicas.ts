@@ -30,7 +30,12 @@ export class OldReplicas {
 
   async survey(): Promise<OldReplicaSurvey> {
     const { volume, beats } = this;
-    const survey = { running: [] as string[], silent: [] as IncarnationId[], ended: [] as IncarnationId[], haveStopped: true };
+    const survey = {
+      running: [] as string[],
+      silent: [] as IncarnationId[],
+      ended: [] as IncarnationId[],
+      haveStopped: true,
+    };
     for (const id of await membersLeft(volume)) {
       // This opens the file, so that a network file system refreshes its attributes for the stat.
       const identity = await identityOf(volume, id);

@@ -10,7 +10,13 @@ import { type MigrationListener, VolumeMigration } from "./offline/volume-migrat
 /** How often the log repeats what the migration is doing. */
 const REPORT_MS = 5_000;
 
-const MIGRATES = new VolumeUnavailableError(undefined, "This replica migrates the volume to its format.", {}, undefined, 200);
+const MIGRATES = new VolumeUnavailableError(
+  undefined,
+  "This replica migrates the volume to its format.",
+  {},
+  undefined,
+  200,
+);
 const WAITS = new VolumeUnavailableError(
   undefined,
   "This replica waits until all replicas of the earlier release have stopped, and then migrates the volume.",

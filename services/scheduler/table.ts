@@ -272,8 +272,7 @@ export const WAITS = {
   note: {
     for: "a replica to confirm that its earlier changes have ended",
     who: "an instant, a purge, a prune, and a large transaction on recently changed paths",
-    limit:
-      "three times `incarnationDeadMs`; an instant 10 minutes. Then the call fails, and names the replica",
+    limit: "three times `incarnationDeadMs`; an instant 10 minutes. Then the call fails, and names the replica",
   },
   instant: {
     for: "the instant of a snapshot or of the mirror to end",

@@ -14,7 +14,7 @@ import { namesIn } from "../../storage/protocol/names.js";
 import { unlessFull } from "../../volume/reserve/reserve-use.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
-import type { Current, Manifests } from "../manifest/manifests.js";
+import type { Current } from "../manifest/manifests.js";
 import { isClosed } from "./members.js";
 
 /** How long `Barrier.settle` pauses before it issues a further barrier. */

@@ -91,8 +91,7 @@ export class NewDeltas {
    * the order of the revisions of a path. `read` checks the digest.
    */
   async addCompared(id: RevisionId, record: OperationRecord, content: Content, read: Bytes, throttle: Throttle) {
-    if (this.isTight || content.sizeBytes <= WHOLE_BYTES_MAX)
-      return undefined;
+    if (this.isTight || content.sizeBytes <= WHOLE_BYTES_MAX) return undefined;
     const last = this.last?.id.path === id.path ? this.last : undefined;
     if (last?.isWhole && content.sizeBytes <= CHUNKED_BYTES_MAX) return undefined;
     const deltaBase = last

@@ -45,8 +45,7 @@ export class UnreadableDeltas {
     const known = this.hiding.get(manifest);
     if (known) return known;
     const packs = [];
-    for (const pack of manifest.packs)
-      if (pack.hasLoans !== false && (await this.hides(pack))) packs.push(pack);
+    for (const pack of manifest.packs) if (pack.hasLoans !== false && (await this.hides(pack))) packs.push(pack);
     this.hiding.set(manifest, packs);
     return packs;
   }

@@ -236,18 +236,6 @@ export class Archive implements Packed, PackedContents {
     });
   }
 
-  records(): AsyncGenerator<OperationRecord> {
-    const { packs } = this;
-    const read = async function* (pack: ListedPack, scan: ScanOptions) {
-      for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
-      // Also yield the request ids of operations whose changes retention has removed. Only their receipts
-      // (per-operation summaries) still have those ids. Skip a pack without request ids or without removals.
-      if (pack.requestMs === 0 || !pack.hasGaps) return;
-      for await (const receipt of packs.receipts(pack, scan)) if (receipt.requestId) yield { ...receipt, changes: [] };
-    };
-    return this.throughAll(read);
-  }
-
   /** Yields the encoded entries of each path in each pack. `onDamage` is called if damaged entries are skipped. */
   storedPaths(onDamage: () => void): AsyncGenerator<StoredPath> {
     return this.throughAll((pack, scan) => this.packs.storedPaths(pack, scan), undefined, onDamage);

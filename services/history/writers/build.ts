@@ -3,7 +3,6 @@
  * merge sort over all packs.
  */
 
-import assert from "node:assert/strict";
 import { OverloadedError } from "../../errors/index.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { linkOnce } from "../../volume/network/repeats.js";

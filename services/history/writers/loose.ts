@@ -30,8 +30,7 @@ export async function objectToLeave(
   content: Content,
 ): Promise<string | undefined> {
   const { body } = content;
-  if (!("object" in body) || body.packed || content.sizeBytes === 0)
-    return undefined;
+  if (!("object" in body) || body.packed || content.sizeBytes === 0) return undefined;
   return ownerOf(body.object)?.operation === operation && (await store.holds(content)) ? body.object : undefined;
 }
 

@@ -376,9 +376,7 @@ export class Index {
 
   /** Writes the heartbeat of `incarnation`, which lasts for `ms`. */
   async beat(incarnation: IncarnationId, count: number, ms: number): Promise<void> {
-    await this.line.ask((redis) =>
-      redis.set(this.line.key(`alive:${incarnation}`), count, "PX", ms),
-    );
+    await this.line.ask((redis) => redis.set(this.line.key(`alive:${incarnation}`), count, "PX", ms));
   }
 
   async lastBeat(incarnation: IncarnationId): Promise<string | undefined> {

@@ -2,6 +2,7 @@
 import { ulid } from "ulid";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { isIncarnationId } from "../../model/operation.js";
+import { MEMBER_DIRECTORIES } from "../../storage/journal/members.js";
 import {
   checkFormat,
   FEATURES,
@@ -12,7 +13,6 @@ import {
   HISTORY_ROOT,
   writeFormat,
 } from "../../storage/protocol/format.js";
-import { MEMBER_DIRECTORIES } from "../../storage/journal/members.js";
 import { keepFound } from "../../storage/protocol/found.js";
 import { readHistoryMark } from "../../storage/protocol/history-mark.js";
 import { identityOf } from "../../storage/protocol/incarnation.js";
@@ -30,11 +30,7 @@ interface MirroredVolume {
 const VOLUME_ID = /"volumeId":"([0-7][0-9A-HJKMNP-TV-Z]{25})"/;
 
 /** Returns the format that the volume has afterwards. Throws RepairRefusedError for a volume of a newer version. */
-export async function repairFormat(
-  volume: Volume,
-  report: Report,
-  mirrored?: MirroredVolume,
-): Promise<Format> {
+export async function repairFormat(volume: Volume, report: Report, mirrored?: MirroredVolume): Promise<Format> {
   const text = (await readAll(volume, "format"))?.toString();
   const known = await formatsKnown(volume);
   const stated = text === undefined ? undefined : parsed(text, known);

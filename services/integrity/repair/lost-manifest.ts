@@ -6,11 +6,11 @@
 import { keepObjects } from "../../history/compaction/quarantine.js";
 import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.js";
 import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/manifest/manifests.js";
+import { sharingAmong } from "../../history/manifest/sharing.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import { fetchedManifestName, keepFound } from "../../storage/protocol/found.js";
-import { sharingAmong } from "../../history/manifest/sharing.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { shownName, withinRoot } from "../../volume/store/history-root.js";
@@ -177,11 +177,7 @@ async function hadManifest(volume: Volume, { manifests, packs }: Findings): Prom
 }
 
 async function rebuilt(volume: Volume, { manifests, packs, journals, tables }: Findings, isLost: boolean) {
-  const {
-    heads,
-    instant: _instant,
-    ...older
-  } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
+  const { heads, instant: _instant, ...older } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
   const marks = marksOf(packs.survey, journals, older.journals, await incarnationsWithObjects(volume));
   const unpacked = [...journals.journals.keys()].filter((incarnation) => !marks[incarnation]?.isOver);
   const forgotten = packs.forgotten.map(({ name }) => name);

@@ -48,11 +48,7 @@ export interface RepairDependencies {
  * epoch without a journal record, so a lost baton may have had a higher epoch than any surviving file shows. Each
  * repair therefore sets `epochFloor` a wide margin above the highest epoch in any record, baton, lock or manifest.
  */
-export async function repair(
-  dependencies: RepairDependencies,
-  options: PackChoiceOptions,
-  report: Report,
-) {
+export async function repair(dependencies: RepairDependencies, options: PackChoiceOptions, report: Report) {
   const { volume, packs, manifests } = dependencies;
   const left = await surveyManifests(volume);
   const journals = await JournalSurvey.read(volume, dependencies.recordBytesMax);

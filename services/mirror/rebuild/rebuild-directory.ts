@@ -1,6 +1,5 @@
 import { ulid } from "ulid";
 import { z } from "zod";
-import type { Manifest } from "../../history/manifest/manifest.js";
 import { assertUnused } from "../../history/pairing.js";
 import {
   checkFormat,

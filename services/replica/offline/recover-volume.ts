@@ -1,19 +1,19 @@
 import type { Config } from "../../config/config.js";
 import { openPaired } from "../../history/pairing.js";
+import { isMigrated } from "../../migration/migration.js";
 import { openFormat, wasServed } from "../../storage/protocol/format.js";
 import { Closing } from "../../storage/recovery/closing.js";
 import { remakeDirectories } from "../../storage/recovery/directories.js";
 import { type BootState, Generations } from "../../storage/recovery/generations.js";
+import { livingReplica } from "../../storage/recovery/living-replica.js";
 import { RepairMark } from "../../storage/recovery/repair-mark.js";
 import { Replay, type Replayed } from "../../storage/recovery/replay.js";
 import { hasControl } from "../../volume/is-volume.js";
 import type { Volume } from "../../volume/volume.js";
 import { readPackKeys } from "../pack-keys.js";
 import { assertServable } from "../wiring/storage.js";
-import { isMigrated } from "../../migration/migration.js";
-import { livingReplica } from "../../storage/recovery/living-replica.js";
-import { VolumeMigration } from "./volume-migration.js";
 import { OfflineSession } from "./offline-session.js";
+import { VolumeMigration } from "./volume-migration.js";
 
 /** The state in which the volume was found, or what was done to recover it. */
 export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;

@@ -14,6 +14,7 @@ import { healAll, salvageAll, surveyBlocks } from "../../integrity/repair/unread
 import { BadBlocks } from "../../integrity/salvage/bad-blocks.js";
 import { zeroFilled } from "../../integrity/salvage/zero-filled.js";
 import { noteDamageLeft } from "../../integrity/verify/bookmark.js";
+import { beginMigration, hasOldLayout, migrateForRepair } from "../../migration/migration.js";
 import { DamagedStore } from "../../mirror/damaged-store.js";
 import { rebuildAdvice } from "../../mirror/lost-volume.js";
 import { MirrorReader } from "../../mirror/reader.js";
@@ -21,7 +22,6 @@ import { MirrorRepair } from "../../mirror/repair.js";
 import type { MirrorState } from "../../mirror/state.js";
 import { openMirrorStore } from "../../mirror/stores/open-store.js";
 import { type MirrorStore, MirrorStoreError } from "../../mirror/stores/store.js";
-import { beginMigration, hasOldLayout, migrateForRepair } from "../../migration/migration.js";
 import type { OperationId } from "../../model/operation.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { type Format, formatLeft, isUnfinished, wasServed } from "../../storage/protocol/format.js";
@@ -82,7 +82,9 @@ export async function repairVolume(config: Config, options: RepairOptions, print
       const makeMissing = async (): Promise<void> => {
         const missing = await missingDirectories(volume);
         if (missing.length > 0)
-          await report.step(`make the missing directories ${missing.join(", ")}`, () => makeDirectories(volume, missing));
+          await report.step(`make the missing directories ${missing.join(", ")}`, () =>
+            makeDirectories(volume, missing),
+          );
       };
       const work = {
         volume,
@@ -130,7 +132,11 @@ interface Work {
  * Runs the repair while a marker file keeps replicas from starting. `dead` are the replica runs (incarnations) that are
  * still registered on the volume, but known to have ended.
  */
-async function repairAlone(work: Work, dead: readonly string[], migrate: (manifests: Manifests) => Promise<void>): Promise<void> {
+async function repairAlone(
+  work: Work,
+  dead: readonly string[],
+  migrate: (manifests: Manifests) => Promise<void>,
+): Promise<void> {
   const { volume, config } = work;
   const mark = new RepairMark(volume);
   await OfflineSession.run(volume, config, async (session) => {

@@ -150,11 +150,6 @@ export interface Packed {
    * damaged parts of packs.
    */
   since(incarnation: IncarnationId, sequence: number): AsyncIterable<PackedReceipt>;
-  /**
-   * Yields the records from which the Redis index is rebuilt: one per retained change, and one with empty `changes` per
-   * unexpired request id.
-   */
-  records(): AsyncIterable<OperationRecord>;
   /** Yields one record per retained change. Starts with the packs that hold the newest changes. */
   newest(): AsyncIterable<OperationRecord>;
   /** Yields a record for each request id (idempotency key) used since `timeMs`. The records have empty `changes`. */
@@ -182,7 +177,6 @@ export const NOTHING_PACKED: Packed = {
   gapsOf: async () => [],
   periodsOf: async () => [],
   since: nothing,
-  records: nothing,
   newest: nothing,
   requests: nothing,
 };

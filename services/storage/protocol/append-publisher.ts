@@ -7,12 +7,10 @@ import { changeOf, type OperationRecord, type PathChange } from "../../model/rec
 import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
-import { membersOf } from "../journal/members.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
 import { endTurn, FIRST_TURN, takeTurn } from "./append-turns.js";
 import { type Extension, extendFile, type InPlaceChange, isInPlace } from "./extend-file.js";
 import { ignoreDamage } from "./heads.js";
-import { identityOf } from "./incarnation.js";
 import { committedName, fencedName, removeTree } from "./names.js";
 import { addPayload, fencePayloads, type Payload, stagePayload } from "./payloads.js";
 import { logRemedyOf } from "./remedy.js";
@@ -117,12 +115,7 @@ export class AppendPublisher {
   }
 
   /** False if another publisher has fenced this attempt. */
-  private async attempt(
-    { operation }: OperationRecord,
-    change: InPlaceChange,
-    bytes: Uint8Array,
-    isOwn: boolean,
-  ) {
+  private async attempt({ operation }: OperationRecord, change: InPlaceChange, bytes: Uint8Array, isOwn: boolean) {
     const { volume } = this;
     const directory = committedName(operation);
     const staged = isOwn ? this.staged.get(operation) : undefined;

@@ -8,16 +8,7 @@ import type { OperationId } from "../../model/operation.js";
 import type { PathHash } from "../../model/paths/path.js";
 import type { Disk } from "../../volume/disk.js";
 import { succeeded } from "../../volume/volume.js";
-import {
-  type Baton,
-  BLANK,
-  batonDirectory,
-  batonName,
-  type ColdHead,
-  coldBaton,
-  GONE,
-  newestBaton,
-} from "./baton.js";
+import { type Baton, BLANK, batonDirectory, batonName, type ColdHead, coldBaton, GONE, newestBaton } from "./baton.js";
 import { Birth } from "./birth.js";
 
 /**

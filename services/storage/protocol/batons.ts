@@ -206,5 +206,4 @@ export class Batons {
     if (baton && !baton.isCold && isFinished(baton)) this.left.set(hash, baton);
     else this.left.delete(hash);
   }
-
 }

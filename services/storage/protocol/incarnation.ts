@@ -59,7 +59,12 @@ export class Incarnation {
    * Starts an incarnation, and tries to register it. On a full or read-only volume, the replica serves only reads until
    * a later `enter` succeeds. Each attempt to enter first calls `beforeEntry`, and fails with it.
    */
-  static async begin(volume: Volume, host: Host, layout: StagingLayout = "flat", beforeEntry?: () => Promise<void>): Promise<Incarnation> {
+  static async begin(
+    volume: Volume,
+    host: Host,
+    layout: StagingLayout = "flat",
+    beforeEntry?: () => Promise<void>,
+  ): Promise<Incarnation> {
     const incarnation = new Incarnation(volume, ulid() as IncarnationId, host, layout, beforeEntry);
     await incarnation.enter().catch(ignoreRefusal);
     return incarnation;
