@@ -109,10 +109,10 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   {
     name: "a writer reads the manifest before it has a blank baton",
     file: FILES,
-    text: "const blanks = this.blanksIn(",
+    text: "for (const each of this.blanksIn(",
     planted: `const early = await warming.headNow();
       warming = { ...warming, headNow: async () => early };
-      const blanks = this.blanksIn(`,
+      for (const each of this.blanksIn(`,
     suite: "retirement",
     says: /not ok \d+ - I3: a writer that found a path cold/,
     by: { only: "I3: a writer that found a path cold" },
