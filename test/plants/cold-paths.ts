@@ -8,13 +8,13 @@ const RETIREMENT = "services/history/coordination/retirement.js";
 
 export const COLD_PATH_PLANTS: readonly Plant[] = [
   {
-    name: "a birth leaves the files of its rivals",
+    name: "a birth leaves the intents of its rivals",
     file: BIRTH,
     text: "name !== intent && name.endsWith(hash)",
     planted: "false",
     suite: "cold races",
     says: /a second baton/,
-    by: { only: "no second baton" },
+    by: { only: "a cancelled birth" },
   },
   {
     name: "a birth goes on in a directory that it has not made",
@@ -38,7 +38,8 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     name: "two blank batons have the same name",
     file: "services/storage/protocol/hot-batons.js",
     text: "blankId: () =>",
-    planted: 'blankId: () => "same" ||',
+    // Listings leave out a name that does not look like an id.
+    planted: 'blankId: () => "01ARZ3NDEKTSV4RRFFQ69G5FAV.1.1" ||',
     suite: "cold races",
     says: /the head is lost/,
     by: { only: "a later blank baton" },
