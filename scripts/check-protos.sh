@@ -20,7 +20,7 @@ buf format proto --diff --exit-code || fail "format: run 'buf format -w proto' a
 if buf breaking proto --against proto/implemented.binpb; then
   scripts/proto-baseline.sh --check || fail "breaking: the baseline is out of date (above)."
 else
-  fail "breaking: a client of an implemented RPC would break (above). Add instead of changing."
+  fail "breaking: a client of an implemented RPC would break (above). If you mean it, reserve what you remove, give the upgrade step in the changelog, and run scripts/proto-baseline.sh --accept."
 fi
 
 if scripts/generate.sh "$scratch"; then

@@ -17,12 +17,6 @@ import (
 // ExportTree opens a file or a tree as a tar archive. It is complete only once it has ended without an error.
 func (c *Client) ExportTree(ctx context.Context, request *safefilev1.ExportTreeRequest) (*Download, error) {
 	request = inVolume(c, request)
-	if point, ok := request.GetPoint().(*safefilev1.ExportTreeRequest_AsOfSnapshot); ok {
-		// A replica that knows no snapshots would export the files as they are.
-		if _, err := c.Snapshots.Get(ctx, point.AsOfSnapshot, InVolume(request.GetVolume())); err != nil {
-			return nil, err
-		}
-	}
 	type stream = interface {
 		Recv() (*safefilev1.ExportTreeResponse, error)
 	}

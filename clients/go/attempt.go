@@ -30,8 +30,7 @@ type attempt struct {
 // errAnswered ends the sending, because the server has answered or the stream is broken. The answer tells which.
 var errAnswered = errors.New("the server has answered")
 
-// run sends the source from start on. When it fails before the requests were ended, it cancels the stream: a replica of
-// version 0.2 would take an orderly end for the end of the file.
+// run sends the source from start on. When it fails before the requests were ended, it cancels the stream.
 func (a *attempt) run(ctx context.Context, start int64) (*safefilev1.MutationResult, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

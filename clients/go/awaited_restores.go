@@ -1,12 +1,8 @@
 package safefile
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
-
-	"google.golang.org/grpc/codes"
 
 	"github.com/safefile/safefile/clients/go/safefilev1"
 )
@@ -51,7 +47,7 @@ func (c *Client) waitForRestore(ctx context.Context, restoreID string, s *settin
 	if err != nil {
 		return nil, failedWait(ctx, restoreID, err)
 	}
-	if err := restoreError(restoreID, restore.GetProgress()); err != nil {
+	if err := restoreError(ctx, restoreID, restore.GetProgress()); err != nil {
 		return nil, err
 	}
 	return restore, nil
@@ -59,9 +55,6 @@ func (c *Client) waitForRestore(ctx context.Context, restoreID string, s *settin
 
 func (s *restoreSettings) report(event *safefilev1.WatchRestoreResponse) {
 	if progress := event.GetProgress(); progress != nil && s.onProgress != nil {
-		// A replica up to version 0.4.0 does not send these.
-		progress.FilesProcessed = cmp.Or(progress.FilesProcessed, progress.FilesDone)
-		progress.BytesProcessed = cmp.Or(progress.BytesProcessed, progress.BytesDone)
 		s.onProgress(progress)
 	}
 	if item := event.GetItem(); (item.GetError() != nil || item.GetNote() != "") && s.onItem != nil {
@@ -79,37 +72,12 @@ func failedWait(ctx context.Context, restoreID string, err error) error {
 }
 
 // restoreError is the JOB_INCOMPLETE of a job, from its last progress. Nil when it has done all.
-func restoreError(restoreID string, last *safefilev1.RestoreProgress) error {
+func restoreError(ctx context.Context, restoreID string, last *safefilev1.RestoreProgress) error {
 	if last.GetIncompleteError() != nil {
 		return decoded(last.GetIncompleteError())
 	}
-	cause := causeByCounts(last)
-	if last.GetComplete() || cause == "" {
-		return nil
+	if !last.GetComplete() {
+		return failedWait(ctx, restoreID, lacking("the end of the job", ""))
 	}
-	message := fmt.Sprintf("The job is not complete (%s). `safefile jobs %s` shows what it has done.", cause, restoreID)
-	return &Error{
-		Code: codes.FailedPrecondition, Reason: "JOB_INCOMPLETE", Message: message,
-		Metadata: map[string]string{"job_id": restoreID, "cause": cause}, hasOwnReason: true,
-	}
-}
-
-// causeByCounts is for a replica up to version 0.4.0, which does not say whether a job is complete.
-func causeByCounts(last *safefilev1.RestoreProgress) string {
-	switch state := last.GetState(); {
-	case state == safefilev1.RestoreState_RESTORE_STATE_CANCELLED:
-		return "cancelled"
-	case state != safefilev1.RestoreState_RESTORE_STATE_SUCCEEDED &&
-		state != safefilev1.RestoreState_RESTORE_STATE_PARTIALLY_FAILED:
-		return "failed"
-	case last.GetFilesFailed() > 0:
-		return "paths_failed"
-	case last.GetFilesLeft() > 0:
-		return "paths_left"
-	case last.GetHardLinksNotKept() > 0:
-		return "hard_links_not_kept"
-	case last.GetFilesTotal() == 0:
-		return "nothing_selected"
-	}
-	return ""
+	return nil
 }

@@ -25,7 +25,7 @@ func (c *Client) ChangeTree(
 		return nil, err
 	}
 	change := treeChange{client: c, told: s.tree, header: &safefilev1.TreeHeader{
-		Volume: s.volume, Options: s.mutation(), OperationCount: int64(len(tx.steps)), KeepFormat: s.tree.keepFormat,
+		Volume: s.volume, Options: s.mutation(), OperationCount: int64(len(tx.steps)),
 	}}
 	if tx.refused != "" {
 		return nil, refusal("operations", tx.refused, s.requestID)

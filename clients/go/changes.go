@@ -27,7 +27,7 @@ type Change struct {
 	ResumeToken string
 	// Deleted is true when the path holds nothing after this change: it was deleted or moved away.
 	Deleted bool
-	// EndsOperation is false when more changes of the same transaction follow. A replica before 0.6 does not say so.
+	// EndsOperation is false when more changes of the same transaction follow.
 	EndsOperation bool
 }
 
@@ -65,20 +65,8 @@ func changeIn(event *safefilev1.WatchFilesResponse) *Change {
 	change := event.GetChange()
 	return &Change{
 		Revision: change.GetRevision(), Time: change.GetEventTime().AsTime(), ResumeToken: event.GetResumeToken(),
-		Deleted:       change.GetDeleted() || change.Deleted == nil && leavesNothing(change.GetRevision()),
-		EndsOperation: change.GetEndsOperation() || change.EndsOperation == nil,
+		Deleted: change.GetDeleted(), EndsOperation: change.GetEndsOperation(),
 	}
-}
-
-func leavesNothing(revision *safefilev1.Revision) bool {
-	switch revision.GetKind() {
-	case safefilev1.RevisionKind_REVISION_KIND_DELETE, safefilev1.RevisionKind_REVISION_KIND_EXTERNAL_DELETE,
-		safefilev1.RevisionKind_REVISION_KIND_REMOVE_DIRECTORY:
-		return true
-	case safefilev1.RevisionKind_REVISION_KIND_MOVE:
-		return revision.GetEtag() == ""
-	}
-	return false
 }
 
 func gap(path, resumeToken string) *Error {

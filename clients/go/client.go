@@ -14,7 +14,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
@@ -353,17 +352,7 @@ func (c *Client) Watch(
 			Volume: s.volume, Path: path, Recursive: s.recursive, ResumeToken: token, FollowReleases: s.releases,
 		})
 	}
-	events := resumed(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchFilesResponse).GetResumeToken, true)
-	return func(yield func(*safefilev1.WatchFilesResponse, error) bool) {
-		events(func(event *safefilev1.WatchFilesResponse, err error) bool {
-			if err != nil || !s.releases || event.GetFollowsReleases() {
-				return yield(event, err)
-			}
-			const message = "This replica is too old to follow releases. Upgrade it, or watch PATH.releases."
-			yield(nil, &Error{Code: codes.Unimplemented, Message: message})
-			return false
-		})
-	}
+	return resumed(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchFilesResponse).GetResumeToken, true)
 }
 
 // withResult is the answer to a change.

@@ -51,12 +51,6 @@ func (c *Client) Append(ctx context.Context, path string, data []byte, options .
 	if err != nil {
 		return nil, err
 	}
-	// A replica that knows the option says why it has replaced the file.
-	if s.inPlace && !result.InPlace && !result.ValidatedOnly && !result.Replayed && len(result.Warnings) == 0 {
-		result.Warnings = []string{
-			path + " was written as a new file: an append in place needs a replica of 0.6.0 or later",
-		}
-	}
 	return &Appended{Result: result, Offset: answer.GetOffset()}, nil
 }
 

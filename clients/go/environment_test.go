@@ -108,7 +108,7 @@ func TestMistakesInTheEnvironmentAreNamed(t *testing.T) {
 
 func TestTokensComeFromTheProfile(t *testing.T) {
 	var sent []string
-	server := grpc.NewServer()
+	server := newServer()
 	safefilev1.RegisterFileOpsServiceServer(server, &script{
 		write: func(ctx context.Context, request *safefilev1.WriteFileRequest) (*safefilev1.WriteFileResponse, error) {
 			if sent = append(sent, metadata.ValueFromIncomingContext(ctx, "authorization")...); len(sent) == 2 {

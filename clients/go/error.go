@@ -280,6 +280,9 @@ func (e *Error) settle(requestID string, began bool, unanswered Outcome) *Error 
 		switch {
 		case said, !began, e.Code == codes.Unimplemented, e.Code == codes.Unauthenticated:
 			e.Outcome = NotCommitted
+		case e.Code == codes.FailedPrecondition:
+			// The refused answer of an older replica may have been the result, even before the last message of an upload.
+			e.Outcome = Unknown
 		default:
 			e.Outcome = unanswered
 		}

@@ -29,7 +29,7 @@ type member struct {
 
 func serveMember(t *testing.T, name string, listener net.Listener) *member {
 	m := &member{}
-	m.Server = grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+	m.Server = newServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		m.authority.Store(metadata.ValueFromIncomingContext(stream.Context(), ":authority")[0])
 		if m.isSilent.Load() {
 			// An answer at this point would race with the caller's deadline.

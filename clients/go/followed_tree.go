@@ -29,12 +29,6 @@ func (t *followedTree) request(s *settings) *safefilev1.ReadFilesRequest {
 	return treeRequest(t.path, s, t.token)
 }
 
-func (t *followedTree) resumeToken() string {
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	return t.token
-}
-
 // apply changes nothing if it returns an error.
 func (t *followedTree) apply(parts *stateParts) error {
 	arrived, err := parts.state()

@@ -22,16 +22,15 @@ const (
 	reacquisitionsMax = 8
 )
 
-// grant is an acquired lock. It lasts for at least ttl from renewed on, if it was renewed.
+// grant is an acquired lock. It lasts for at least ttl from renewed on.
 type grant struct {
 	lock    *safefilev1.Lock
 	ttl     time.Duration
 	renewed time.Time
 }
 
-// acquire gets a lock for a short first term, and extends that. A replica before 0.6 grants the whole term at once. A
-// lock that isHeld is then renewed anyway, because the answer does not say how long it was under way.
-func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings, isHeld bool) (grant, error) {
+// acquire gets a lock for a short first term, and extends that.
+func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings) (grant, error) {
 	if err := s.checkGuards(); err != nil {
 		return grant{}, err
 	}
@@ -41,17 +40,17 @@ func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings, 
 		request.FirstTtl = durationpb.New(firstTTL << round)
 		answer, err := l.stub.AcquireLock(ctx, request)
 		lock, err := l.lockOf(answer, err)
-		if err != nil || answer.GetTtl() == nil && !isHeld {
-			return grant{lock: lock}, err
+		if err != nil {
+			return grant{}, err
 		}
-		granted := grant{ttl: cmp.Or(answer.GetTtl(), lock.GetRemaining()).AsDuration(), renewed: time.Now()}
+		granted := grant{ttl: answer.GetTtl().AsDuration(), renewed: time.Now()}
 		if granted.lock, err = l.Renew(ctx, lock.GetLockId(), TTL(granted.ttl)); err == nil {
 			return granted, nil
 		}
 		isLost := IsReason(err, safefilev1.ErrorReason_ERROR_REASON_LOCK_LOST)
 		isAway := status.Code(err) == codes.Unavailable && l.client.conn.retry.AttemptsMax > 1
 		goesOn := isLost && round < reacquisitionsMin || (isLost || isAway) && wait.rest() > 0
-		if !goesOn || round == reacquisitionsMax || answer.GetTtl() == nil || ctx.Err() != nil {
+		if !goesOn || round == reacquisitionsMax || ctx.Err() != nil {
 			l.leave(ctx, lock.GetLockId())
 			return grant{}, err
 		}

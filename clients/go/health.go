@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Health is what a replica says of itself. A field is nil when the replica is too old to know it.
+// Health is what a replica says of itself. A field is nil when the health service does not know its name.
 type Health struct {
 	// Serving is whether the replica takes calls.
 	Serving bool

@@ -15,7 +15,7 @@ import (
 
 func clientOfService(t *testing.T, description *grpc.ServiceDesc, service any) *Client {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
-	server := grpc.NewServer()
+	server := newServer()
 	server.RegisterService(description, service)
 	go server.Serve(listener)
 	t.Cleanup(server.Stop)

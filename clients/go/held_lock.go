@@ -27,8 +27,6 @@ type HeldLock struct {
 	ttl   time.Duration
 	// The default session of the locks that are acquired in its scope.
 	session string
-	// The first exclusive path that the caller named.
-	firstPath string
 	// Whether the lock was held until its release. Only then it leaves its scope.
 	isReleased atomic.Bool
 
@@ -82,12 +80,10 @@ func (h *HeldLock) Context(parent context.Context) (ctx context.Context, cancel 
 // Lock is the lock as it was acquired.
 func (h *HeldLock) Lock() *safefilev1.Lock { return h.lock }
 
-// FencingToken is that of the first exclusive path that was named. It rises with every exclusive holder.
+// FencingToken is that of the exclusive paths, which all have the same. It rises with every exclusive holder.
 func (h *HeldLock) FencingToken() (token int64) {
 	for _, held := range h.lock.GetTargets() {
-		if !isShared(held) && (token == 0 || held.GetTarget().GetPath() == h.firstPath) {
-			token = held.GetFencingToken()
-		}
+		token = max(token, held.GetFencingToken())
 	}
 	return token
 }

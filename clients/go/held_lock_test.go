@@ -22,7 +22,7 @@ func keeperOfLocks(ttl time.Duration, renewals int32, refused error) (*script, *
 	}
 	s := &script{}
 	s.acquire = func(*safefilev1.AcquireLockRequest) (*safefilev1.AcquireLockResponse, error) {
-		return &safefilev1.AcquireLockResponse{Lock: lock}, nil
+		return &safefilev1.AcquireLockResponse{Lock: lock, Ttl: lock.Remaining}, nil
 	}
 	s.renew = func(*safefilev1.RenewLockRequest) (*safefilev1.RenewLockResponse, error) {
 		if renewed.Add(1) > renewals {

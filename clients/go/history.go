@@ -5,7 +5,6 @@ import (
 	"iter"
 	"time"
 
-	"golang.org/x/text/unicode/norm"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -44,11 +43,7 @@ func (c *Client) GetRevision(
 func (c *Client) Diff(
 	ctx context.Context, request *safefilev1.DiffRevisionsRequest,
 ) (*safefilev1.DiffRevisionsResponse, error) {
-	answer, err := c.recovery.DiffRevisions(ctx, inVolume(c, request))
-	if path := request.GetBasePath(); err == nil && path != "" && answer.GetBase().GetPath() != norm.NFC.String(path) {
-		return nil, refusal("base_path", "is not known to this replica, which has an older version", "")
-	}
-	return answer, err
+	return c.recovery.DiffRevisions(ctx, inVolume(c, request))
 }
 
 // Undelete brings a deleted file back, as a new revision. Revision 0 is the newest with content. It fails with

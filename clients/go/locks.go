@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 
 	"github.com/safefile/safefile/clients/go/safefilev1"
 )
@@ -39,7 +38,7 @@ func Paths(paths ...string) []LockTarget {
 func (l *Locks) Acquire(
 	ctx context.Context, targets []LockTarget, options ...LockOption,
 ) (*safefilev1.Lock, error) {
-	granted, err := l.acquire(ctx, targets, settingsOf(l.client, options), false)
+	granted, err := l.acquire(ctx, targets, settingsOf(l.client, options))
 	return granted.lock, err
 }
 
@@ -102,15 +101,12 @@ func (l *Locks) Hold(ctx context.Context, targets []LockTarget, options ...LockO
 }
 
 func (l *Locks) hold(ctx context.Context, targets []LockTarget, s *settings) (*HeldLock, error) {
-	granted, err := l.acquire(ctx, targets, s, true)
+	granted, err := l.acquire(ctx, targets, s)
 	if err != nil {
 		return nil, err
 	}
 	held := newHeldLock(l, granted.lock, granted.ttl, granted.renewed)
 	held.session = s.lock.session
-	if at := slices.IndexFunc(targets, func(target LockTarget) bool { return !target.Shared }); at >= 0 {
-		held.firstPath = targets[at].Path
-	}
 	held.keepRenewed()
 	return held, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
 
@@ -47,7 +48,12 @@ func (f *failover) interceptUnary(
 	conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
 	call := f.open(ctx)
-	return call.end(invoke(call.ctx, method, request, answer, conn, options...))
+	var headers metadata.MD
+	err := invoke(call.ctx, method, request, answer, conn, append(slices.Clip(options), grpc.Header(&headers))...)
+	if err == nil {
+		err = checkVersion(method, headers)
+	}
+	return call.end(err)
 }
 
 func (f *failover) interceptStream(
@@ -61,7 +67,7 @@ func (f *failover) interceptStream(
 	if err != nil {
 		return nil, call.end(err)
 	}
-	open := &openStream{stream, call}
+	open := &openStream{ClientStream: stream, call: call, method: method}
 	// A download that is dropped without Close would keep its stream for as long as the server waits.
 	runtime.AddCleanup(open, func(cancel context.CancelCauseFunc) { cancel(nil) }, call.cancel)
 	return open, nil
@@ -101,7 +107,10 @@ func (c *openCall) end(err error) error {
 
 type openStream struct {
 	grpc.ClientStream
-	call *openCall
+	call   *openCall
+	method string
+	// Whether a message has come from a replica that is not too old.
+	isCurrent bool
 }
 
 func (s *openStream) SendMsg(message any) error {
@@ -117,6 +126,12 @@ func (s *openStream) RecvMsg(message any) error {
 	err := s.ClientStream.RecvMsg(message)
 	if err == nil {
 		s.call.failover.silence.heard(s.call.at.Load())
+	}
+	if err == nil && !s.isCurrent {
+		// After a message, the headers are there.
+		headers, _ := s.Header()
+		err = checkVersion(s.method, headers)
+		s.isCurrent = err == nil
 	}
 	return s.checked(err)
 }

@@ -49,8 +49,8 @@ func FollowMoves() FollowOption {
 	return FollowOption{option: func(s *settings) { s.past.follow = true }}
 }
 
-// OnNotFollowed is called when the replica has not followed a move, as an older one does not. Without it, the listing
-// fails.
+// OnNotFollowed is called when a name was left out, because more than 64 had revisions at the same time. Without it,
+// the listing fails.
 func OnNotFollowed(tell func()) FollowOption {
 	return FollowOption{option: func(s *settings) { s.past.onNotFollowed = tell }}
 }

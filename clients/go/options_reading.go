@@ -175,8 +175,7 @@ func MakeRoom() ScopeOption {
 }
 
 // UnsavedPaths is for [Client.StartPlan], after the caller has saved the plan's Dropped contents. It names the live
-// files that could not be read with their listed Etag, and the job does not drop these. Even without a path, a replica
-// before version 0.7 refuses the call.
+// files that could not be read with their listed Etag, and the job does not drop these.
 func UnsavedPaths(paths ...string) ScopeOption {
 	return ScopeOption{option: func(s *settings) {
 		s.restore.makeRoom, s.restore.unsavedPaths = true, append(s.restore.unsavedPaths, paths...)

@@ -2,8 +2,7 @@ package safefile
 
 import "github.com/safefile/safefile/clients/go/safefilev1"
 
-// ChangeTreeOption is taken by [Client.ChangeTree]: those of [Client.Transaction], and [KeepFormat], [OnSent],
-// [OnStage].
+// ChangeTreeOption is taken by [Client.ChangeTree]: those of [Client.Transaction], and [OnSent], [OnStage].
 type ChangeTreeOption interface {
 	apply(*settings)
 	isChangeTree()
@@ -51,7 +50,6 @@ func (inTreeCopy) isTreeCopy()           {}
 
 type treeSettings struct {
 	replaceType bool
-	keepFormat  bool
 	onSent      func(sentBytes, totalBytes int64)
 	onStage     func(*safefilev1.TreeProgress)
 }
@@ -60,11 +58,6 @@ type treeSettings struct {
 type WholeTreeOption struct {
 	option
 	inChangeTree
-}
-
-// KeepFormat fails with NOT_IMPLEMENTED on a volume of format 1 or 2. By default the call upgrades the volume.
-func KeepFormat() WholeTreeOption {
-	return WholeTreeOption{option: func(s *settings) { s.tree.keepFormat = true }}
 }
 
 // OnSent is called after each chunk. sentBytes includes what an earlier attempt has left on the server.

@@ -16,9 +16,9 @@ func TestTheReplayWindowIsBounded(t *testing.T) {
 		answer func(sent int64) confirmation
 		stalls bool
 	}{
-		"confirmed":       {func(sent int64) confirmation { return confirmation{offset: sent} }, false},
-		"old replica":     {func(int64) confirmation { return confirmation{isRefused: true} }, false},
-		"never confirmed": {func(int64) confirmation { return confirmation{} }, true},
+		"confirmed":        {func(sent int64) confirmation { return confirmation{offset: sent} }, false},
+		"refusing replica": {func(int64) confirmation { return confirmation{isRefused: true} }, false},
+		"never confirmed":  {func(int64) confirmation { return confirmation{} }, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var sent atomic.Int64

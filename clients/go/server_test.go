@@ -8,6 +8,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/protoadapt"
@@ -71,11 +72,25 @@ func (s *script) ReleaseLock(
 	return s.release(request)
 }
 
+// newServer makes a server that names its version, as a replica does.
+func newServer(options ...grpc.ServerOption) *grpc.Server {
+	headers := metadata.Pairs(versionHeader, Version)
+	unary := func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		grpc.SetHeader(ctx, headers)
+		return handle(ctx, request)
+	}
+	stream := func(service any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+		stream.SetHeader(headers)
+		return handle(service, stream)
+	}
+	return grpc.NewServer(append(options, grpc.UnaryInterceptor(unary), grpc.StreamInterceptor(stream))...)
+}
+
 // client serves the script and connects a client to it, with short pauses between repeats.
 func (s *script) client(t *testing.T, options ...ClientOption) *Client {
 	t.Helper()
 	listener := bufconn.Listen(1 << 20)
-	server := grpc.NewServer(grpc.MaxRecvMsgSize(4 << 20))
+	server := newServer(grpc.MaxRecvMsgSize(4 << 20))
 	safefilev1.RegisterFileOpsServiceServer(server, s)
 	safefilev1.RegisterLockServiceServer(server, s)
 	go server.Serve(listener)

@@ -30,12 +30,7 @@ func (c *Client) receiveStates(ctx context.Context, s *settings, tree *followedT
 	r := &stateReceiver{client: c, settings: s, tree: tree, changed: make(chan struct{}, 1)}
 	ctx, r.cancel = context.WithCancel(ctx)
 	go func() {
-		var err error
-		for err == nil {
-			if err = r.receive(ctx); err == nil {
-				err = r.awaitChange(ctx)
-			}
-		}
+		err := r.receive(ctx)
 		_ = r.publish(func() error { return err })
 	}()
 	return r
@@ -63,7 +58,7 @@ func (r *stateReceiver) publish(change func() error) error {
 	return r.failure
 }
 
-// receive returns nil only at a replica before 0.7, which ends its answer after one state.
+// receive returns the failure that has ended the stream.
 func (r *stateReceiver) receive(ctx context.Context) error {
 	request := r.tree.request(r.settings)
 	request.Follow = true
@@ -87,20 +82,5 @@ func (r *stateReceiver) receive(ctx context.Context) error {
 	if len(parts.entries) > 0 {
 		return damagedState("was cut short")
 	}
-	return nil
-}
-
-// awaitChange lets a watch say when to ask such a replica again.
-func (r *stateReceiver) awaitChange(ctx context.Context) error {
-	options := []WatchOption{InVolume(r.settings.volume), Recursive(), FollowReleases(), ResumeAfter(r.tree.resumeToken())}
-	for event, err := range r.client.Watch(ctx, r.tree.path, options...) {
-		if err != nil {
-			return err
-		}
-		if !r.isWatched || event.GetGap() != nil || event.GetChange() != nil && changeIn(event).EndsOperation {
-			r.isWatched = true
-			return nil
-		}
-	}
-	return broken("The replica has ended the watch.")
+	return broken("The replica has ended the stream of states.")
 }

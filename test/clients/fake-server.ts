@@ -27,6 +27,7 @@ import {
   type WriteFileRequest,
 } from "#gen/file_ops_service_pb.js";
 import { type ListRevisionsRequest, RecoveryService, type RollbackFileRequest } from "#gen/recovery_service_pb.js";
+import { VERSION_METADATA } from "../../services/api/grpc/version-header.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { fault } from "./fault.js";
 
@@ -129,6 +130,7 @@ export class FakeServer {
         authorization: header(call, "authorization"),
         caller: call.getAuthContext()?.sslPeerCertificate?.subject?.CN,
       });
+      call.sendMetadata(VERSION_METADATA);
       const handler = this.#planted.get(method)?.shift() ?? this.#handlers[method]!;
       try {
         handler(call, reply);

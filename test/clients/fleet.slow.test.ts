@@ -7,6 +7,7 @@ import http2 from "node:http2";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { SafefileClient } from "@safefile/client";
+import { VERSION_HEADERS } from "../../services/api/grpc/version-header.js";
 import { eventually } from "../support/eventually.js";
 
 const HOSTS = ["127.0.0.2", "127.0.0.3"];
@@ -22,7 +23,7 @@ async function serve(t: TestContext) {
     server.on("session", (session) => seen.sessions.push(session));
     server.on("stream", (stream: http2.ServerHttp2Stream, { ":path": path = "" }) => {
       stream.on("error", () => undefined).resume();
-      stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+      stream.respond({ "content-type": "application/grpc", ...VERSION_HEADERS }, { waitForTrailers: true });
       if (path.endsWith("/Check")) seen.checks++;
       else seen.hosts.push(host);
       if (path.endsWith("/WatchFiles")) return;

@@ -195,7 +195,7 @@ test("fromEnvironment follows the rules of the command", async () => {
   await mkdir(`${home}/safefile`);
   await writeFile(`${home}/safefile/token`, "secret\n");
   const profiles = `{ usual: { addresses: ["${fake.address}"], tokenFile: token }, real: { addresses: ["${replica.address}"] } }`;
-  await writeFile(`${home}/safefile/config.yaml`, `\ufeffprofile: usual\r\nprofiles: ${profiles}`, "utf16le");
+  await writeFile(`${home}/safefile/config.yaml`, `\ufeffprofile: usual\r\nprofiles: ${profiles}`);
   const env = { XDG_CONFIG_HOME: home };
   for (const [options, sent] of [
     [{ env }, "Bearer secret"],

@@ -27,8 +27,8 @@ export const faultSchema = z.strictObject({
   times: z.number().default(Number.MAX_SAFE_INTEGER),
   /** Spares the calls whose request lacks `follow`. They still count for `skip` and `times`. */
   onlyFollowing: z.boolean().optional(),
-  /** Removes `follow` from the request, which a replica before 0.7 does not know. */
-  ignoresFollow: z.boolean().optional(),
+  /** The version that the answer names, in place of that of the replica. An empty one leaves the header out. */
+  version: z.string().optional(),
   /** Waits before anything is passed on. */
   delayMs: z.number().optional(),
   /** Neither passes the call on nor answers it. */

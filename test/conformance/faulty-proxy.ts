@@ -3,11 +3,12 @@ import type { ServerHttp2Stream } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMethod } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
+import { VERSION_HEADER } from "@safefile/client/internal/replica-version";
 import { SERVICES } from "../../services/api/grpc/services.js";
 import { alteredMessages, restated, statusOf } from "./altered.js";
 import { type Fault, faultSchema } from "./fault.js";
 import { Relay } from "./relay.js";
-import { asksToFollow, offsetOf, requestIdOf, withoutFollow } from "./request.js";
+import { asksToFollow, offsetOf, requestIdOf } from "./request.js";
 
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -207,8 +208,7 @@ export class FaultyProxy {
     fault: Fault | undefined,
     breaks: { leftBytes: number },
   ): Promise<void> {
-    for await (const sent of call as AsyncIterable<Buffer>) {
-      const message = fault?.ignoresFollow ? withoutFollow(method, sent) : sent;
+    for await (const message of call as AsyncIterable<Buffer>) {
       this.#note(method, message, seen);
       this.#count(message, breaks);
       if (up.writableEnded) continue;
@@ -229,11 +229,18 @@ export class FaultyProxy {
   ): Promise<boolean> {
     let left = fault?.failAfterMessages ?? Number.POSITIVE_INFINITY;
     const isLost = fault?.lose !== undefined || fault?.breakInsteadOfAnswer === true;
+    const headers = new grpc.Metadata();
+    up.once("metadata", (received: grpc.Metadata) => {
+      const version = fault?.version ?? received.get(VERSION_HEADER)[0];
+      if (version) headers.set(VERSION_HEADER, version);
+    });
     try {
       for await (const message of up as AsyncIterable<Buffer>) {
         this.#count(message, breaks);
         if (fault?.answerDelayMs !== undefined) await sleep(fault.answerDelayMs);
         if (isLost || left-- <= 0) continue;
+        // grpc-js sends only the first headers.
+        call.sendMetadata(headers);
         for (const altered of fault === undefined ? [message] : alteredMessages(method.output, message, fault))
           if (!call.write(altered) && !call.cancelled) await either(call, "drain", "cancelled");
       }

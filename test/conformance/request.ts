@@ -1,4 +1,4 @@
-import { type DescMethod, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { type DescMethod, fromBinary } from "@bufbuild/protobuf";
 
 /** The fields of a request that the suite examines. */
 interface Identified {
@@ -27,6 +27,3 @@ export function offsetOf(method: DescMethod, bytes: Buffer): number | undefined 
 
 export const asksToFollow = (method: DescMethod, bytes: Buffer): boolean =>
   (fromBinary(method.input, bytes) as { follow?: boolean }).follow === true;
-
-export const withoutFollow = ({ input }: DescMethod, bytes: Buffer): Buffer =>
-  Buffer.from(toBinary(input, Object.assign(fromBinary(input, bytes), { follow: false })));

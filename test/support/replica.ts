@@ -90,7 +90,9 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   // Coverage is counted by file, so it needs the modules and not their bundle.
   const unbundled = options.main ?? (process.env.NODE_V8_COVERAGE ? "services/main.js" : undefined);
   const main = unbundled ? path.join(dist, unbundled) : REPLICA_MAIN;
-  const [program, ...values] = [...(options.under ?? []), ...asUser(uid), process.execPath, ...ARGUMENTS, main];
+  const node = [process.execPath, ...ARGUMENTS];
+  if (options.main) node.push("--import", path.join(dist, "test/support/present-version.js"));
+  const [program, ...values] = [...(options.under ?? []), ...asUser(uid), ...node, main];
   const child = spawn(program!, values, {
     cwd,
     env: { ...nodeVariables({}), ...environment(options) },

@@ -1,4 +1,4 @@
-import { type ChangeOptions, type MutationResult, RevisionKind, SafefileError } from "@safefile/client";
+import { type ChangeOptions, type MutationResult, RevisionKind } from "@safefile/client";
 import type { ChangeFlags } from "./change-flags.js";
 import { type CommandContext, count, filePath } from "./command-context.js";
 import type { Output } from "./output.js";
@@ -28,21 +28,8 @@ async function removeAll(context: CommandContext, paths: readonly string[], opti
   const isBelowAnother = (path: string): boolean =>
     [...path.matchAll(/\//g)].some(({ index }) => named.has(path.slice(0, index)));
   const tops = [...named].filter((path) => !recursive || !isBelowAnother(path));
-  const steps = tops.map((path) => ({ action: "remove", path }) as const);
-  const change = { ...changeOptions(options), signal };
-  const { result } = await client
-    .changeTree(
-      steps.map((step) => ({ ...step, recursive })),
-      { ...change, keepFormat: !recursive },
-    )
-    .catch((error: unknown) => {
-      // `changeTree` runs a large transaction, which may upgrade the volume's storage format. Deleting a few files does
-      // not justify that, so without -r the call sets `keepFormat`, and fails with UNIMPLEMENTED instead of upgrading.
-      // Fall back to an ordinary transaction then.
-      if (!recursive && error instanceof SafefileError && error.status === "UNIMPLEMENTED")
-        return client.transaction(steps, change);
-      throw error;
-    });
+  const steps = tops.map((path) => ({ action: "remove", path, recursive }) as const);
+  const { result } = await client.changeTree(steps, { ...changeOptions(options), signal });
   const undo = output.proposal`undo --operation ${result.operationId} --keep-times`;
   await output.result(
     { ...resultDocument(result), paths: tops },

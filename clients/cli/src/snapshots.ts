@@ -44,11 +44,10 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
     awaited = awaitedIncarnation;
   };
   const options = { lifetimeMs: expires && expires * 1_000, exclude, skipCapture: !capture, requestId, lockId };
-  const { snapshot, progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings } =
-    await client.snapshots
-      .create(volumePath(typed), name, { ...options, onProgress, signal })
-      .finally(() => bar?.stop())
-      .catch(notingAlarms(context, volumePath(typed)));
+  const { snapshot, progress, leftOut, replayed, unsteadyPaths, warnings } = await client.snapshots
+    .create(volumePath(typed), name, { ...options, onProgress, signal })
+    .finally(() => bar?.stop())
+    .catch(notingAlarms(context, volumePath(typed)));
   noteStored(context, snapshot.exclude, exclude);
   const entriesSeen = Number(progress?.entriesSeen ?? 0);
   const entriesRecorded = Number(progress?.entriesRecorded ?? 0);
@@ -61,7 +60,6 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
       leftOut: leftOut.map(({ path, problem }) => ({ path, problem })),
       ...(unsteadyPaths.length > 0 && { unsteadyPaths }),
       ...(warnings.length > 0 && { warnings }),
-      ...(limitedByOlderReplica && { limitedByOlderReplica }),
     },
     ...leftOut.map(({ path, problem }) => `left out: ${shownName(path)} ${problem}`),
     ...withoutRepeats(warnings),

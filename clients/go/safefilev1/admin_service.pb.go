@@ -251,7 +251,7 @@ type GetVersionResponse struct {
 	// The version of the software, such as "0.1.0".
 	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The topmost paths that the caller may read, sorted; at most 20. The empty path is the root. Rules may except paths
-	// below them. Up to version 0.3.0, this and the following fields are never set.
+	// below them.
 	ReadablePaths []string `protobuf:"bytes,2,rep,name=readable_paths,json=readablePaths,proto3" json:"readable_paths,omitempty"`
 	// True when the caller has the right `administer`.
 	MayAdminister bool `protobuf:"varint,3,opt,name=may_administer,json=mayAdminister,proto3" json:"may_administer,omitempty"`
@@ -348,8 +348,7 @@ type GetReportRequest struct {
 	Window *durationpb.Duration `protobuf:"bytes,2,opt,name=window,proto3" json:"window,omitempty"`
 	// Also returns the activity of each step of the window, for charts.
 	IncludeSeries bool `protobuf:"varint,3,opt,name=include_series,json=includeSeries,proto3" json:"include_series,omitempty"`
-	// Returns only `snapshot_time` and `availability`, and so counts neither history nor locks. A replica before 0.5.0
-	// ignores it, and returns the whole report without `availability`.
+	// Returns only `snapshot_time` and `availability`, and so counts neither history nor locks.
 	AvailabilityOnly bool `protobuf:"varint,4,opt,name=availability_only,json=availabilityOnly,proto3" json:"availability_only,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -848,11 +847,10 @@ type ReplicaReport struct {
 	OperationsPerSecond float64 `protobuf:"fixed64,15,opt,name=operations_per_second,json=operationsPerSecond,proto3" json:"operations_per_second,omitempty"`
 	// How many processor cores it kept busy, over the last few seconds.
 	ProcessorCores float64 `protobuf:"fixed64,16,opt,name=processor_cores,json=processorCores,proto3" json:"processor_cores,omitempty"`
-	// Its long calls and background work at `heartbeat_time`, the oldest first; at most 50. Empty for a replica before 0.4.0.
+	// Its long calls and background work at `heartbeat_time`, the oldest first; at most 50.
 	Tasks []*TaskReport `protobuf:"bytes,17,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	// The address at which it listens: the first TCP address, or else its socket. The host's name stands for a wildcard.
-	// For a replica that has reported none, its host, a slash and the end of `incarnation`. Empty when a replica before
-	// 0.5.0 answers.
+	// For a replica that has reported none, its host, a slash and the end of `incarnation`.
 	Address string `protobuf:"bytes,18,opt,name=address,proto3" json:"address,omitempty"`
 	// True when it has not ended, but its report is overdue. `state` is then the last one that it reported.
 	Silent        bool `protobuf:"varint,19,opt,name=silent,proto3" json:"silent,omitempty"`
@@ -1374,7 +1372,7 @@ type Outage struct {
 	Incarnation string `protobuf:"bytes,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// When the replica was last known to work. Unset for Redis.
 	LastSeenTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
-	// For Redis, the addresses of the replicas that get no answer. Replicas before 0.5.0 do not report that.
+	// For Redis, the addresses of the replicas that get no answer.
 	Replicas      []string `protobuf:"bytes,6,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1625,9 +1623,9 @@ type GetReportResponse struct {
 	Incidents map[string]int64 `protobuf:"bytes,15,rep,name=incidents,proto3" json:"incidents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// A sentence for each part of this report that is missing or incomplete.
 	Warnings []string `protobuf:"bytes,16,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// Which parts work now, whatever the window is. Unset when a replica before 0.5.0 answers.
+	// Which parts work now, whatever the window is.
 	Availability *Availability `protobuf:"bytes,17,opt,name=availability,proto3" json:"availability,omitempty"`
-	// The callers with the most work within the window, the largest first; at most 10. Replicas before 0.7.0 count none.
+	// The callers with the most work within the window, the largest first; at most 10.
 	BusiestCallers []*CallerReport `protobuf:"bytes,18,rep,name=busiest_callers,json=busiestCallers,proto3" json:"busiest_callers,omitempty"`
 	// The callers with the most refusals, likewise.
 	RefusedCallers []*CallerReport `protobuf:"bytes,19,rep,name=refused_callers,json=refusedCallers,proto3" json:"refused_callers,omitempty"`
@@ -2448,8 +2446,7 @@ type AuditEvent struct {
 	// True when the call asked only for a check or a preview, by `validate_only` or `dry_run`.
 	DryRun bool `protobuf:"varint,22,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// True when the call may have read or copied the `path` of the search, but the trail cannot tell. The call named a
-	// tree around it, or more paths than its entry holds, or the same file in a deploy. Replicas up to 0.6.0 omit such
-	// events. False in a search without `path`.
+	// tree around it, or more paths than its entry holds, or the same file in a deploy. False in a search without `path`.
 	PossibleRead  bool `protobuf:"varint,23,opt,name=possible_read,json=possibleRead,proto3" json:"possible_read,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -375,11 +375,7 @@ type CaptureProgress struct {
 	Room *CaptureRoom `protobuf:"bytes,13,opt,name=room,proto3" json:"room,omitempty"`
 	// How many of the new and changed files have got an unsteady revision, as Revision describes it.
 	EntriesUnsteady int64 `protobuf:"varint,40,opt,name=entries_unsteady,json=entriesUnsteady,proto3" json:"entries_unsteady,omitempty"`
-	// True when a replica of version 0.3.0 runs. The capture then stores no hard links and no new times, and leaves out the
-	// files that keep changing.
-	LimitedByOlderReplica bool `protobuf:"varint,41,opt,name=limited_by_older_replica,json=limitedByOlderReplica,proto3" json:"limited_by_older_replica,omitempty"`
-	// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
-	// nor `incomplete_error`.
+	// True once the job has ended and has done all that was asked.
 	Complete bool `protobuf:"varint,50,opt,name=complete,proto3" json:"complete,omitempty"`
 	// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
 	IncompleteError *status.Status `protobuf:"bytes,51,opt,name=incomplete_error,json=incompleteError,proto3" json:"incomplete_error,omitempty"`
@@ -513,13 +509,6 @@ func (x *CaptureProgress) GetEntriesUnsteady() int64 {
 		return x.EntriesUnsteady
 	}
 	return 0
-}
-
-func (x *CaptureProgress) GetLimitedByOlderReplica() bool {
-	if x != nil {
-		return x.LimitedByOlderReplica
-	}
-	return false
 }
 
 func (x *CaptureProgress) GetComplete() bool {
@@ -1431,7 +1420,7 @@ type StatusSummary struct {
 	StoredExclude []string `protobuf:"bytes,21,rep,name=stored_exclude,json=storedExclude,proto3" json:"stored_exclude,omitempty"`
 	// How many of the changed entries are `unsteady`.
 	EntriesUnsteady int64 `protobuf:"varint,40,opt,name=entries_unsteady,json=entriesUnsteady,proto3" json:"entries_unsteady,omitempty"`
-	// What the counts mean. Only in the summary. A replica before version 0.5 sets neither this nor the next two fields.
+	// What the counts mean. Only in the summary.
 	Protection Protection `protobuf:"varint,30,opt,name=protection,proto3,enum=safefile.v1.Protection" json:"protection,omitempty"`
 	// True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
 	AlarmOpen bool `protobuf:"varint,31,opt,name=alarm_open,json=alarmOpen,proto3" json:"alarm_open,omitempty"`
@@ -1439,7 +1428,7 @@ type StatusSummary struct {
 	// has a problem.
 	Safe bool `protobuf:"varint,32,opt,name=safe,proto3" json:"safe,omitempty"`
 	// True while the store has damage that is not repaired, and that concerns the path or may concern any path. It ends
-	// when VerifyStore no longer finds that damage. A replica before 0.7.0 does not set it.
+	// when VerifyStore no longer finds that damage.
 	DamageKnown bool `protobuf:"varint,33,opt,name=damage_known,json=damageKnown,proto3" json:"damage_known,omitempty"`
 	// How many directories have files that the service could not restore in place. With any, `safe` is false.
 	DirectoriesUnrestorable int64 `protobuf:"varint,60,opt,name=directories_unrestorable,json=directoriesUnrestorable,proto3" json:"directories_unrestorable,omitempty"`
@@ -1933,7 +1922,7 @@ type SetCaptureScheduleRequest struct {
 	// The time from the start of one capture to the start of the next: from 1 second to 7 days. Required.
 	Interval *durationpb.Duration `protobuf:"bytes,4,opt,name=interval,proto3" json:"interval,omitempty"`
 	// Keeps captures as snapshots. Unset makes none, and leaves those of an earlier schedule alone. All schedules together
-	// may keep 500. Version 0.3.0 ignores the field, and its answer lacks it.
+	// may keep 500.
 	Keep          *RestorePoints `protobuf:"bytes,5,opt,name=keep,proto3" json:"keep,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2156,7 +2145,7 @@ type ListCaptureSchedulesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The volume. Empty means the replica's only volume.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
-	// Also asks for the `coverage` of this path. Empty is the whole volume. A replica before version 0.5 ignores it.
+	// Also asks for the `coverage` of this path. Empty is the whole volume.
 	CoveragePath  *string `protobuf:"bytes,30,opt,name=coverage_path,json=coveragePath,proto3,oneof" json:"coverage_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2534,7 +2523,7 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
 	"\x14StartCaptureResponse\x12.\n" +
-	"\acapture\x18\x01 \x01(\v2\x14.safefile.v1.CaptureR\acapture\"\xc1\x05\n" +
+	"\acapture\x18\x01 \x01(\v2\x14.safefile.v1.CaptureR\acapture\"\xa8\x05\n" +
 	"\x0fCaptureProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.CaptureStateR\x05state\x12\x1a\n" +
 	"\bcounting\x18\x02 \x01(\bR\bcounting\x12)\n" +
@@ -2553,10 +2542,9 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x0eentries_failed\x18\v \x01(\x03R\rentriesFailed\x12'\n" +
 	"\x0fentries_skipped\x18\f \x01(\x03R\x0eentriesSkipped\x12,\n" +
 	"\x04room\x18\r \x01(\v2\x18.safefile.v1.CaptureRoomR\x04room\x12)\n" +
-	"\x10entries_unsteady\x18( \x01(\x03R\x0fentriesUnsteady\x127\n" +
-	"\x18limited_by_older_replica\x18) \x01(\bR\x15limitedByOlderReplica\x12\x1a\n" +
+	"\x10entries_unsteady\x18( \x01(\x03R\x0fentriesUnsteady\x12\x1a\n" +
 	"\bcomplete\x182 \x01(\bR\bcomplete\x12=\n" +
-	"\x10incomplete_error\x183 \x01(\v2\x12.google.rpc.StatusR\x0fincompleteError\"O\n" +
+	"\x10incomplete_error\x183 \x01(\v2\x12.google.rpc.StatusR\x0fincompleteErrorJ\x04\b)\x10*R\x18limited_by_older_replica\"O\n" +
 	"\vCaptureRoom\x12!\n" +
 	"\fneeded_bytes\x18\x01 \x01(\x03R\vneededBytes\x12\x1d\n" +
 	"\n" +

@@ -43,7 +43,7 @@ const (
 // Every RPC that names a path may answer PATH_INVALID, PERMISSION_DENIED, VOLUME_UNKNOWN and VOLUME_UNAVAILABLE.
 type CaptureServiceClient interface {
 	// Starts a job that captures a file or a tree. It returns once the job is on the volume; when its replica dies or
-	// drains, another one goes on. The caller must be allowed to read and write the whole tree. Gives the volume format 3.
+	// drains, another one goes on. The caller must be allowed to read and write the whole tree.
 	// PATH_NOT_FOUND when the path neither exists nor has revisions.
 	StartCapture(ctx context.Context, in *StartCaptureRequest, opts ...grpc.CallOption) (*StartCaptureResponse, error)
 	// Describes the present state of a capture. RECOVERY_CAPTURE when it is not known. Captures are kept for 30 days, and
@@ -212,7 +212,7 @@ func (c *captureServiceClient) CheckExcludes(ctx context.Context, in *CheckExclu
 // Every RPC that names a path may answer PATH_INVALID, PERMISSION_DENIED, VOLUME_UNKNOWN and VOLUME_UNAVAILABLE.
 type CaptureServiceServer interface {
 	// Starts a job that captures a file or a tree. It returns once the job is on the volume; when its replica dies or
-	// drains, another one goes on. The caller must be allowed to read and write the whole tree. Gives the volume format 3.
+	// drains, another one goes on. The caller must be allowed to read and write the whole tree.
 	// PATH_NOT_FOUND when the path neither exists nor has revisions.
 	StartCapture(context.Context, *StartCaptureRequest) (*StartCaptureResponse, error)
 	// Describes the present state of a capture. RECOVERY_CAPTURE when it is not known. Captures are kept for 30 days, and

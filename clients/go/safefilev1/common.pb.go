@@ -524,7 +524,7 @@ type FileInfo struct {
 	// replaced it. The next change through the service keeps it as an EXTERNAL revision first.
 	ExternallyChanged bool `protobuf:"varint,11,opt,name=externally_changed,json=externallyChanged,proto3" json:"externally_changed,omitempty"`
 	// Extended attributes of a regular file, by name without the prefix "user.". Only StatFile and changes return them;
-	// lists do not. After version 0.4.0, StatFile and StatPast also return those of a directory.
+	// lists do not. StatFile and StatPast also return those of a directory.
 	Xattrs map[string][]byte `protobuf:"bytes,12,rep,name=xattrs,proto3" json:"xattrs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The id of the user that owns it. Only root may give files away, so after a change by a replica that runs as another
 	// user it may be that user. Unset for the root directory.
@@ -542,9 +542,9 @@ type FileInfo struct {
 	ReleasePath string `protobuf:"bytes,50,opt,name=release_path,json=releasePath,proto3" json:"release_path,omitempty"`
 	// Set if the entry has ACLs, extended attributes other than a security label, or setuid, setgid or sticky bits: the
 	// permission bits for a copy without those, with which nobody gains a right. With an ACL, the group bits of `mode`
-	// are its mask. Unset in lists, and from a server up to version 0.4.0.
+	// are its mask. Unset in lists.
 	PlainMode *uint32 `protobuf:"varint,70,opt,name=plain_mode,json=plainMode,proto3,oneof" json:"plain_mode,omitempty"`
-	// The type in its SELinux label. Unset without a label, in lists, and from a server up to version 0.4.0.
+	// The type in its SELinux label. Unset without a label, and in lists.
 	SelinuxType   *string `protobuf:"bytes,71,opt,name=selinux_type,json=selinuxType,proto3,oneof" json:"selinux_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1132,7 +1132,7 @@ type MutationOptions struct {
 	LockId string `protobuf:"bytes,7,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	// More locks of the caller that must still be held, at most 64. LOCK_LOST when one has ended. The change does not
 	// pass them. While it waits, deadlock detection counts it to the session of `lock_id`, or else to that of the first of
-	// these. A replica before version 0.5 ignores them.
+	// these.
 	FencingLockIds []string `protobuf:"bytes,8,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1303,20 +1303,20 @@ type MutationResult struct {
 	// True when nothing was changed because the request said `validate_only`.
 	ValidatedOnly bool `protobuf:"varint,9,opt,name=validated_only,json=validatedOnly,proto3" json:"validated_only,omitempty"`
 	// How many files, links and directories did not get the owner or the group that they should have kept, because the
-	// service does not run as root. Zero when `replayed` or `validated_only`, and from a server up to version 0.3.0.
+	// service does not run as root. Zero when `replayed` or `validated_only`.
 	OwnersNotKept int64 `protobuf:"varint,10,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
 	// What the change could not do as asked, for people: a special file that a copy has skipped, or a moved file that has a
-	// new inode. After 100, the last one counts the rest. Empty when `replayed`, and from a server up to version 0.3.0.
+	// new inode. After 100, the last one counts the rest. Empty when `replayed`.
 	Warnings []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// How many entries lack an ACL, an extended attribute, a capability or a special bit of their source. The volume
 	// cannot hold it, the service may not set it, or it is a privilege that this change does not pass on. Zero when
-	// `replayed` or `validated_only`, and from a server up to version 0.4.0.
+	// `replayed` or `validated_only`.
 	AttributesNotKept int64 `protobuf:"varint,70,opt,name=attributes_not_kept,json=attributesNotKept,proto3" json:"attributes_not_kept,omitempty"`
 	// How many existing files a write has given a mode with more rights to read or write for the group or for others.
 	// Zero in the same cases, and for a caller that may not read the files.
 	ModesWidened int64 `protobuf:"varint,71,opt,name=modes_widened,json=modesWidened,proto3" json:"modes_widened,omitempty"`
 	// True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
-	// the file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
+	// the file, `warnings` says why. False for all other calls, and for `validated_only`.
 	InPlace       bool `protobuf:"varint,72,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1469,7 +1469,7 @@ type ContentHeader struct {
 	UnsteadyPaths []string `protobuf:"bytes,40,rep,name=unsteady_paths,json=unsteadyPaths,proto3" json:"unsteady_paths,omitempty"`
 	// How many there are in all.
 	UnsteadyCount int64 `protobuf:"varint,41,opt,name=unsteady_count,json=unsteadyCount,proto3" json:"unsteady_count,omitempty"`
-	// Set with `revision`. A server up to version 0.4.0 sets neither this nor the next two fields.
+	// Set with `revision`.
 	RevisionOwnership *Ownership `protobuf:"bytes,70,opt,name=revision_ownership,json=revisionOwnership,proto3" json:"revision_ownership,omitempty"`
 	// What a new file of the service gets. A client that drops another owner or label should tell its user.
 	DefaultOwnership *Ownership `protobuf:"bytes,71,opt,name=default_ownership,json=defaultOwnership,proto3" json:"default_ownership,omitempty"`
@@ -1952,8 +1952,8 @@ type Alarm struct {
 	// The command that goes back, quoted for a shell: a restore of the tree from `snapshot` with `delete_extra` and
 	// `keep_times`.
 	Command string `protobuf:"bytes,8,opt,name=command,proto3" json:"command,omitempty"`
-	// What tells the damage from ordinary work. Empty if only the counts do, for an alarm of a version before 0.5, and on
-	// a rebuilt volume.
+	// What tells the damage from ordinary work. Empty if only the counts do, for an alarm that was stored without it, and
+	// on a rebuilt volume.
 	Evidence []*AlarmEvidence `protobuf:"bytes,9,rep,name=evidence,proto3" json:"evidence,omitempty"`
 	// If the damage took several captures: the snapshot from before the last one. It has later work than `snapshot`, and
 	// part of the damage. It is kept while the incident is open.

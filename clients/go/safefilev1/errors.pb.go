@@ -95,7 +95,7 @@ const (
 	// watch has to be opened again so that it is checked: repeat the call as it is.
 	ErrorReason_ERROR_REASON_UNAUTHENTICATED ErrorReason = 12
 	// The path was locked for longer than lock_wait, or than the deadline of the call allows. ABORTED. Try again later,
-	// or wait longer. Up to version 0.6.0, each call that its caller gave up had this reason, with DEADLINE_EXCEEDED.
+	// or wait longer.
 	ErrorReason_ERROR_REASON_LOCK_TIMEOUT ErrorReason = 20
 	// The call was part of a deadlock and was chosen to end its wait; the metadata names the cycle. ABORTED with
 	// RetryInfo. Release all locks that you hold, then start again, and acquire them in sorted order.

@@ -34,7 +34,7 @@ type StatFileRequest struct {
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// As in ListFilesRequest.
 	Verify bool `protobuf:"varint,3,opt,name=verify,proto3" json:"verify,omitempty"`
-	// Asks for `resolution` in place of `file`. The path need not exist. A replica before version 0.5 ignores it.
+	// Asks for `resolution` in place of `file`. The path need not exist.
 	Resolve       *PathQuery `protobuf:"bytes,30,opt,name=resolve,proto3" json:"resolve,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -170,7 +170,7 @@ type ListFilesRequest struct {
 	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Compares each file with its revision, unless its change time proves that nothing has touched it. Otherwise a file
 	// that another program has rewritten with the same size and modification time may still show its revision. The server
-	// reads such files whole, so give the call time. Up to version 0.3.0 it ignores this.
+	// reads such files whole, so give the call time.
 	Verify        bool `protobuf:"varint,6,opt,name=verify,proto3" json:"verify,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -605,7 +605,7 @@ type ReadFilesRequest struct {
 	// Changes that come while a state is read or sent share the next one. The call counts as a watch, and ends like one:
 	// call again with the last `resume_token`. Its first message is a heartbeat, which has no entries and no trailer, and
 	// a quiet tree gets one each `watchHeartbeatMs`. While Redis does not answer, the first heartbeat is left out, and the
-	// second is INDEX_UNAVAILABLE. A replica before 0.7 ignores this field: it sends one state, and ends the call with OK.
+	// second is INDEX_UNAVAILABLE.
 	Follow        bool `protobuf:"varint,6,opt,name=follow,proto3" json:"follow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1027,8 +1027,7 @@ type WriteFilesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The write. It needs an options.request_id that no unanswered write of this stream has.
 	Write *WriteFileRequest `protobuf:"bytes,1,opt,name=write,proto3" json:"write,omitempty"`
-	// More writes, each as if it had come in a message of its own. `write` may be unset then. Version 0.1 of the server
-	// does not know this field: send it once a response of the stream has had `answers`.
+	// More writes, each as if it had come in a message of its own. `write` may be unset then.
 	Writes []*WriteFileRequest `protobuf:"bytes,2,rep,name=writes,proto3" json:"writes,omitempty"`
 	// From this message on, the server puts all answers into `answers`, as many in one response as are ready.
 	GroupedAnswers bool `protobuf:"varint,3,opt,name=grouped_answers,json=groupedAnswers,proto3" json:"grouped_answers,omitempty"`
@@ -1241,7 +1240,7 @@ type UploadHeader struct {
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
 	// Announces that the last message is a chunk without data and without crc32c, at the offset where the content ends.
 	// A stream that ends without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. An empty chunk
-	// with a crc32c, which is 0, only keeps the call alive. Version 0.2 of the server ignores this field and takes both.
+	// with a crc32c, which is 0, only keeps the call alive.
 	//
 	// A header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT, because a cancellation can reach the
 	// server as a normal end of the stream. With sha256 alone, such an end is CHECKSUM_MISMATCH, and drops the kept bytes.
@@ -1250,7 +1249,7 @@ type UploadHeader struct {
 	// server then flushes after each quarter of that, and keeps a broken upload for minutes only. To learn what it may
 	// forget, the client opens a second stream whose first chunk is empty and lies at 2^53 - 1. That does not disturb the
 	// first stream, and its error has `upload_durable_offset` in the metadata. Zero means that the client can send all
-	// bytes again. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+	// bytes again. Negative is INVALID_ARGUMENT.
 	ReplayBytes   int64 `protobuf:"varint,10,opt,name=replay_bytes,json=replayBytes,proto3" json:"replay_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1508,7 +1507,7 @@ type AppendFileRequest struct {
 	Sha256 []byte `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	// Writes only the new bytes, into the existing file, which keeps its inode. A program that reads the volume directly
 	// may then see the beginning of these bytes before their end. Where that is not safe, the file is replaced as without
-	// this field. A server up to version 0.5.0 always replaces it. A retry may have another value.
+	// this field. A retry may have another value.
 	InPlace       bool `protobuf:"varint,7,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3761,9 +3760,9 @@ type FileChange struct {
 	Revision *Revision `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// When the server noticed the change.
 	EventTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=event_time,json=eventTime,proto3" json:"event_time,omitempty"`
-	// True for the last change of its operation among those that this watch reports. Unset from a replica before 0.6.
+	// True for the last change of its operation among those that this watch reports.
 	EndsOperation *bool `protobuf:"varint,3,opt,name=ends_operation,json=endsOperation,proto3,oneof" json:"ends_operation,omitempty"`
-	// True when the path holds nothing after this change: it was deleted or moved away. Unset from a replica before 0.6.
+	// True when the path holds nothing after this change: it was deleted or moved away.
 	Deleted       *bool `protobuf:"varint,4,opt,name=deleted,proto3,oneof" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3915,7 +3914,7 @@ type WatchFilesResponse struct {
 	//	*WatchFilesResponse_Gap
 	//	*WatchFilesResponse_Heartbeat
 	Event isWatchFilesResponse_Event `protobuf_oneof:"event"`
-	// Confirms `follow_releases`, which a replica before version 0.5 ignores.
+	// Repeats `follow_releases` of the request.
 	FollowsReleases bool `protobuf:"varint,5,opt,name=follows_releases,json=followsReleases,proto3" json:"follows_releases,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

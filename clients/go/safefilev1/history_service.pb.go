@@ -652,7 +652,6 @@ type ListDeletedRequest struct {
 	// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
 	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Asks for `summary` in place of a page. The call reads the whole tree. INVALID_ARGUMENT when the path exists.
-	// A replica before version 0.5 ignores it.
 	Summarize     bool `protobuf:"varint,30,opt,name=summarize,proto3" json:"summarize,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1622,7 +1621,7 @@ type GetUsageResponse struct {
 	// because the service may not list them.
 	LeftOut int64 `protobuf:"varint,3,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	// With `store_bytes`: the space of all else in ".safefile" and the history root, by the topmost name there, such as
-	// "uploads", "reserve" or "audit". Names that take no space are left out. Empty from a replica before 0.7.0.
+	// "uploads", "reserve" or "audit". Names that take no space are left out.
 	OverheadBytes map[string]int64 `protobuf:"bytes,4,rep,name=overhead_bytes,json=overheadBytes,proto3" json:"overhead_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

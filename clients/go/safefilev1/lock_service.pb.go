@@ -370,7 +370,7 @@ type HeldTarget struct {
 	Target *LockTarget `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
 	// The fencing token: a number that grows with every exclusive holder of the path, and that the volume keeps. Give it
 	// to other systems that you change under the lock, and let them refuse a lower token than the highest that they have
-	// seen. All exclusive paths of a lock get the same token, except from a replica before version 0.5.
+	// seen. All exclusive paths of a lock get the same token.
 	// Zero in SHARED mode, and for the lease of an operation.
 	FencingToken  int64 `protobuf:"varint,2,opt,name=fencing_token,json=fencingToken,proto3" json:"fencing_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -700,11 +700,11 @@ type AcquireLockRequest struct {
 	// it, a deadlock ends only with LOCK_TIMEOUT.
 	Session string `protobuf:"bytes,9,opt,name=session,proto3" json:"session,omitempty"`
 	// The owner's name when `owner_name` is empty, such as PROGRAM@HOST:PID; at most 128 characters. It may differ when a
-	// request id is repeated, so a program that has restarted gets its lock back. A replica before 0.5 ignores it.
+	// request id is repeated, so a program that has restarted gets its lock back.
 	ProcessName string `protobuf:"bytes,10,opt,name=process_name,json=processName,proto3" json:"process_name,omitempty"`
 	// If this is shorter than `ttl`, the lock lasts only so long until its first renewal. So a caller that is cancelled
 	// while the answer is on its way leaves no lock for long. It never shortens a lock that a repeated request id finds.
-	// Unset or zero means `ttl`. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+	// Unset or zero means `ttl`. Negative is INVALID_ARGUMENT.
 	FirstTtl      *durationpb.Duration `protobuf:"bytes,11,opt,name=first_ttl,json=firstTtl,proto3" json:"first_ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -460,7 +460,7 @@ type ListRevisionsResponse struct {
 	Revisions []*Revision `protobuf:"bytes,1,rep,name=revisions,proto3" json:"revisions,omitempty"`
 	// The `page_token` for the next page. Empty means that this was the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// True when `follow` was set and has taken effect. False from an older replica, and when a name was left out because
+	// True when `follow` was set and has taken effect. False when a name was left out because
 	// more than 64 had revisions at the same time.
 	Followed      bool `protobuf:"varint,4,opt,name=followed,proto3" json:"followed,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -830,7 +830,7 @@ type DiffRevisionsRequest struct {
 	// Lines of context around each difference, at most 100; more is treated as 100. Unset means 3.
 	ContextLines *int32 `protobuf:"varint,5,opt,name=context_lines,json=contextLines,proto3,oneof" json:"context_lines,omitempty"`
 	// The path of `base_revision`, such as the name of the file before a move. Empty means `path`. It needs
-	// `base_revision`. An older replica ignores it: check the path of `base` in the answer.
+	// `base_revision`.
 	BasePath      string `protobuf:"bytes,8,opt,name=base_path,json=basePath,proto3" json:"base_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -917,8 +917,7 @@ type DiffRevisionsResponse struct {
 	Target *Revision `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
 	// True when the bytes are the same. The mode may still differ.
 	Identical bool `protobuf:"varint,3,opt,name=identical,proto3" json:"identical,omitempty"`
-	// True when one side has over 8 MiB, is a symbolic link, or is neither UTF-8 nor UTF-16 with a byte-order mark. `diff`
-	// is then empty.
+	// True when one side has over 8 MiB, is a symbolic link, or is not text in UTF-8. `diff` is then empty.
 	Binary bool `protobuf:"varint,4,opt,name=binary,proto3" json:"binary,omitempty"`
 	// A unified diff, UTF-8, at most 1 MiB.
 	Diff string `protobuf:"bytes,5,opt,name=diff,proto3" json:"diff,omitempty"`
@@ -1021,7 +1020,7 @@ type RollbackFileRequest struct {
 	// The number of the revision, from 1. INVALID_ARGUMENT for a revision without content; to repeat a delete, use
 	// DeleteFile.
 	Revision int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Also gives the file the modification time of that revision. Without this, and up to version 0.3.0, it gets the present.
+	// Also gives the file the modification time of that revision. Without this, it gets the present.
 	KeepTimes     bool `protobuf:"varint,5,opt,name=keep_times,json=keepTimes,proto3" json:"keep_times,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1526,7 +1525,7 @@ type StartRestoreRequest struct {
 	Include []string `protobuf:"bytes,7,rep,name=include,proto3" json:"include,omitempty"`
 	// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
 	// An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
-	// to 2 MiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. Captures, schedules and snapshots show a longer one as
+	// to 2 MiB. Captures, schedules and snapshots show a longer one as
 	// `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as
 	// other tools read that: `*.log` at any depth, with the tree's path in front, or in a foreign syntax.
 	Exclude []string `protobuf:"bytes,8,rep,name=exclude,proto3" json:"exclude,omitempty"`
@@ -1551,20 +1550,17 @@ type StartRestoreRequest struct {
 	// and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo never locks the tree.
 	AllowWriters bool `protobuf:"varint,18,opt,name=allow_writers,json=allowWriters,proto3" json:"allow_writers,omitempty"`
 	// As in MutationOptions: the job acts under this lock of the caller, and passes it. LOCK_LOST when the lock has ended.
-	// If it ends later, the job ends as FAILED, and the files that it had not reached are as they were. An older replica
-	// ignores it, and waits for the lock.
+	// If it ends later, the job ends as FAILED, and the files that it had not reached are as they were.
 	LockId string `protobuf:"bytes,19,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
-	// version 0.5 ignores them.
+	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
 	FencingLockIds []string `protobuf:"bytes,21,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
 	// in an order that is a guess. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
-	// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo. A replica before version
-	// 0.5 ignores it and drops nothing, so files may fail with VOLUME_FULL.
+	// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo.
 	//
 	// To lose nothing, make a dry run, save each content in `dropped`, and start the plan with `unsaved_paths`. Beside
-	// `plan_id`, this field adds no drop. It makes a replica before version 0.7 answer INVALID_ARGUMENT.
+	// `plan_id`, this field adds no drop.
 	MakeRoom bool `protobuf:"varint,60,opt,name=make_room,json=makeRoom,proto3" json:"make_room,omitempty"`
 	// The live files among the plan's drops that the caller has not saved, at most 1,000. The job drops none of them: it
 	// leaves one that has changed, and keeps any other as a revision. Only with both `plan_id` and `make_room`, so that a
@@ -1815,7 +1811,7 @@ type StartRestoreRequest_PlanId struct {
 
 type StartRestoreRequest_AsOfSnapshot struct {
 	// The name of a snapshot, as in Point. Paths that it excludes stay as they are. With delete_extra, so do files that it
-	// could not capture. An older replica answers INVALID_ARGUMENT.
+	// could not capture.
 	AsOfSnapshot string `protobuf:"bytes,20,opt,name=as_of_snapshot,json=asOfSnapshot,proto3,oneof"`
 }
 
@@ -1959,18 +1955,16 @@ type RestoreProgress struct {
 	DirectoryTimesNotKept int64 `protobuf:"varint,42,opt,name=directory_times_not_kept,json=directoryTimesNotKept,proto3" json:"directory_times_not_kept,omitempty"`
 	// Up to three of those.
 	UndatedPaths []string `protobuf:"bytes,43,rep,name=undated_paths,json=undatedPaths,proto3" json:"undated_paths,omitempty"`
-	// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
-	// nor `incomplete_error`.
+	// True once the job has ended and has done all that was asked.
 	Complete bool `protobuf:"varint,50,opt,name=complete,proto3" json:"complete,omitempty"`
 	// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
 	IncompleteError *status.Status `protobuf:"bytes,51,opt,name=incomplete_error,json=incompleteError,proto3" json:"incomplete_error,omitempty"`
 	// For a progress bar: `files_done`, plus the files that a transaction has staged and not yet committed. It never
-	// falls while the job runs, and equals `files_done` at the end. Zero from a replica up to version 0.4.0.
+	// falls while the job runs, and equals `files_done` at the end.
 	FilesProcessed int64 `protobuf:"varint,52,opt,name=files_processed,json=filesProcessed,proto3" json:"files_processed,omitempty"`
 	// The same for `bytes_done`. The staged part is an estimate.
 	BytesProcessed int64 `protobuf:"varint,53,opt,name=bytes_processed,json=bytesProcessed,proto3" json:"bytes_processed,omitempty"`
-	// The space that the plan needs. Unset while `counting`, for an import, on a volume that tells no size or has a
-	// format before 3, and from a replica before version 0.5.
+	// The space that the plan needs. Unset while `counting`, for an import, and on a volume that tells no size.
 	Room *RestoreRoom `protobuf:"bytes,60,opt,name=room,proto3" json:"room,omitempty"`
 	// How many live files and revisions `make_room` has dropped, or would in a dry run.
 	ContentsDropped int64 `protobuf:"varint,61,opt,name=contents_dropped,json=contentsDropped,proto3" json:"contents_dropped,omitempty"`
@@ -1980,7 +1974,7 @@ type RestoreProgress struct {
 	// read are left out, so compare the number with `contents_dropped`.
 	Dropped []*DroppedContent `protobuf:"bytes,63,rep,name=dropped,proto3" json:"dropped,omitempty"`
 	// At how many paths the plan drops a content that is not `damaged`. Zero does not mean that no work is dropped. It is
-	// set before the first drop. Unset if the plan drops nothing, and from a replica before version 0.6.
+	// set before the first drop. Unset if the plan drops nothing.
 	FilesPossibleWork *int64 `protobuf:"varint,64,opt,name=files_possible_work,json=filesPossibleWork,proto3,oneof" json:"files_possible_work,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -2347,7 +2341,7 @@ type DroppedContent struct {
 	// True if it shows evidence of damage, and shares the pattern of the accident. This is a guess: it may still be work.
 	Damaged bool `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	// For a live file: the etag that the plan saw. A read with another etag does not have this content. Empty for a
-	// revision, and from a replica before version 0.7.
+	// revision.
 	Etag          string `protobuf:"bytes,5,opt,name=etag,proto3" json:"etag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2910,8 +2904,7 @@ type WatchRestoreRequest struct {
 	RestoreId string `protobuf:"bytes,1,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
 	// The `cursor` of the last event received: the watch continues after it. Empty begins with the first item.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Sends only the items that have an `error` or a `note`; the progress still counts all. A replica up to version 0.3.0
-	// sends all items.
+	// Sends only the items that have an `error` or a `note`; the progress still counts all.
 	NotableOnly   bool `protobuf:"varint,3,opt,name=notable_only,json=notableOnly,proto3" json:"notable_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3621,7 +3614,7 @@ type ApplyRetentionRequest struct {
 	// Tries these policies as if SetRetention had set them. Only with `dry_run`.
 	Policies []*RetentionPolicy `protobuf:"bytes,5,rep,name=policies,proto3" json:"policies,omitempty"`
 	// Agrees that the clock is right after it has jumped ahead, so that all that was held back may expire, on all replicas.
-	// Only with an empty `path`. With `dry_run` it shows what would go, and agrees to nothing. An older replica ignores it.
+	// Only with an empty `path`. With `dry_run` it shows what would go, and agrees to nothing.
 	TrustClock    bool `protobuf:"varint,6,opt,name=trust_clock,json=trustClock,proto3" json:"trust_clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3940,7 +3933,7 @@ type PurgeRevisionsRequest struct {
 	// Removes nothing, and lists what would go and what would remain.
 	DryRun bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// Also forgets the paths that are live, with their newest revisions. The live files stay, without a history. Not with
-	// `revision`. An older replica ignores it, and answers NEWEST for those revisions.
+	// `revision`.
 	KeepLive      bool `protobuf:"varint,6,opt,name=keep_live,json=keepLive,proto3" json:"keep_live,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4246,7 +4239,7 @@ type RetentionPolicy struct {
 	KeepBytes int64 `protobuf:"varint,10,opt,name=keep_bytes,json=keepBytes,proto3" json:"keep_bytes,omitempty"`
 	// Forgets a path with all its revisions this long after its deletion, whatever the other rules keep, unless a pin or a
 	// running restore needs it. A new file there begins with revision 1. Unset or zero means never. It needs another rule
-	// beside it, and gives the volume format 3. An older replica ignores it.
+	// beside it.
 	KeepDeleted *durationpb.Duration `protobuf:"bytes,11,opt,name=keep_deleted,json=keepDeleted,proto3" json:"keep_deleted,omitempty"`
 	// Set in answers for a policy that a move has made: the path of the policy that went along. Ignored in requests.
 	MovedFrom string `protobuf:"bytes,12,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
@@ -4603,7 +4596,6 @@ type ExportTreeRequest struct {
 	AllowIncomplete bool `protobuf:"varint,7,opt,name=allow_incomplete,json=allowIncomplete,proto3" json:"allow_incomplete,omitempty"`
 	// For a caller that checks the CRC32C of each chunk, and compares each file with the SHA-256 in its extended header.
 	// The trailer then has no digest, and the service checks packed contents only by the digests of their blocks.
-	// Replicas before version 0.5.0 ignore it, which costs only time.
 	SkipDigests   bool `protobuf:"varint,9,opt,name=skip_digests,json=skipDigests,proto3" json:"skip_digests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4873,8 +4865,7 @@ type ImportHeader struct {
 	// As in StartRestoreRequest.
 	LockId string `protobuf:"bytes,11,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
-	// version 0.5 ignores them.
+	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
 	FencingLockIds []string `protobuf:"bytes,12,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -5359,8 +5350,7 @@ type CloseIncidentResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The incident, with its `resolve_time`.
 	Incident *Incident `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
-	// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored,
-	// and at a replica before version 0.5.
+	// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored.
 	Suspects      *SuspectSnapshots `protobuf:"bytes,30,opt,name=suspects,proto3" json:"suspects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

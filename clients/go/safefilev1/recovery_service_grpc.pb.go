@@ -104,7 +104,7 @@ type RecoveryServiceClient interface {
 	ApplyRetention(ctx context.Context, in *ApplyRetentionRequest, opts ...grpc.CallOption) (*ApplyRetentionResponse, error)
 	// Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
 	// forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-	// copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+	// copies may still hold the content. After a failure, call it again.
 	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
 	PurgeRevisions(ctx context.Context, in *PurgeRevisionsRequest, opts ...grpc.CallOption) (*PurgeRevisionsResponse, error)
 	// Tells how far the mirror lags: the second copy of the history, which replicas keep when they have `mirrorUrl`. It does
@@ -142,7 +142,7 @@ type RecoveryServiceClient interface {
 	// log.
 	ListIncidents(ctx context.Context, in *ListIncidentsRequest, opts ...grpc.CallOption) (*ListIncidentsResponse, error)
 	// Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-	// `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+	// `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
 	// incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
 	// still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
 	CloseIncident(ctx context.Context, in *CloseIncidentRequest, opts ...grpc.CallOption) (*CloseIncidentResponse, error)
@@ -519,7 +519,7 @@ type RecoveryServiceServer interface {
 	ApplyRetention(context.Context, *ApplyRetentionRequest) (*ApplyRetentionResponse, error)
 	// Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
 	// forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-	// copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+	// copies may still hold the content. After a failure, call it again.
 	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
 	PurgeRevisions(context.Context, *PurgeRevisionsRequest) (*PurgeRevisionsResponse, error)
 	// Tells how far the mirror lags: the second copy of the history, which replicas keep when they have `mirrorUrl`. It does
@@ -557,7 +557,7 @@ type RecoveryServiceServer interface {
 	// log.
 	ListIncidents(context.Context, *ListIncidentsRequest) (*ListIncidentsResponse, error)
 	// Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-	// `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+	// `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
 	// incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
 	// still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
 	CloseIncident(context.Context, *CloseIncidentRequest) (*CloseIncidentResponse, error)

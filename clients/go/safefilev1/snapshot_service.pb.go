@@ -113,7 +113,7 @@ type Snapshot struct {
 	// How many files its capture has stored as unsteady revisions, as Revision describes them.
 	UnsteadyCount int64 `protobuf:"varint,40,opt,name=unsteady_count,json=unsteadyCount,proto3" json:"unsteady_count,omitempty"`
 	// True if it may hold the damage of an alarm: it was made after the alarm's good state, and before the alarm was
-	// closed. The mark outlasts the alarm. A replica before version 0.5 never sets it.
+	// closed. The mark outlasts the alarm.
 	Suspect       bool `protobuf:"varint,30,opt,name=suspect,proto3" json:"suspect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -508,8 +508,6 @@ type CreateSnapshotResponse struct {
 	Replayed bool `protobuf:"varint,4,opt,name=replayed,proto3" json:"replayed,omitempty"`
 	// In the last event: the first 100 files of `unsteady_count`. Empty when `replayed`.
 	UnsteadyPaths []string `protobuf:"bytes,40,rep,name=unsteady_paths,json=unsteadyPaths,proto3" json:"unsteady_paths,omitempty"`
-	// In the last event: as in CaptureProgress.
-	LimitedByOlderReplica bool `protobuf:"varint,41,opt,name=limited_by_older_replica,json=limitedByOlderReplica,proto3" json:"limited_by_older_replica,omitempty"`
 	// In the last message: sentences for people, as when the path is a symbolic link, whose target is not in the snapshot.
 	// They include those of Capture.exclude_warnings.
 	Warnings      []string `protobuf:"bytes,42,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -580,13 +578,6 @@ func (x *CreateSnapshotResponse) GetUnsteadyPaths() []string {
 		return x.UnsteadyPaths
 	}
 	return nil
-}
-
-func (x *CreateSnapshotResponse) GetLimitedByOlderReplica() bool {
-	if x != nil {
-		return x.LimitedByOlderReplica
-	}
-	return false
 }
 
 func (x *CreateSnapshotResponse) GetWarnings() []string {
@@ -1078,15 +1069,14 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\x13awaited_incarnation\x18\x05 \x01(\tR\x12awaitedIncarnation\"?\n" +
 	"\x0fSnapshotLeftOut\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aproblem\x18\x02 \x01(\tR\aproblem\"\xd7\x02\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\"\xbe\x02\n" +
 	"\x16CreateSnapshotResponse\x129\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1d.safefile.v1.SnapshotProgressR\bprogress\x121\n" +
 	"\bsnapshot\x18\x02 \x01(\v2\x15.safefile.v1.SnapshotR\bsnapshot\x127\n" +
 	"\bleft_out\x18\x03 \x03(\v2\x1c.safefile.v1.SnapshotLeftOutR\aleftOut\x12\x1a\n" +
 	"\breplayed\x18\x04 \x01(\bR\breplayed\x12%\n" +
-	"\x0eunsteady_paths\x18( \x03(\tR\runsteadyPaths\x127\n" +
-	"\x18limited_by_older_replica\x18) \x01(\bR\x15limitedByOlderReplica\x12\x1a\n" +
-	"\bwarnings\x18* \x03(\tR\bwarnings\"@\n" +
+	"\x0eunsteady_paths\x18( \x03(\tR\runsteadyPaths\x12\x1a\n" +
+	"\bwarnings\x18* \x03(\tR\bwarningsJ\x04\b)\x10*R\x18limited_by_older_replica\"@\n" +
 	"\x12GetSnapshotRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"H\n" +

@@ -39,7 +39,7 @@ type SnapshotServiceClient interface {
 	//
 	// A first capture of a large tree takes long, so the call sends its progress every second. It ends with the snapshot.
 	// A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
-	// there. It gives the volume format 3.
+	// there.
 	//
 	// Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 1,000 snapshots on the volume;
 	// VOLUME_UNAVAILABLE while the changes of a replica cannot be compacted.
@@ -124,7 +124,7 @@ type SnapshotServiceServer interface {
 	//
 	// A first capture of a large tree takes long, so the call sends its progress every second. It ends with the snapshot.
 	// A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
-	// there. It gives the volume format 3.
+	// there.
 	//
 	// Errors: ALREADY_EXISTS; PATH_NOT_FOUND; VOLUME_FULL; LIMIT_EXCEEDED at 1,000 snapshots on the volume;
 	// VOLUME_UNAVAILABLE while the changes of a replica cannot be compacted.

@@ -153,11 +153,8 @@ type TreeHeader struct {
 	Options *MutationOptions `protobuf:"bytes,2,opt,name=options,proto3" json:"options,omitempty"`
 	// How many operations follow, 1 to 250,000.
 	OperationCount int64 `protobuf:"varint,3,opt,name=operation_count,json=operationCount,proto3" json:"operation_count,omitempty"`
-	// On a volume of format 1 or 2, fail with NOT_IMPLEMENTED. Without this, the call upgrades the volume to format 3, which
-	// version 0.2.0 cannot serve.
-	KeepFormat    bool `protobuf:"varint,4,opt,name=keep_format,json=keepFormat,proto3" json:"keep_format,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TreeHeader) Reset() {
@@ -209,13 +206,6 @@ func (x *TreeHeader) GetOperationCount() int64 {
 		return x.OperationCount
 	}
 	return 0
-}
-
-func (x *TreeHeader) GetKeepFormat() bool {
-	if x != nil {
-		return x.KeepFormat
-	}
-	return false
 }
 
 // In a large transaction: creates or replaces the file. Missing parents are created.
@@ -1230,8 +1220,7 @@ type StartTreeJobRequest struct {
 	// Stored with the revisions, as in MutationOptions. The job adds "tree-job" with its id, by which an undo selects them.
 	Labels map[string]string `protobuf:"bytes,9,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
-	// version 0.5 ignores them.
+	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
 	FencingLockIds []string `protobuf:"bytes,10,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1402,8 +1391,7 @@ type TreeJobProgress struct {
 	AttributesNotKept int64 `protobuf:"varint,70,opt,name=attributes_not_kept,json=attributesNotKept,proto3" json:"attributes_not_kept,omitempty"`
 	// As in MutationResult, for all batches. It lacks the same batches.
 	Warnings []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
-	// nor `incomplete_error`.
+	// True once the job has ended and has done all that was asked.
 	Complete bool `protobuf:"varint,50,opt,name=complete,proto3" json:"complete,omitempty"`
 	// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
 	IncompleteError *status.Status `protobuf:"bytes,51,opt,name=incomplete_error,json=incompleteError,proto3" json:"incomplete_error,omitempty"`
@@ -2046,14 +2034,12 @@ var File_safefile_v1_tree_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1esafefile/v1/tree_service.proto\x12\vsafefile.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17google/rpc/status.proto\x1a\x18safefile/v1/common.proto\x1a\"safefile/v1/file_ops_service.proto\"\xa6\x01\n" +
+	"\x1esafefile/v1/tree_service.proto\x12\vsafefile.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17google/rpc/status.proto\x1a\x18safefile/v1/common.proto\x1a\"safefile/v1/file_ops_service.proto\"\x98\x01\n" +
 	"\n" +
 	"TreeHeader\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x126\n" +
 	"\aoptions\x18\x02 \x01(\v2\x1c.safefile.v1.MutationOptionsR\aoptions\x12'\n" +
-	"\x0foperation_count\x18\x03 \x01(\x03R\x0eoperationCount\x12\x1f\n" +
-	"\vkeep_format\x18\x04 \x01(\bR\n" +
-	"keepFormat\"\xa1\x01\n" +
+	"\x0foperation_count\x18\x03 \x01(\x03R\x0eoperationCountJ\x04\b\x04\x10\x05R\vkeep_format\"\xa1\x01\n" +
 	"\tTreeWrite\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x03R\tsizeBytes\x12\x16\n" +

@@ -52,7 +52,7 @@ type TreeServiceClient interface {
 	ChangeTree(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ChangeTreeRequest, ChangeTreeResponse], error)
 	// Starts a job that moves, deletes or copies a tree of any size. Each of its batches is a large transaction; the whole
 	// is not atomic. It returns once the job is on the volume; when its replica dies or drains, another one goes on. Other
-	// changes in its trees wait for its end. Gives the volume format 3. PATH_NOT_FOUND when nothing is at `path`;
+	// changes in its trees wait for its end. PATH_NOT_FOUND when nothing is at `path`;
 	// ALREADY_EXISTS when something is at `target_path`, unless `merge` is set.
 	StartTreeJob(ctx context.Context, in *StartTreeJobRequest, opts ...grpc.CallOption) (*StartTreeJobResponse, error)
 	// Describes the present state of a tree job. TREE_JOB when it is not known. Jobs are kept for 30 days.
@@ -170,7 +170,7 @@ type TreeServiceServer interface {
 	ChangeTree(grpc.BidiStreamingServer[ChangeTreeRequest, ChangeTreeResponse]) error
 	// Starts a job that moves, deletes or copies a tree of any size. Each of its batches is a large transaction; the whole
 	// is not atomic. It returns once the job is on the volume; when its replica dies or drains, another one goes on. Other
-	// changes in its trees wait for its end. Gives the volume format 3. PATH_NOT_FOUND when nothing is at `path`;
+	// changes in its trees wait for its end. PATH_NOT_FOUND when nothing is at `path`;
 	// ALREADY_EXISTS when something is at `target_path`, unless `merge` is set.
 	StartTreeJob(context.Context, *StartTreeJobRequest) (*StartTreeJobResponse, error)
 	// Describes the present state of a tree job. TREE_JOB when it is not known. Jobs are kept for 30 days.

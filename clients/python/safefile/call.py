@@ -16,6 +16,7 @@ import grpc.aio
 
 from safefile.failover import Failover, Route, is_movable, no_replica_in_time, status_of
 from safefile.method import Method
+from safefile.replica_version import refusal_of
 
 # In the order in which gRPC takes them.
 OPTION_NAMES = ("timeout", "metadata", "credentials", "wait_for_ready", "compression")
@@ -34,6 +35,7 @@ class CallState(
     def __init__(self, failover: Failover, method: Method) -> None:
         self._failover = failover
         self._method = method
+        self._is_current = False
         self._woken = threading.Event()
         self.ended = threading.Event()
         """Set when a call of gRPC has its status."""
@@ -73,6 +75,17 @@ class CallState(
         """Fails over before the caller repeats the call. gRPC runs the callback that does so only afterwards."""
         if self.route is not None and self.inner is not None and self.inner.done():
             self._failover.report(self.route, self.inner)
+
+    def checked(self, message: Any) -> Any:
+        """Returns a message of the answer, unless it is from an older replica."""
+        # Without a call of gRPC, an interceptor has answered.
+        if not self._is_current and self.inner is not None:
+            if refusal := refusal_of(self._method.name, self.inner.initial_metadata()):
+                self.error = refusal
+                self.inner.cancel()
+                raise refusal
+            self._is_current = True
+        return message
 
     def _intercept(self, continuation: Any, client_call_details: Any, *request: Any, **_: Any) -> Any:
         options = {name: getattr(client_call_details, name) for name in OPTION_NAMES}
@@ -190,7 +203,7 @@ class Call:
                 if left is None and outer is self._state.inner:
                     while not (self._state.ended.wait(_WAKE_SECONDS) or outer.done()):
                         pass
-                return outer.result(left)
+                return self._state.checked(outer.result(left))
         except grpc.RpcError:
             if self.cancelled():
                 raise grpc.FutureCancelledError from None
@@ -219,7 +232,7 @@ class Call:
 
     def __next__(self) -> Any:
         with self._failing():
-            message = next(self._state.outer.result())
+            message = self._state.checked(next(self._state.outer.result()))
         if self._state.route is not None:
             self._state.route.heard()
         return message

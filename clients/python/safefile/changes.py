@@ -11,17 +11,11 @@ import grpc
 
 from safefile.errors import Details, SafefileError
 from safefile.follow import Watch
-from safefile.v1 import common_pb2
 from safefile.v1.file_ops_service_pb2 import FileChange, WatchFilesResponse
 
 _GAP = (
     "Changes may be missing, because the watch was too far behind, or the index was rebuilt. "
     "List the files again, then watch from the resume_token in this error's metadata."
-)
-_DELETIONS = (
-    common_pb2.REVISION_KIND_DELETE,
-    common_pb2.REVISION_KIND_EXTERNAL_DELETE,
-    common_pb2.REVISION_KIND_REMOVE_DIRECTORY,
 )
 
 
@@ -52,7 +46,7 @@ class Changes(Iterator[FileChange]):
                 raise SafefileError(grpc.StatusCode.DATA_LOSS, _GAP, details)
             self._next, self.resume_token = None, event.resume_token
             if event.HasField("change"):
-                return _completed(event.change)
+                return event.change
 
     def close(self) -> None:
         self._next = None
@@ -67,14 +61,3 @@ class Changes(Iterator[FileChange]):
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
         self.close()
-
-
-def _completed(change: FileChange) -> FileChange:
-    """A replica before 0.6 sets neither field."""
-    revision = change.revision
-    if not change.HasField("deleted"):
-        is_moved_away = revision.kind == common_pb2.REVISION_KIND_MOVE and not revision.etag
-        change.deleted = is_moved_away or revision.kind in _DELETIONS
-    if not change.HasField("ends_operation"):
-        change.ends_operation = True
-    return change

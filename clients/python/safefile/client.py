@@ -230,13 +230,7 @@ class Client(Elections):
         false if the file had to be replaced all the same.
         """
         request = requests.append(self._volume(options), path, data_of(data), mode, options, in_place=in_place)
-        answer = self._connection.change(self._files.AppendFile, request, options)
-        result = answer.result
-        # A replica that knows the option says why it has replaced the file.
-        if in_place and not (result.in_place or result.validated_only or result.replayed or result.warnings):
-            reason = "an append in place needs a replica of 0.6.0 or later"
-            result.warnings.append(f"{request.path} was written as a new file: {reason}")
-        return answer
+        return self._connection.change(self._files.AppendFile, request, options)
 
     def patch(
         self, path: StrPath, edits: Iterable[FileEdit], *, sha256: bytes = b"", **options: Unpack[ChangeOptions]
@@ -353,17 +347,11 @@ class Client(Elections):
             follow_releases=follow_releases,
         )
 
-        def position_of(event: WatchFilesResponse) -> str:
-            if follow_releases and not event.follows_releases:
-                message = "This replica is too old to follow releases. Upgrade it, or watch PATH.releases."
-                raise SafefileError(grpc.StatusCode.UNIMPLEMENTED, message)
-            return event.resume_token
-
         def start(position: str) -> Incoming[WatchFilesResponse]:
             request.resume_token = position
             return self._files.WatchFiles(request, metadata=metadata())
 
-        return Watch(self._connection, start, position_of, resume_token, cancel, is_endless=True)
+        return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel, is_endless=True)
 
     def changes(
         self,

@@ -269,6 +269,9 @@ def failed_change(error: SafefileError, request_id: str | None, unanswered: Outc
     refused = error.reason is not None and error.reason not in _OUTCOME_OPEN
     unknown = error.code in (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.UNAUTHENTICATED)
     began = not (was_never_sent(error) or unknown)
+    if error.code is grpc.StatusCode.FAILED_PRECONDITION:
+        # The refused answer of an older replica may have been the result, even before the last message of an upload.
+        unanswered = "UNKNOWN"
     outcome = error.outcome or ("NOT_COMMITTED" if refused or not began else unanswered)
     return error.having(outcome, {"request_id": request_id})
 

@@ -15,7 +15,7 @@ _SERVING = 1
 
 @dataclasses.dataclass(frozen=True)
 class Health:
-    """What a replica can do. A field is None when the replica does not report it, as an older one."""
+    """What a replica can do. A field is None when the health service does not know its name."""
 
     serving: bool | None
     takes_changes: bool | None

@@ -12,7 +12,7 @@ from typing import Self
 from safefile.cancellation import Cancellation
 from safefile.connection import wait
 from safefile.errors import SafefileError
-from safefile.own_locks import OwnLocks, fencing_token_of
+from safefile.own_locks import OwnLocks
 from safefile.renewal import Renewal, abandoned
 from safefile.v1.lock_service_pb2 import AcquireLockRequest, Lock
 
@@ -38,8 +38,7 @@ class HeldLock:
         self.lock = lock
         self.cancellation = Cancellation()
         """Cancelled when the lock is lost, or may be."""
-        self._request = request or AcquireLockRequest()
-        self._scope = (own_locks or OwnLocks()).scope_of(lock, self._request.session)
+        self._scope = (own_locks or OwnLocks()).scope_of(lock, request.session if request else "")
         self._closing = closing
         self._pid = os.getpid()
         self._renewal = renewal
@@ -58,8 +57,8 @@ class HeldLock:
 
     @property
     def fencing_token(self) -> int:
-        """The fencing token of the first exclusive path that was named. It rises with every exclusive holder."""
-        return fencing_token_of(self.lock, self._request.targets)
+        """The fencing token of the exclusive paths, which all have the same. It rises with every exclusive holder."""
+        return max((held.fencing_token for held in self.lock.targets), default=0)
 
     @property
     def lost(self) -> SafefileError | None:

@@ -66,8 +66,8 @@ class History:
         """Yields the revisions of a path, newest first, over all pages.
 
         With `recursive` it yields the newest revision of each path at and below it instead, deleted ones included.
-        `follow` adds the revisions that the file had under its earlier names. `on_not_followed` is called when the
-        replica has not followed a move, as an older one does not. Without it, the listing fails.
+        `follow` adds the revisions that the file had under its earlier names. `on_not_followed` is called when a name
+        was left out, because more than 64 had revisions at the same time. Without it, the listing fails.
         """
         request = v1.ListRevisionsRequest(
             volume=self._volume(options), path=path_of(path), tree=recursive, page_size=page_size, follow=follow
@@ -102,7 +102,7 @@ class History:
             target_revision=target,
             context_lines=context_lines,
         )
-        return past_requests.checked_diff(self._ask(self._recovery.DiffRevisions, request, options), request.base_path)
+        return self._ask(self._recovery.DiffRevisions, request, options)
 
     def rollback(self, path: StrPath, revision: int, **options: Unpack[ChangeOptions]) -> MutationResult:
         """Makes the content of an earlier revision the live file, as a new revision."""
@@ -287,8 +287,7 @@ class History:
         """Starts a job that does exactly what the dry run with this id has listed.
 
         A caller that has saved the plan's `dropped` contents gives `unsaved_paths`: the live files that it could not
-        read with their listed `etag`. The job does not drop these. A replica before version 0.7 refuses even an empty
-        list.
+        read with their listed `etag`. The job does not drop these.
         """
         request = requests.start_restore(self._volume(options), "", {"request_id": request_id, "lock_id": lock_id})
         request.plan_id = plan_id
@@ -332,10 +331,6 @@ class History:
     def export_tree(self, path: StrPath, **options: Unpack[ExportOptions]) -> Download:
         """Opens a file or a tree as a tar archive. It is complete only once it has ended without an error."""
         request = requests.export_tree(self._volume(options), path, options)
-        if request.HasField("as_of_snapshot"):
-            # A replica that knows no snapshots would export the files as they are.
-            timeout, cancel = options.get("timeout"), options.get("cancel")
-            self.snapshots.get(request.as_of_snapshot, volume=request.volume, timeout=timeout, cancel=cancel)
         return self._open(path, lambda: self._recovery.ExportTree(request, metadata=metadata()), options)
 
     def import_tree(

@@ -170,8 +170,6 @@ class ImportOptions(CallOptions, total=False):
 class TreeOptions(TransactionOptions, total=False):
     """Options of a large transaction. Conditions belong to its steps."""
 
-    keep_format: bool
-    """On a volume of format 1 or 2, fail with NOT_IMPLEMENTED. By default the call upgrades the volume."""
     on_sent: Callable[[int, int], object] | None
     """Called after each chunk with the bytes that were sent, those of earlier attempts included, and the total."""
     on_stage: Callable[[TreeProgress], object] | None

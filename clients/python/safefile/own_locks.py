@@ -269,13 +269,6 @@ def chosen(lock_id: str) -> Iterator[None]:
         _CHOSEN_ID.reset(token)
 
 
-def fencing_token_of(lock: Lock, named: Sequence[LockTarget]) -> int:
-    """The token of the first exclusive path that the caller has named. The service sorts the paths."""
-    first = next((target.path for target in named if target.mode != LOCK_MODE_SHARED), "")
-    tokens = {held.target.path: held.fencing_token for held in lock.targets if held.fencing_token}
-    return tokens.get(first) or next(iter(tokens.values()), 0)
-
-
 def changed_by(request: object) -> list[str]:
     """The paths that the service locks for a request, or for a step of a transaction. The source of a copy is none."""
     match request:

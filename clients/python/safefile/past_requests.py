@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import datetime
-import unicodedata
 from collections.abc import Callable, Sequence
 from typing import NoReturn, TypeAlias, TypeVar
 
 import grpc
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from safefile.errors import Details, SafefileError, refused
+from safefile.errors import Details, SafefileError
 from safefile.options import CaptureOptions, SnapshotOptions, duration_of, guard, request_id_of
 from safefile.path import StrPath, path_of
 from safefile.requests import texts
@@ -18,7 +17,7 @@ from safefile.transaction import timestamp_of
 from safefile.v1.capture_service_pb2 import StartCaptureRequest
 from safefile.v1.common_pb2 import REVISION_KIND_MOVE, Point, Revision
 from safefile.v1.history_service_pb2 import PathNote
-from safefile.v1.recovery_service_pb2 import DiffRevisionsResponse, ListRevisionsResponse
+from safefile.v1.recovery_service_pb2 import ListRevisionsResponse
 from safefile.v1.snapshot_service_pb2 import CreateSnapshotRequest
 
 A = TypeVar("A")
@@ -71,12 +70,6 @@ def revisions_in(
     if follow and not page.followed and any(each.kind == REVISION_KIND_MOVE and each.etag for each in page.revisions):
         on_not_followed()
     return page.revisions
-
-
-def checked_diff(answer: DiffRevisionsResponse, base_path: str) -> DiffRevisionsResponse:
-    if base_path and answer.base.path != unicodedata.normalize("NFC", base_path):
-        raise refused("base_path", "is not known to this replica, which has an older version")
-    return answer
 
 
 def refuse_not_followed() -> NoReturn:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 from collections.abc import Mapping
@@ -92,13 +93,9 @@ class Profiles:
 
 
 def text_in(file: Path) -> str:
-    """Reads a file as the command does: in UTF-8 or UTF-16, with or without a byte-order mark."""
-    data = file.read_bytes()
-    try:
-        # Tells the encoding by the mark, or by the zero bytes beside a first character in ASCII.
-        text = data.decode(json.detect_encoding(data).replace("utf-32", "utf-16"))
-    except UnicodeDecodeError as error:
-        raise ValueError(f"byte {error.start} of {file.name} is no text: save the file as UTF-8") from None
-    if "\0" in text:
-        raise ValueError(f"{file.name} has a zero byte, so it is no text: save the file as UTF-8")
-    return text
+    """Reads a file as the command does: in UTF-8, with or without a byte-order mark."""
+    with contextlib.suppress(UnicodeDecodeError):
+        # Zero bytes are valid UTF-8, but mean another encoding, such as UTF-16 without a byte-order mark.
+        if "\0" not in (text := file.read_text("utf-8-sig")):
+            return text
+    raise ValueError(f"{file.name} is not text in UTF-8: save the file as UTF-8")

@@ -18,7 +18,7 @@ from safefile.state_receiver import FollowedTree
 from safefile.states import States
 from safefile.trouble import TroubleHandler, TroubleReporter
 from safefile.updates import Updates
-from safefile.v1.file_ops_service_pb2 import ReadFilesRequest, ReadFilesResponse, WatchFilesRequest, WatchFilesResponse
+from safefile.v1.file_ops_service_pb2 import ReadFilesRequest, ReadFilesResponse
 
 
 @checks_keywords
@@ -68,13 +68,7 @@ class StateReads(Updates):
             request.follow = True
             return self._files.ReadFiles(request, metadata=metadata())
 
-        def watch(token: str) -> Incoming[WatchFilesResponse]:
-            request = WatchFilesRequest(
-                volume=name, path=path, recursive=True, follow_releases=True, resume_token=token
-            )
-            return self._files.WatchFiles(request, metadata=metadata())
-
-        followed = FollowedTree(path, request_after, read, stream, watch)
+        followed = FollowedTree(path, request_after, read, stream)
         return States(self._connection, followed, cancel, TroubleReporter(f'follow of "{path}"', on_trouble))
 
     def _receive_state(

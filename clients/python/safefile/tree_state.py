@@ -74,7 +74,6 @@ class TreeState(Generic[S]):
             volume=volume,
             options=mutation_options(options),
             operation_count=len(steps),
-            keep_format=options.get("keep_format", False),
         )
         self._options = options
         self._retry = retry

@@ -92,7 +92,7 @@ def send(
     except grpc.RpcError as error:
         raise attempt.failed(SafefileError.from_call(error)) from error
     finally:
-        # Cancel first: an orderly end of the requests would ask a replica of version 0.2 to commit a part.
+        # Cancel first, so that the requests do not end in order.
         call.cancel()
         outbox.close()
 

@@ -10,6 +10,7 @@ from typing import Any
 
 import grpc
 
+from safefile.replica_version import VERSION, VERSION_HEADER
 from safefile.v1.common_pb2 import MutationResult
 from safefile.v1.file_ops_service_pb2 import (
     ReadFileRequest,
@@ -104,12 +105,38 @@ class Service(FileOpsServiceServicer):
         self.left.set()
 
 
+class _Versioned(grpc.ServerInterceptor):
+    """Names the version before the first message of each answer, as a replica does."""
+
+    def intercept_service(self, continuation: Any, handler_call_details: Any) -> Any:
+        handler = continuation(handler_call_details)
+        if handler is None:
+            return None
+        kind = "_".join(
+            "stream" if each else "unary" for each in (handler.request_streaming, handler.response_streaming)
+        )
+        answer = getattr(handler, kind)
+
+        def single(request: Any, context: Any) -> Any:
+            message = answer(request, context)
+            context.send_initial_metadata([(VERSION_HEADER, VERSION)])
+            return message
+
+        def several(request: Any, context: Any) -> Iterator[Any]:
+            for count, message in enumerate(answer(request, context)):
+                if count == 0:
+                    context.send_initial_metadata([(VERSION_HEADER, VERSION)])
+                yield message
+
+        return handler._replace(**{kind: several if handler.response_streaming else single})
+
+
 @contextmanager
 def serving(
     address: str = "127.0.0.1:0", tls: grpc.ServerCredentials | None = None, handlers: Sequence[Any] = ()
 ) -> Iterator[Service]:
     service = Service()  # type: ignore[abstract]
-    server = grpc.server(futures.ThreadPoolExecutor(max_workers=8), list(handlers))
+    server = grpc.server(futures.ThreadPoolExecutor(max_workers=8), list(handlers), [_Versioned()])
     add_FileOpsServiceServicer_to_server(service, server)
     port = server.add_secure_port(address, tls) if tls else server.add_insecure_port(address)
     service.address = f"{address.partition(':')[0]}:{port}"

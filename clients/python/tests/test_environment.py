@@ -25,7 +25,14 @@ def configure(home: Path, text: str, encoding: str = "utf-8") -> Path:
     return folder
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-be", "latin-1"])
+def test_another_encoding_is_refused(tmp_path: Path, encoding: str) -> None:
+    configure(tmp_path, CONFIG + ("# é" if encoding == "latin-1" else ""), encoding)
+    with pytest.raises(ValueError, match="not text in UTF-8"):
+        settings_of(None, {"HOME": str(tmp_path)})
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_the_rules_of_the_command(tmp_path: Path, encoding: str) -> None:
     folder = configure(tmp_path, CONFIG, encoding)
 

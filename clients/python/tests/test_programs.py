@@ -1,7 +1,6 @@
-"""The programs of the README, and one that was written for version 0.2.0."""
+"""The programs of the README."""
 
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -9,7 +8,6 @@ import pytest
 from tests.conftest import PROJECT, Replica
 
 BLOCKS = re.findall(r"^```python\n(.*?)^```$", (PROJECT / "README.md").read_text(), re.MULTILINE | re.DOTALL)
-RELEASED = "a3f2ff7a0b3eb484ba26b39f459695fb18013559"
 
 
 @pytest.fixture(autouse=True)
@@ -31,12 +29,3 @@ def test_the_readme(replica: Replica, capsys: pytest.CaptureFixture[str]) -> Non
     assert capsys.readouterr().out.splitlines() == ["1", "2", "first", "{'on': True}", "8"]
     names = {path.name for path in (replica.volume / "sales").iterdir()}
     assert names == {"all.parquet", "south.csv"}
-
-
-def test_the_example_of_version_0_2(replica: Replica, capsys: pytest.CaptureFixture[str]) -> None:
-    command = ["git", "-C", str(PROJECT), "show", f"{RELEASED}:clients/python/example/example.py"]
-    shown = subprocess.run(command, capture_output=True, text=True)
-    if shown.returncode != 0:
-        pytest.skip("this copy has no git history")
-    run(shown.stdout, replica)
-    assert capsys.readouterr().out.splitlines()[-1] == "restore: 3 of 3 files, SUCCEEDED"

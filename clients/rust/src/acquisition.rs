@@ -47,30 +47,26 @@ impl<'a> Acquisition<'a> {
         }
     }
 
-    /// Acquires the lock for a short first term, and renews it. A replica before 0.6 grants the whole term at once. A
-    /// lock that `is_held` is renewed even then, because the answer does not say how long it was under way.
-    pub(crate) async fn confirmed(mut self, is_held: bool) -> Result<Acquired> {
+    /// Acquires the lock for a short first term, and renews it.
+    pub(crate) async fn confirmed(mut self) -> Result<Acquired> {
         let mut repeats = 0;
         loop {
             self.request.first_ttl = Some(duration(FIRST_TTL * 2_u32.saturating_pow(repeats)));
             let answer = self.send().await?;
-            let (mut lock, asked_at) = (present(answer.lock)?, Instant::now());
-            let ttl = answer.ttl.or(lock.remaining).and_then(|it| it.try_into().ok()).unwrap_or_default();
-            if is_held || answer.ttl.is_some() {
-                match self.renew(lock.lock_id, ttl).await {
-                    Err(error)
-                        if error.is_reason("LOCK_LOST")
-                            && answer.ttl.is_some()
-                            && (repeats < REPEATS_MIN || Instant::now() < self.wait_end) =>
-                    {
-                        repeats += 1;
-                        continue;
-                    }
-                    renewed => lock = renewed?,
+            let (lock, asked_at) = (present(answer.lock)?, Instant::now());
+            let ttl = present(answer.ttl)?.try_into().unwrap_or_default();
+            match self.renew(lock.lock_id, ttl).await {
+                Err(error)
+                    if error.is_reason("LOCK_LOST") && (repeats < REPEATS_MIN || Instant::now() < self.wait_end) =>
+                {
+                    repeats += 1;
+                }
+                renewed => {
+                    let lock = renewed?;
+                    self.locks.caller.own_locks.note(&lock);
+                    return Ok(Acquired { lock, ttl, asked_at });
                 }
             }
-            self.locks.caller.own_locks.note(&lock);
-            return Ok(Acquired { lock, ttl, asked_at });
         }
     }
 

@@ -27,11 +27,6 @@ impl Client {
     /// Opens a file or a tree as a tar archive. It is complete only once it has ended without an error.
     pub async fn export_tree(&self, mut request: v1::ExportTreeRequest, options: &CallOptions) -> Result<Download> {
         self.fill_volume(&mut request.volume, options);
-        if let Some(v1::export_tree_request::Point::AsOfSnapshot(name)) = &request.point {
-            // A replica that knows no snapshots would export the files as they are.
-            let options = CallOptions { volume: Some(request.volume.clone()), ..options.clone() };
-            self.snapshots().get(name, &options).await?;
-        }
         let (path, options) = (request.path.clone(), ReadOptions { call: options.clone(), ..Default::default() });
         self.open(&path, &options, request, |channel, request| async move {
             Ok(parts(recovery(channel).export_tree(request).await?.into_inner()))

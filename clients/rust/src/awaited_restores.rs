@@ -1,7 +1,6 @@
 //! The calls that wait for the end of a restore, undo or import.
 
 use futures_util::TryStreamExt;
-use tonic::Code;
 
 use crate::change::present;
 use crate::error::{Error, Outcome, ServiceError};
@@ -73,7 +72,7 @@ impl Client {
         let mut events = self.restore_events(restore_id, watch, true);
         while let Some(response) = events.try_next().await.map_err(failed)? {
             match response.event {
-                Some(Event::Progress(progress)) => on_event(RestoreEvent::Progress(&with_processed(progress))),
+                Some(Event::Progress(progress)) => on_event(RestoreEvent::Progress(&progress)),
                 Some(Event::Item(item)) if item.error.is_some() || !item.note.is_empty() => {
                     on_event(RestoreEvent::Item(&item))
                 }
@@ -81,22 +80,12 @@ impl Client {
             }
         }
         let restore = self.get_restore(restore_id, options).await.map_err(failed)?;
-        match restore_error(restore_id, present(restore.progress.as_ref()).map_err(failed)?) {
-            Some(incomplete) => Err(incomplete.into()),
-            None => Ok(restore),
+        let last = present(restore.progress.as_ref()).map_err(failed)?;
+        if last.complete {
+            return Ok(restore);
         }
+        Err(ServiceError::from_message(present(last.incomplete_error.as_ref()).map_err(failed)?).into())
     }
-}
-
-/// A replica up to version 0.4.0 does not send these counts.
-fn with_processed(mut progress: v1::RestoreProgress) -> v1::RestoreProgress {
-    if progress.files_processed == 0 {
-        progress.files_processed = progress.files_done;
-    }
-    if progress.bytes_processed == 0 {
-        progress.bytes_processed = progress.bytes_done;
-    }
-    progress
 }
 
 /// The outcome of the failed read would say that the job has changed nothing.
@@ -106,34 +95,4 @@ fn failed_wait(restore_id: &str, mut failure: Error) -> Error {
         error.metadata.insert("job_id".into(), restore_id.into());
     }
     failure
-}
-
-/// The `JOB_INCOMPLETE` of a job, from its last progress. None when it has done all.
-fn restore_error(restore_id: &str, last: &v1::RestoreProgress) -> Option<ServiceError> {
-    if last.complete {
-        return None;
-    }
-    if let Some(status) = &last.incomplete_error {
-        return Some(ServiceError::from_message(status));
-    }
-    let cause = cause_by_counts(last)?;
-    let message = format!("The job is not complete ({cause}). `safefile jobs {restore_id}` shows what it has done.");
-    let mut error = ServiceError::new(Code::FailedPrecondition, message);
-    error.reason = Some("JOB_INCOMPLETE".into());
-    error.metadata = [("job_id".into(), restore_id.into()), ("cause".into(), cause.into())].into();
-    Some(error)
-}
-
-/// A replica up to version 0.4.0 does not say whether a job is complete.
-fn cause_by_counts(last: &v1::RestoreProgress) -> Option<&'static str> {
-    use v1::RestoreState::{Cancelled, PartiallyFailed, Succeeded};
-    let causes = [
-        ("cancelled", last.state() == Cancelled),
-        ("failed", !matches!(last.state(), Succeeded | PartiallyFailed)),
-        ("paths_failed", last.files_failed > 0),
-        ("paths_left", last.files_left > 0),
-        ("hard_links_not_kept", last.hard_links_not_kept > 0),
-        ("nothing_selected", last.files_total == 0),
-    ];
-    causes.into_iter().find_map(|(cause, applies)| applies.then_some(cause))
 }

@@ -23,17 +23,11 @@ use crate::{Client, Result, TreeTransaction, v1};
 #[derive(Clone, Default)]
 pub struct TreeOptions {
     change: ChangeOptions,
-    keep_format: bool,
     pub(crate) on_sent: Option<Arc<dyn Fn(u64, u64) + Send + Sync>>,
     pub(crate) on_stage: Option<Arc<dyn Fn(v1::TreeProgress) + Send + Sync>>,
 }
 
 impl TreeOptions {
-    /// On a volume of format 1 or 2, fail with `NOT_IMPLEMENTED`. By default the call upgrades the volume.
-    pub fn keep_format(self, keep_format: bool) -> Self {
-        TreeOptions { keep_format, ..self }
-    }
-
     /// Called after each chunk with the bytes that were sent, those of earlier attempts included, and the total.
     pub fn on_sent(self, tell: impl Fn(u64, u64) + Send + Sync + 'static) -> Self {
         TreeOptions { on_sent: Some(Arc::new(tell)), ..self }
@@ -53,8 +47,7 @@ impl From<ChangeOptions> for TreeOptions {
 
 impl fmt::Debug for TreeOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let TreeOptions { change, keep_format, .. } = self;
-        f.debug_struct("TreeOptions").field("change", change).field("keep_format", keep_format).finish_non_exhaustive()
+        f.debug_struct("TreeOptions").field("change", &self.change).finish_non_exhaustive()
     }
 }
 
@@ -70,12 +63,7 @@ impl Client {
         mistake.map_or(Ok(()), Err)?;
         let Carried { volume, options: carried, sent } = Carried::new(self, &options.change, &paths_of(&steps));
         let (Sent { id, obstacle }, cancel) = (sent, options.change.call.cancel.as_ref());
-        let header = v1::TreeHeader {
-            volume,
-            options: carried,
-            operation_count: number(steps.len() as u64),
-            keep_format: options.keep_format,
-        };
+        let header = v1::TreeHeader { volume, options: carried, operation_count: number(steps.len() as u64) };
         if steps.len() > TREE_PATHS_MAX {
             // The server refuses them by their number alone, so their contents need not be read.
             steps.clear();

@@ -1,12 +1,11 @@
 //! A watch that yields only changes, and one that follows releases.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use tonic::Code;
 
 use crate::change::present;
 use crate::options::WatchOptions;
 use crate::v1::watch_files_response::Event;
-use crate::{BoxStream, Client, Error, Result, ServiceError, v1};
+use crate::{BoxStream, Client, Error, Result, v1};
 
 /// A committed change of one path.
 #[derive(Clone, Debug)]
@@ -18,7 +17,7 @@ pub struct Changed {
     pub resume_token: String,
     /// The path holds nothing after this change: it was deleted or moved away.
     pub deleted: bool,
-    /// This is the last change of its operation that this watch reports. Always true from a replica before 0.6.
+    /// This is the last change of its operation that this watch reports.
     pub ends_operation: bool,
 }
 
@@ -33,15 +32,9 @@ impl Client {
     }
 
     /// Like [`watch`](Self::watch). At a deployed path, it also yields the changes of the served release, and a gap at
-    /// each switch. Fails with `UNIMPLEMENTED` at a replica before version 0.5.
+    /// each switch.
     pub fn watch_across_releases(&self, path: &str, options: WatchOptions) -> BoxStream<v1::WatchFilesResponse> {
-        Box::pin(stream::try_unfold(self.watch_files(path, options, true), |mut events| async move {
-            let message = "This replica is too old to follow releases. Upgrade it, or watch PATH.releases.";
-            match events.try_next().await? {
-                Some(event) if !event.follows_releases => Err(ServiceError::new(Code::Unimplemented, message).into()),
-                event => Ok(event.map(|event| (event, events))),
-            }
-        }))
+        self.watch_files(path, options, true)
     }
 }
 
@@ -51,9 +44,8 @@ async fn next_change(
     while let Some(v1::WatchFilesResponse { resume_token, event, .. }) = events.try_next().await? {
         match event {
             Some(Event::Change(change)) => {
+                let (deleted, ends_operation) = (change.deleted(), change.ends_operation());
                 let revision = present(change.revision)?;
-                let deleted = change.deleted.unwrap_or_else(|| is_deletion(&revision));
-                let ends_operation = change.ends_operation.unwrap_or(true);
                 return Ok(Some((Changed { revision, resume_token, deleted, ends_operation }, events)));
             }
             Some(Event::Gap(_)) => return Err(Error::Gap { resume_token }),
@@ -61,11 +53,4 @@ async fn next_change(
         }
     }
     Ok(None)
-}
-
-/// For a replica before 0.6, which does not say it.
-fn is_deletion(revision: &v1::Revision) -> bool {
-    use v1::RevisionKind::{Delete, ExternalDelete, Move, RemoveDirectory};
-    matches!(revision.kind(), Delete | ExternalDelete | RemoveDirectory)
-        || (revision.kind() == Move && revision.etag.is_empty())
 }

@@ -263,13 +263,7 @@ impl Client {
         let stub = |channel, request| async move { files(channel).append_file(request).await };
         let answer = self.change(&change, &sent, request, stub).await?;
         let offset = u64::try_from(answer.offset).unwrap_or_default();
-        let mut result = result(answer.result, &sent.id)?;
-        // A replica that knows the option says why it has replaced the file.
-        if in_place && !(result.in_place || result.validated_only || result.replayed) && result.warnings.is_empty() {
-            let reason = "an append in place needs a replica of 0.6.0 or later";
-            result.warnings.push(format!("{path} was written as a new file: {reason}"));
-        }
-        Ok(Appended { result, offset })
+        Ok(Appended { result: result(answer.result, &sent.id)?, offset })
     }
 
     /// Replaces parts of a file that exists. Readers see all edits or none. Give 1 to 1,000 edits, by rising offset,

@@ -13,6 +13,7 @@ use tower::ServiceExt;
 
 use crate::connector::{Connection, Peer};
 use crate::failover::{Failover, Permit};
+use crate::replica_version::{is_outdated, outdated};
 use crate::transport_error::{broke, classify, deepest};
 
 /// The HTTP statuses of a proxy that gRPC maps to UNAVAILABLE.
@@ -42,7 +43,7 @@ pub(crate) async fn send(failover: Arc<Failover>, request: Request<Body>) -> Res
         let unread = UnreadBody(Arc::new(Mutex::new(Some(body))));
         let request = Request::from_parts(head.clone(), Body::new(RequestBody { unread: unread.clone(), body: None }));
         let error = match (*transport).clone().oneshot(request).await {
-            Ok(response) => return Ok(exchange.answered(response)),
+            Ok(response) => return Ok(exchange.answered(method, response)),
             Err(error) => error,
         };
         let broken = classify(&error);
@@ -83,11 +84,12 @@ impl Exchange {
         Exchange { failover, peer, _transport: transport, _permit: permit }
     }
 
-    fn answered(self, response: Response<Body>) -> Response<Body> {
+    fn answered(self, method: &str, response: Response<Body>) -> Response<Body> {
         self.peer.silence.heard();
         let code = code_in(response.headers());
         if code.is_none() && response.status() == StatusCode::OK {
-            return response.map(|body| Body::new(ResponseBody { body, exchange: Some(self) }));
+            let is_outdated = is_outdated(method, response.headers());
+            return response.map(|body| Body::new(ResponseBody { body, is_outdated, exchange: Some(self) }));
         }
         if code.map_or(PROXY_UNAVAILABLE.contains(&response.status().as_u16()), |code| code == Code::Unavailable) {
             self.fail_over();
@@ -150,6 +152,7 @@ impl http_body::Body for RequestBody {
 
 struct ResponseBody {
     body: Body,
+    is_outdated: bool,
     /// None once the call has ended.
     exchange: Option<Exchange>,
 }
@@ -165,6 +168,7 @@ impl http_body::Body for ResponseBody {
             Some(Ok(frame)) => {
                 exchange.peer.silence.heard();
                 match frame.trailers_ref().map(code_in) {
+                    None if self.is_outdated => return Poll::Ready(Some(Err(outdated()))),
                     None => self.exchange = Some(exchange),
                     Some(Some(Code::Unavailable)) => exchange.fail_over(),
                     Some(_) => {}

@@ -5,7 +5,7 @@ use tonic::{Request, Response};
 use crate::health_check::check;
 use crate::{CallOptions, Channel, Client, Result};
 
-/// The result of [`Client::health`]. A field is None when the replica does not report it, as an older one may not.
+/// The result of [`Client::health`]. A field is None when the health service does not know its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Health {

@@ -30,8 +30,6 @@ const TTL_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 pub struct HeldLock {
     locks: Locks,
     scoped: Arc<ScopedLock>,
-    /// The first exclusive path that the caller named. The service sorts the targets.
-    first_path: Option<String>,
     state: Arc<State>,
     renewing: JoinHandle<()>,
     is_released: bool,
@@ -67,19 +65,13 @@ impl State {
 
 impl HeldLock {
     /// `asked_at` is when the last renewal was requested. The lock lasts for at least `ttl` from then on.
-    pub(crate) fn new(
-        locks: Locks,
-        scoped: Arc<ScopedLock>,
-        first_path: Option<String>,
-        ttl: Duration,
-        asked_at: Instant,
-    ) -> Self {
+    pub(crate) fn new(locks: Locks, scoped: Arc<ScopedLock>, ttl: Duration, asked_at: Instant) -> Self {
         let ttl = ttl.min(TTL_MAX);
         let term = Term { ends_at: asked_at + ttl, failure: None };
         let state =
             Arc::new(State { lost: locks.caller.channel.failover.closed.child_token(), term: Mutex::new(term) });
         let renewing = tokio::spawn(renew(locks.clone(), scoped.lock.lock_id.clone(), ttl, state.clone()));
-        HeldLock { locks, scoped, first_path, state, renewing, is_released: false }
+        HeldLock { locks, scoped, state, renewing, is_released: false }
     }
 
     /// The lock as it was when it was acquired.
@@ -103,11 +95,9 @@ impl HeldLock {
         &self.scoped.lock.lock_id
     }
 
-    /// The fencing token of the first exclusive path that was named. It rises with every exclusive holder.
+    /// The fencing token of the exclusive paths, which all have the same. It rises with every exclusive holder.
     pub fn fencing_token(&self) -> i64 {
-        let exclusive = || self.lock().targets.iter().filter(|held| held.fencing_token > 0);
-        let named = exclusive().find(|held| held.target.as_ref().map(|it| &it.path) == self.first_path.as_ref());
-        named.or_else(|| exclusive().next()).map_or(0, |held| held.fencing_token)
+        self.lock().targets.iter().map(|held| held.fencing_token).max().unwrap_or(0)
     }
 
     /// A token that is cancelled when the lock is lost, or may be. Pass it as `cancel` to the calls made under the

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::call::CallContext;
 use crate::carried::Carried;
-use crate::change::{check_guard, present, refusal, request_id, result, timestamp};
+use crate::change::{check_guard, present, request_id, result, timestamp};
 use crate::connection::recovery;
 use crate::follow::{Followed, follow};
 use crate::options::{AsOf, CallOptions, ChangeOptions, Overwrite, RestoreOptions, WatchRestoreOptions};
@@ -111,12 +111,7 @@ impl Client {
     ) -> Result<v1::DiffRevisionsResponse> {
         self.fill_volume(&mut request.volume, options);
         let stub = |channel, request| async move { recovery(channel).diff_revisions(request).await };
-        let base_path = request.base_path.clone();
-        let answer = self.call(request, options, stub).await?;
-        if !base_path.is_empty() && answer.base.as_ref().is_none_or(|base| base.path != base_path) {
-            return Err(refusal("base_path", "is not in NFC, or not known to this replica of an older version").into());
-        }
-        Ok(answer)
+        self.call(request, options, stub).await
     }
 
     /// Brings a deleted file back, as a new revision. Revision 0 is the newest with content. Fails with

@@ -50,6 +50,7 @@ mod point;
 mod profiles;
 mod reads;
 mod replay_window;
+mod replica_version;
 mod replicas;
 mod resumption;
 mod retry;

@@ -82,7 +82,7 @@ impl Locks {
         options: &LockOptions,
     ) -> Result<v1::Lock> {
         let request = self.request(targets, options)?;
-        Ok(Box::pin(Acquisition::new(self, request, options).confirmed(false)).await?.lock)
+        Ok(Box::pin(Acquisition::new(self, request, options).confirmed()).await?.lock)
     }
 
     pub(crate) fn request<T: Into<LockTarget>>(
@@ -149,12 +149,10 @@ impl Locks {
         options: &LockOptions,
     ) -> Result<HeldLock> {
         let session = request.session.clone();
-        let first_path =
-            request.targets.iter().find(|it| it.mode() == v1::LockMode::Exclusive).map(|it| it.path.clone());
         let Acquired { lock, ttl, asked_at } =
-            Box::pin(Acquisition::new(acquirer, request, options).confirmed(true)).await?;
+            Box::pin(Acquisition::new(acquirer, request, options).confirmed()).await?;
         let scoped = self.caller.own_locks.scoped(lock, session);
-        Ok(HeldLock::new(self.clone(), scoped, first_path, ttl, asked_at))
+        Ok(HeldLock::new(self.clone(), scoped, ttl, asked_at))
     }
 
     /// Runs `work` in the [`scope`](HeldLock::scope) of the lock, and releases the lock afterwards. When the lock is

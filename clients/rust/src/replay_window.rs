@@ -105,7 +105,7 @@ impl ReplayWindow {
     }
 }
 
-/// The durable offset, or 0 after a transient error. None when the replica is too old, or refuses probes.
+/// The durable offset, or 0 after a transient error. None when the replica refuses probes.
 async fn probe(channel: &Channel, header: &v1::UploadHeader) -> Option<u64> {
     let beyond = v1::ContentChunk { offset: number(OFFSET_UNKNOWN), ..Default::default() };
     let parts = [Part::Header(header.clone()), Part::Chunk(beyond)];

@@ -16,7 +16,7 @@ use crate::{BoxStream, Client, v1};
 pub enum Traced {
     /// A revision. Its `path` is the name that the file had then.
     Revision(Box<v1::Revision>),
-    /// The replica has not followed a move, as an older one does not.
+    /// A name was left out, because more than 64 had revisions at the same time.
     NotFollowed,
 }
 

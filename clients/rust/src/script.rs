@@ -12,6 +12,7 @@ use tonic::Code;
 use tonic::codegen::http::request::Parts;
 use tonic::codegen::http::{HeaderMap, Request, Response};
 
+use crate::replica_version::{VERSION, VERSION_HEADER};
 use crate::{Client, ClientOptions, RetryPolicy};
 
 type Answer = Result<Vec<u8>, Code>;
@@ -81,7 +82,11 @@ async fn answer(
     while let Some(data) = body.data().await {
         body.flow_control().release_capacity(data?.len())?;
     }
-    let head = Response::builder().header("content-type", "application/grpc").body(()).unwrap();
+    let head = Response::builder()
+        .header("content-type", "application/grpc")
+        .header(VERSION_HEADER, VERSION)
+        .body(())
+        .unwrap();
     let mut stream = response.send_response(head, false)?;
     let code = match answers(&name) {
         Ok(message) => {

@@ -12,8 +12,7 @@ use crate::follow::{Followed, follow};
 use crate::retry::cancelled;
 use crate::state::StateParts;
 use crate::transport_error::read_failed;
-use crate::v1::watch_files_response::Event;
-use crate::{Client, Outcome, Result, ServiceError, State, StateOptions, WatchOptions, v1};
+use crate::{Client, Outcome, Result, ServiceError, State, StateOptions, v1};
 
 /// A state, and whether it has come after the service has said that it watches the tree.
 type Received = (State, bool);
@@ -25,10 +24,9 @@ pub(crate) struct StateReceiver {
 }
 
 impl StateReceiver {
-    pub(crate) fn begin(client: &Client, tree: &str, options: &StateOptions, base: &State) -> Self {
+    pub(crate) fn begin(client: &Client, options: &StateOptions, base: &State) -> Self {
         let (sender, newest) = watch::channel((base.clone(), false));
-        let task =
-            Task { client: client.clone(), tree: tree.into(), options: options.clone(), sender, is_watched: false };
+        let task = Task { client: client.clone(), options: options.clone(), sender, is_watched: false };
         StateReceiver { newest, task: tokio::spawn(task.run()) }
     }
 
@@ -53,7 +51,6 @@ impl Drop for StateReceiver {
 
 struct Task {
     client: Client,
-    tree: String,
     options: StateOptions,
     sender: watch::Sender<Received>,
     is_watched: bool,
@@ -61,14 +58,6 @@ struct Task {
 
 impl Task {
     async fn run(mut self) -> Result<Infallible> {
-        loop {
-            self.receive().await?;
-            self.await_change().await?;
-        }
-    }
-
-    /// Succeeds only at a replica before 0.7, which ends its answer after one state.
-    async fn receive(&mut self) -> Result<()> {
         let after = v1::ReadFilesRequest { follow: true, ..self.sender.borrow().0.request_after() };
         let request = self.client.state_request(after, &self.options);
         let idle_max = Some(self.client.caller.options.idle_max);
@@ -83,7 +72,10 @@ impl Task {
                 self.publish(std::mem::replace(&mut parts, StateParts::new(&request)))?;
             }
         }
-        if parts.has_begun() { self.publish(parts) } else { Ok(()) }
+        if parts.has_begun() {
+            self.publish(parts)?;
+        }
+        Err(ServiceError::new(Code::Unavailable, "The replica has ended the stream of states.").into())
     }
 
     fn publish(&self, parts: StateParts) -> Result<()> {
@@ -94,23 +86,5 @@ impl Task {
             applied.is_ok()
         });
         applied
-    }
-
-    /// A watch says when to ask such a replica again.
-    async fn await_change(&mut self) -> Result<()> {
-        let resume_token = self.sender.borrow().0.resume_token.clone();
-        let volume = self.options.call.volume.clone();
-        let options = WatchOptions { volume, cancel: None, recursive: true, resume_token };
-        let mut events = self.client.watch_across_releases(&self.tree, options);
-        while let Some(v1::WatchFilesResponse { event, .. }) = events.try_next().await? {
-            let is_due = match event {
-                Some(Event::Change(change)) => change.ends_operation != Some(false),
-                event => matches!(event, Some(Event::Gap(_))),
-            };
-            if !std::mem::replace(&mut self.is_watched, true) || is_due {
-                return Ok(());
-            }
-        }
-        Err(ServiceError::new(Code::Unavailable, "The watch ended.").into())
     }
 }

@@ -29,7 +29,9 @@ pub(crate) fn failed(status: Status, request_id: Option<&str>, unanswered: Outco
         Some(_) => true,
         None => never_sent || matches!(error.code, Code::Unimplemented | Code::Unauthenticated),
     };
-    let outcome = error.outcome.unwrap_or(if is_refused { Outcome::NotCommitted } else { unanswered });
+    // The refused answer of an older replica may have been the result, even before the last message of an upload.
+    let open = if error.code == Code::FailedPrecondition { Outcome::Unknown } else { unanswered };
+    let outcome = error.outcome.unwrap_or(if is_refused { Outcome::NotCommitted } else { open });
     error.with_outcome(outcome).with_request_id(request_id).into()
 }
 

@@ -74,7 +74,7 @@ impl TreeFollower {
     }
 
     async fn receive(&mut self, last: &State) -> Result<State> {
-        let begin = || StateReceiver::begin(&self.client, &self.tree, &self.options, last);
+        let begin = || StateReceiver::begin(&self.client, &self.options, last);
         let (state, is_current) = self.receiver.get_or_insert_with(begin).next().await?;
         self.is_current = is_current;
         Ok(state)

@@ -185,8 +185,7 @@ struct Upload<'a> {
 }
 
 impl Upload<'_> {
-    /// Sends the source from `start` on. When the future is dropped or the source fails, the call is reset: an orderly
-    /// end of the requests would ask a replica of version 0.2 to commit a part.
+    /// Sends the source from `start` on. When the future is dropped or the source fails, the call is reset.
     async fn attempt(&mut self, source: &mut Source, start: u64) -> Result<v1::MutationResult> {
         (self.is_ended, self.sent_bytes) = (false, 0);
         let kept_bytes = if start < OFFSET_UNKNOWN { start.max(self.window.kept().start) } else { 0 };

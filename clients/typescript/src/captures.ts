@@ -2,7 +2,6 @@ import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import type { CallOptions } from "./call-options.js";
 import { present } from "./change.js";
 import type { Channel } from "./channel.js";
-import { coverageOf, toTreeCoverage } from "./coverage.js";
 import { follow } from "./follow.js";
 import {
   type Capture,
@@ -11,7 +10,6 @@ import {
   type GetStatusResponse,
   type TreeCoverage,
 } from "./gen/safefile/v1/capture_service_pb.js";
-import { SnapshotService } from "./gen/safefile/v1/snapshot_service_pb.js";
 import type { Call } from "./locks.js";
 import { pages } from "./pages.js";
 import { guard } from "./refusal.js";
@@ -147,10 +145,7 @@ export class Captures {
   async coverage(path: string, options: CallOptions = {}): Promise<TreeCoverage[]> {
     const volume = this.#volumeOf(options);
     const answer = await this.#call(methods().listCaptureSchedules, { volume, coveragePath: path }, options);
-    if (answer.coverage) return answer.coverage.trees;
-    // A replica before version 0.5 does not compute the coverage, so derive it from schedules and snapshots.
-    const listed = await this.#call(SnapshotService.method.listSnapshots, { volume, path }, options);
-    return coverageOf(path, answer.schedules, listed, Date.now()).map(toTreeCoverage);
+    return present(answer.coverage).trees;
   }
 
   /**

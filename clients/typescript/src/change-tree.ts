@@ -50,11 +50,6 @@ export type TreeChangeProgress =
 
 /** The call has no deadline: it ends when the server has been silent for the client's `idleMs`. */
 export interface TreeChangeOptions extends Omit<TransactionOptions, "deadlineMs"> {
-  /**
-   * Large transactions need storage format 3, so by default the call upgrades an older volume. With this option it
-   * fails with NOT_IMPLEMENTED instead.
-   */
-  readonly keepFormat?: boolean;
   readonly onProgress?: (progress: TreeChangeProgress) => void;
 }
 
@@ -196,7 +191,6 @@ class TreeAttempt {
       volume,
       options: this.carried,
       operationCount: BigInt(this.operationCount),
-      keepFormat: this.options.keepFormat,
     };
     await this.#write({ case: "header", value: header });
     for (const operations of messagesOf(this.steps)) await this.#write({ case: "operations", value: { operations } });

@@ -20,6 +20,7 @@ import { deferred } from "./deferred.js";
 import type { Endpoint } from "./endpoint.js";
 import { keepPingingAfterGoAway } from "./keepalive.js";
 import { OwnLocks } from "./own-locks.js";
+import { refusingOlderReplicas } from "./replica-version.js";
 import { Retry, type RetryPolicy } from "./retry.js";
 import { type OutcomeName, type ReasonName, SafefileError } from "./safefile-error.js";
 import { LinkedAbort, pause } from "./signals.js";
@@ -92,7 +93,10 @@ export class Channel {
     this.#given = given;
     this.policy = retry;
     this.#token = token;
-    this.#options = { interceptors: [...interceptors], ...(token && { credentials: token.credentials }) };
+    this.#options = {
+      interceptors: [...interceptors, refusingOlderReplicas],
+      ...(token && { credentials: token.credentials }),
+    };
     keepPingingAfterGoAway("client");
     this.#pool = new ConnectionPool(endpoint, {
       "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
@@ -361,7 +365,9 @@ export function failed(
   if (requestId === undefined) return found;
   const said = found.reason !== undefined && !OUTCOME_OPEN.has(found.reason);
   const refused = said || neverBegan(error) || error.code === grpc.status.UNAUTHENTICATED;
-  const outcome = found.outcome ?? (refused ? "NOT_COMMITTED" : unanswered);
+  // The refused answer of an older replica may have been the result, even before the last message of an upload.
+  const open = error.code === grpc.status.FAILED_PRECONDITION ? "UNKNOWN" : unanswered;
+  const outcome = found.outcome ?? (refused ? "NOT_COMMITTED" : open);
   return found.with({ outcome, metadata: { request_id: requestId } });
 }
 

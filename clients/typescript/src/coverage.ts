@@ -1,7 +1,7 @@
 /**
  * Computes the *coverage* of a tree: when it was last captured (scanned and backed up), and which snapshots it has. The
- * service runs this code for ListCaptureSchedules. A client runs it only if the replica is older than version 0.5. The
- * web console imports this file, too, so it must not use Node APIs.
+ * service runs this code for ListCaptureSchedules. The web console imports this file, too, so it must not use Node
+ * APIs.
  */
 import { create } from "@bufbuild/protobuf";
 import { durationMs, type Timestamp, timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
@@ -70,9 +70,8 @@ export function coverageOf(
     const states = listed.captures.filter(has).sort((left, right) => msOf(left.confirmTime) - msOf(right.confirmTime));
     const job = schedule?.lastCapture;
     const restorePoints = snapshots.filter(has);
-    // Find the time of the last complete capture. It may be missing from `listed.captures`: version 0.3.0 did not
-    // record captures there, and those of a parent tree may be hidden from the caller. So also consider the schedule's
-    // last job and the last snapshot.
+    // Find the time of the last complete capture. That of a parent tree may be hidden from the caller, and so be
+    // missing from `listed.captures`. So also consider the schedule's last job and the last snapshot.
     const jobMs = job?.progress?.state === CaptureState.SUCCEEDED ? msOf(job.endTime) : 0;
     const snapshotMs = msOf(restorePoints.findLast(({ captured }) => captured)?.createTime);
     const captureMs = Math.max(msOf(states.at(-1)?.confirmTime), jobMs, snapshotMs) || undefined;

@@ -73,10 +73,6 @@ export async function append(
     const sha256 = createHash("sha256").update(data).digest();
     return { ...carried, path, data, sha256, inPlace: options.inPlace ?? false, ...mode };
   });
-  const { inPlace, validatedOnly, replayed, warnings } = present(result);
-  // A replica that knows the option says why it has replaced the file.
-  if (options.inPlace && !(inPlace || validatedOnly || replayed) && warnings.length === 0)
-    warnings.push(`${path} was written as a new file: an append in place needs a replica of 0.6.0 or later`);
   return { result: present(result), offset: Number(offset) };
 }
 

@@ -18,7 +18,6 @@ import {
   type StateOptions,
 } from "./state.js";
 import { type TroubleOptions, TroubleReporter } from "./trouble.js";
-import { watchFiles } from "./watch.js";
 
 export interface FollowOptions extends StateOptions, TroubleOptions {}
 
@@ -97,9 +96,7 @@ interface Reception {
   readonly copy: TreeCopy;
   readonly stop: LinkedAbort;
   due: ReturnType<typeof deferred<void>>;
-  /** The service has said that it watches the tree. */
-  isWatched: boolean;
-  /** A state has come after that. */
+  /** A state has come after the service has said that it watches the tree. */
   isCurrent: boolean;
   failure?: unknown;
 }
@@ -149,7 +146,7 @@ class Receiver implements Disposable {
 
   #begin(base: State): Reception {
     const [copy, stop] = [new TreeCopy(this.tree, base), new LinkedAbort(this.signal)];
-    const reception: Reception = { copy, stop, due: deferred(), isWatched: false, isCurrent: false };
+    const reception: Reception = { copy, stop, due: deferred(), isCurrent: false };
     this.#receive(reception).catch((error: unknown) => {
       stop[Symbol.dispose]();
       reception.failure = error;
@@ -161,29 +158,15 @@ class Receiver implements Disposable {
   async #receive(reception: Reception): Promise<never> {
     const { copy, stop } = reception;
     const options = { ...this.options, signal: stop.signal };
-    for (;;) {
-      const selection = { tree: this.tree, changedSince: copy.resumeToken };
-      for await (const answer of readStates(this.channel, selection, options)) {
-        reception.isWatched ||= answer === undefined;
-        if (!answer) continue;
-        copy.apply(answer);
-        reception.isCurrent = reception.isWatched;
-        reception.due.resolve();
-      }
-      await this.#awaitChange(reception);
+    const selection = { tree: this.tree, changedSince: copy.resumeToken };
+    let isWatched = false;
+    for await (const answer of readStates(this.channel, selection, options)) {
+      isWatched ||= answer === undefined;
+      if (!answer) continue;
+      copy.apply(answer);
+      reception.isCurrent = isWatched;
+      reception.due.resolve();
     }
-  }
-
-  /** A replica before 0.7 ends its answer after one state. A watch then says when to ask again. */
-  async #awaitChange(reception: Reception): Promise<void> {
-    const { copy, stop, isWatched } = reception;
-    const { resumeToken } = copy;
-    const options = { ...ONE_ATTEMPT, recursive: true, followReleases: true, resumeToken, signal: stop.signal };
-    for await (const { event } of watchFiles(this.channel, this.options.volume ?? "", this.tree, options)) {
-      reception.isWatched = true;
-      if (!isWatched || event.case === "gap" || (event.case === "change" && event.value.endsOperation !== false))
-        return;
-    }
-    throw new SafefileError(Code.UNAVAILABLE, "The server ended the watch.");
+    throw new SafefileError(Code.UNAVAILABLE, "The server ended the stream of states.");
   }
 }

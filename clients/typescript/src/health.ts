@@ -5,7 +5,7 @@ import type { CallOptions } from "./call-options.js";
 import type { Call } from "./locks.js";
 import { SafefileError } from "./safefile-error.js";
 
-/** A replica's health. A field is undefined if the replica is too old to report it. */
+/** A replica's health. A field is undefined if the health service does not know its name. */
 export interface Health {
   /**
    * Whether callers should use this replica. Stays true while Redis is down for all replicas, since reads still work.

@@ -24,15 +24,13 @@ export class HeldLock implements AsyncDisposable {
 
   /**
    * `askedMs` is the `performance.now()` at which the last renewal was requested. The lock lasts for at least `ttlMs`
-   * from then on, however long the answer took. `firstPath` is the first path that the caller locked exclusively, and
-   * selects the `fencingToken`. After `closing`, the lock is left to expire.
+   * from then on, however long the answer took. After `closing`, the lock is left to expire.
    */
   constructor(
     locks: Locks,
     readonly lock: Lock,
     ttlMs: number,
     askedMs: number,
-    private readonly firstPath?: string,
     private readonly closing?: AbortSignal,
   ) {
     this.#locks = locks;
@@ -46,10 +44,9 @@ export class HeldLock implements AsyncDisposable {
     return this.lock.lockId;
   }
 
-  /** The fencing token of the first path that the caller locked exclusively. It rises with each new holder. */
+  /** The fencing token of the exclusive paths, which all have the same. It rises with each new holder. */
   get fencingToken(): bigint {
-    const exclusive = this.lock.targets.filter(({ fencingToken }) => fencingToken > 0n);
-    return (exclusive.find(({ target }) => target?.path === this.firstPath) ?? exclusive[0])?.fencingToken ?? 0n;
+    return this.lock.targets.find(({ fencingToken }) => fencingToken > 0n)?.fencingToken ?? 0n;
   }
 
   /** Aborted with LOCK_LOST when the lock is lost, or may be. */

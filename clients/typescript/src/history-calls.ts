@@ -8,7 +8,6 @@ import type { Download } from "./download.js";
 import { follow } from "./follow.js";
 import type { MutationResult, Revision } from "./gen/safefile/v1/common_pb.js";
 import * as v1 from "./gen/safefile/v1/recovery_service_pb.js";
-import { SnapshotService } from "./gen/safefile/v1/snapshot_service_pb.js";
 import type {
   ApplyRetentionOptions,
   DiffOptions,
@@ -26,7 +25,7 @@ import type {
 import { type ImportOptions, type ImportSettings, importTree } from "./import-tree.js";
 import { pages } from "./pages.js";
 import { checkPointKeys } from "./point.js";
-import { checkDryRun, refusal } from "./refusal.js";
+import { checkDryRun } from "./refusal.js";
 import {
   type PlanOptions,
   type Point,
@@ -82,10 +81,7 @@ export abstract class HistoryCalls {
       targetRevision: BigInt(target),
       contextLines,
     };
-    const answer = await this.call(methods().diffRevisions, request, options);
-    if (basePath && answer.base?.path !== basePath.normalize())
-      throw refusal("base_path", "is not known to this replica, which has an older version");
-    return answer;
+    return await this.call(methods().diffRevisions, request, options);
   }
 
   /** Brings a deleted file back, as a new revision. Fails with ALREADY_EXISTS when something is at the path. */
@@ -319,10 +315,6 @@ export abstract class HistoryCalls {
     checkPointKeys(options, "give asOf: a Date, { snapshot: NAME } or { operation: ID }", "asOf");
     const point = asOf && pointOf(asOf);
     const { channel, volume, open } = this.calling(options);
-    // A replica that predates snapshots would ignore the snapshot field and export the live files. GetSnapshot fails on
-    // such a replica, so call it first.
-    if (asOf && "snapshot" in asOf)
-      await this.call(SnapshotService.method.getSnapshot, { volume, name: asOf.snapshot }, options);
     const request = { volume, path, point, include: [...include], exclude: [...exclude], allowIncomplete, skipDigests };
     return open(path || ".", () => channel.serverStream(methods().exportTree, request), skipDigests);
   }

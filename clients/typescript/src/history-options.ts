@@ -15,7 +15,7 @@ export interface DiffOptions extends CallOptions {
 }
 
 export interface RollbackOptions extends ChangeOptions {
-  /** Also gives the file the modification time of that revision. Replicas up to version 0.3.0 ignore this. */
+  /** Also gives the file the modification time of that revision. */
   readonly keepTimes?: boolean;
 }
 

@@ -1,4 +1,3 @@
-import { create } from "@bufbuild/protobuf";
 import { status as Code } from "@grpc/grpc-js";
 import type { CallOptions } from "./call-options.js";
 import { present } from "./change.js";
@@ -7,7 +6,6 @@ import type { ReadOptions } from "./client-options.js";
 import type { Download } from "./download.js";
 import { follow } from "./follow.js";
 import type { FileInfo } from "./gen/safefile/v1/common_pb.js";
-import { FileType } from "./gen/safefile/v1/common_pb.js";
 import * as v1 from "./gen/safefile/v1/history_service_pb.js";
 import type { Call } from "./locks.js";
 import { pages } from "./pages.js";
@@ -86,17 +84,13 @@ export class History {
 
   /**
    * Finds out how to restore a deleted path. If the answer has `file`, use `undelete`. Otherwise the path was a
-   * directory: restore it as of `restoreTime`. For a directory, a replica before version 0.5 gives UNIMPLEMENTED.
+   * directory: restore it as of `restoreTime`.
    */
   async deletion(path: string, options: CallOptions = {}): Promise<v1.DeletionSummary> {
     const request = { volume: this.#parts.volume(options), path, summarize: true };
     const deadlineMs = options.deadlineMs ?? SUMMARY_DEADLINE_MS;
-    const { summary, entries } = await this.#parts.call(methods().listDeleted, request, { ...options, deadlineMs });
-    if (summary) return summary;
-    if (entries[0]?.path === path && entries[0].type !== FileType.DIRECTORY)
-      return create(v1.DeletionSummarySchema, { file: entries[0] });
-    const cause = `This replica is too old to find the point before the deletion of ${path}.`;
-    throw new SafefileError(Code.UNIMPLEMENTED, `${cause} Nothing was changed; upgrade it, or restore to a time.`);
+    const { summary } = await this.#parts.call(methods().listDeleted, request, { ...options, deadlineMs });
+    return present(summary);
   }
 
   /**

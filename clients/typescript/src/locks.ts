@@ -143,10 +143,8 @@ export class Locks {
     for (let count = 1, firstTtlMs = FIRST_TTL_MS; ; count++, firstTtlMs *= 2) {
       const answer = await wait.acquire(firstTtlMs);
       const lock = this.#channel.locks.add(present(answer.lock));
-      // A replica before 0.6 knows no first term, and sends no `ttl`.
-      const ttl = answer.ttl ?? lock.remaining;
-      const ttlMs = ttl ? durationMs(ttl) : 0;
-      const isShortened = answer.ttl !== undefined && firstTtlMs < ttlMs;
+      const ttlMs = durationMs(present(answer.ttl));
+      const isShortened = firstTtlMs < ttlMs;
       const askedMs = performance.now();
       // A held lock is always renewed: the answer may have been delayed, so its expiry on the local clock is unknown.
       if (!isShortened && !isHeld) return { lock, ttlMs, askedMs };
@@ -188,11 +186,7 @@ export class Locks {
    */
   async hold(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<HeldLock> {
     const { lock, ttlMs, askedMs } = await this.#acquire(wishes, options, true);
-    const first = [wishes]
-      .flat()
-      .map(targetOf)
-      .find(({ mode }) => mode === LockMode.EXCLUSIVE);
-    const held = new HeldLock(this, lock, ttlMs, askedMs, first?.path, this.#channel.closing);
+    const held = new HeldLock(this, lock, ttlMs, askedMs, this.#channel.closing);
     held.signal.addEventListener("abort", () => this.#channel.locks.lose(lock.lockId));
     return held;
   }

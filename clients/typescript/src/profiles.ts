@@ -8,7 +8,7 @@ export class ProfileError extends Error {
   override readonly name = "ProfileError";
 }
 
-/** Decodes a file in UTF-8 or UTF-16, with any line ends. `name` is for the error. */
+/** Decodes a file in UTF-8, with any line ends. `name` is for the error. */
 export function savedTextOf(bytes: Uint8Array, name: string): string {
   try {
     return textOf(bytes);

@@ -58,7 +58,7 @@ export interface RestoreOptions extends CallOptions {
 export interface PlanOptions extends CallOptions, Pick<RestoreOptions, "requestId" | "lockId"> {
   /**
    * For a caller that has saved the plan's `dropped` contents: the live files that it could not read with their listed
-   * `etag`. The job does not drop these. Even with an empty list, a replica before version 0.7 refuses the call.
+   * `etag`. The job does not drop these.
    */
   readonly unsavedPaths?: readonly string[];
 }
@@ -69,7 +69,7 @@ export interface WatchOptions extends Pick<CallOptions, "signal"> {
 }
 
 export interface WatchRestoreOptions extends WatchOptions {
-  /** Asks only for the items that have an error or a note. A replica up to version 0.3.0 sends all. */
+  /** Asks only for the items that have an error or a note. */
   readonly notableOnly?: boolean;
 }
 
@@ -146,13 +146,5 @@ export async function* watchRestore(
   const request = (cursor: string) => ({ restoreId, cursor, notableOnly });
   const positionOf = (event: WatchRestoreResponse) => event.cursor;
   const followed = { method: RecoveryService.method.watchRestore, from, request, positionOf };
-  for await (const response of follow(channel, followed, signal)) {
-    const { event } = response;
-    if (event.case === "progress") {
-      // A replica up to version 0.4.0 does not send the "processed" counts, so fall back to the "done" counts.
-      event.value.filesProcessed ||= event.value.filesDone;
-      event.value.bytesProcessed ||= event.value.bytesDone;
-    }
-    yield response;
-  }
+  yield* follow(channel, followed, signal);
 }

@@ -8,8 +8,8 @@ export interface RevisionsOptions extends Omit<ListOptions, "onLeftOut" | "verif
   /** Also list the revisions that the file had before it was moved. Their `path` is the file's name at that time. */
   readonly follow?: boolean;
   /**
-   * Called if `follow` is set but the replica did not follow a move, as with an older replica. Without this callback,
-   * the listing then fails.
+   * Called if `follow` is set but a name was left out, because more than 64 had revisions at the same time. Without
+   * this callback, the listing then fails.
    */
   readonly onNotFollowed?: () => void;
 }

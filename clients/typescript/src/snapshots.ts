@@ -34,7 +34,7 @@ export interface SnapshotOptions extends Pick<CallOptions, "signal" | "volume"> 
 
 export type SnapshotMade = Pick<
   CreateSnapshotResponse,
-  "progress" | "leftOut" | "replayed" | "unsteadyPaths" | "limitedByOlderReplica" | "warnings"
+  "progress" | "leftOut" | "replayed" | "unsteadyPaths" | "warnings"
 > & {
   readonly snapshot: Snapshot;
 };
@@ -89,8 +89,8 @@ export class Snapshots {
     } catch (error) {
       throw this.#channel.locks.noticed(error);
     }
-    const { snapshot, progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings } = present(last);
-    return { snapshot: present(snapshot), progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings };
+    const { snapshot, progress, leftOut, replayed, unsteadyPaths, warnings } = present(last);
+    return { snapshot: present(snapshot), progress, leftOut, replayed, unsteadyPaths, warnings };
   }
 
   /** Returns the snapshot with this name. Fails with BACKUP_VERSION if there is none. */

@@ -113,7 +113,7 @@ export function readState(
   return channel.repeated(signal, attempt, policy);
 }
 
-/** Yields the states of a call with `follow`, and undefined for each heartbeat. It ends only at a replica before 0.7. */
+/** Yields the states of a call with `follow`, and undefined for each heartbeat. */
 export async function* readStates(
   channel: Channel,
   { tree, changedSince }: Selection,

@@ -3,7 +3,7 @@ import type { CallOptions } from "./call-options.js";
 import { present } from "./change.js";
 import type { Channel } from "./channel.js";
 import { follow } from "./follow.js";
-import { type Revision, RevisionKind } from "./gen/safefile/v1/common_pb.js";
+import type { Revision } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type WatchFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
 import { POLICY, type PolicyOption } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
@@ -36,21 +36,12 @@ export function watchFiles(
   const { recursive = false, followReleases = false, resumeToken: from = "", signal, onInterrupted } = options;
   const request = (resumeToken: string) => ({ volume, path, recursive, followReleases, resumeToken });
   const positionOf = (event: WatchFilesResponse) => event.resumeToken;
-  const events = follow(
+  return follow(
     channel,
     { method: FileOpsService.method.watchFiles, from, request, positionOf, isEndless: true, onInterrupted },
     signal,
     options[POLICY],
   );
-  return followReleases ? confirmed(events) : events;
-}
-
-async function* confirmed(events: AsyncGenerator<WatchFilesResponse>): AsyncGenerator<WatchFilesResponse> {
-  const message = "This replica is too old to follow releases. Upgrade it, or watch PATH.releases.";
-  for await (const event of events) {
-    if (!event.followsReleases) throw new SafefileError(Code.UNIMPLEMENTED, message);
-    yield event;
-  }
 }
 
 export interface ChangesOptions extends FileWatchOptions {
@@ -94,15 +85,7 @@ export async function* changesIn(
     isFirst = false;
     if (event.case !== "change") continue;
     const revision = present(event.value.revision);
-    // A replica before 0.6 sets neither mark.
-    const { deleted = isDeletion(revision), endsOperation = true } = event.value;
+    const { deleted = false, endsOperation = false } = event.value;
     yield { revision, deleted, endsOperation, resumeToken };
   }
-}
-
-function isDeletion({ kind, etag }: Revision): boolean {
-  if (kind === RevisionKind.MOVE) return etag === "";
-  return (
-    kind === RevisionKind.DELETE || kind === RevisionKind.EXTERNAL_DELETE || kind === RevisionKind.REMOVE_DIRECTORY
-  );
 }

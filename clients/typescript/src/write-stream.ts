@@ -62,11 +62,6 @@ export class WriteStream {
   #expired = false;
   #isHeard = false;
   #over = false;
-  /**
-   * Whether the server supports several writes per message. An older server does not, so this stays false until a
-   * response uses the batched field `answers`.
-   */
-  #takesGroups = false;
   #group: WriteFileRequest[] = [];
   #groupBytes = 0;
 
@@ -76,10 +71,8 @@ export class WriteStream {
     private readonly shortAnswers: boolean,
   ) {
     this.#call = channel.duplexStream(FileOpsService.method.writeFiles);
-    this.#call.on("data", (response: WriteFilesResponse) => {
-      const { answers } = response;
-      this.#takesGroups ||= answers.length > 0;
-      for (const answer of answers.length > 0 ? answers : [response]) this.#answer(answer);
+    this.#call.on("data", ({ answers }: WriteFilesResponse) => {
+      for (const answer of answers) this.#answer(answer);
     });
     this.#call.on("error", (error: ServiceError) => this.#break(error));
     this.#call.on("end", () => this.#break(undefined));
@@ -94,7 +87,7 @@ export class WriteStream {
     if (this.#groupBytes + sizeBytes > GROUP_BYTES_MAX) this.#flush();
     this.#groupBytes += sizeBytes;
     const count = this.#group.push(write.request);
-    if (!this.#takesGroups || count === GROUP_WRITES_MAX || this.#pending.size === 1) this.#flush();
+    if (count === GROUP_WRITES_MAX || this.#pending.size === 1) this.#flush();
     else if (count === 1) setImmediate(() => this.#flush());
   }
 

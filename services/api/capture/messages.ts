@@ -51,7 +51,6 @@ function toProgress(progress: JobProgress): v1.CaptureProgress {
     counting,
     room: room && toRoom(room),
     entriesUnsteady: BigInt(progress.entriesUnsteady ?? 0),
-    limitedByOlderReplica: progress.isLimited,
   });
 }
 

@@ -38,6 +38,7 @@ import { readable, readableOne } from "./requests.js";
 import { ALL_RIGHTS, CallerRights, type Rights, rowOf } from "./rights.js";
 import { shownError, withoutUnread } from "./shown.js";
 import { toSafeOperationError, toServiceError } from "./status.js";
+import { VERSION_METADATA } from "./version-header.js";
 import type { UnaryCallback, Wire } from "./wire.js";
 
 /** What a handler knows of its call, besides the request. */
@@ -337,7 +338,9 @@ export class Calls {
     // done.
     const { reason } = call.ended;
     if (reason instanceof CallEndedError && reason.isTooSlow) call.span.fail(reason);
-    if (this.open.delete(call)) call.callback?.(null, withoutUnread(message, call.rights));
+    if (!this.open.delete(call)) return;
+    call.wire.sendMetadata?.(VERSION_METADATA);
+    call.callback?.(null, withoutUnread(message, call.rights));
   }
 
   private async answerWithStream(call: OpenCall, messages: Several<object>): Promise<void> {
@@ -351,6 +354,7 @@ export class Calls {
       admission,
       idleMs,
       onSent: (message) => {
+        wire.sendMetadata?.(VERSION_METADATA);
         call.holdings?.progress();
         call.work?.charge(unitsOf(message));
       },

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { status as Code } from "@grpc/grpc-js";
 import { type EncodedMessage, Frames, HEAD_BYTES } from "./frames.js";
+import { VERSION_HEADERS } from "./version-header.js";
 import type { Session, Wire, WireStatus } from "./wire.js";
 
 const HEADERS = {
@@ -8,6 +9,7 @@ const HEADERS = {
   "content-type": "application/grpc+proto",
   "grpc-accept-encoding": "identity,deflate,gzip",
 };
+const ANSWER_HEADERS = { ...HEADERS, ...VERSION_HEADERS };
 const OK = { "grpc-status": Code.OK };
 
 type CallStatus = Omit<WireStatus, "metadata"> & Partial<WireStatus>;
@@ -80,7 +82,7 @@ export class DirectCall implements Wire {
     const frames = new Frames(Array.isArray(messages) ? messages.map(this.encode) : [this.encode(messages)]);
     const bytes = Buffer.allocUnsafe(HEAD_BYTES + frames.byteLength);
     frames.copy(bytes, HEAD_BYTES);
-    if (!this.stream.headersSent) this.stream.respond(HEADERS, { waitForTrailers: true });
+    if (!this.stream.headersSent) this.stream.respond(ANSWER_HEADERS, { waitForTrailers: true });
     return this.stream.write(bytes);
   }
 

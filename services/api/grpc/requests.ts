@@ -1,9 +1,10 @@
 import type { DescMessage } from "@bufbuild/protobuf";
-import * as grpc from "@grpc/grpc-js";
+import type * as grpc from "@grpc/grpc-js";
 import { UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { ArgumentInvalidError, CallEndedError, LimitExceededError } from "../../errors/index.js";
 import { readInSlices, UndecodableRequest, Undecoded } from "./definition.js";
 import { ReadAhead } from "./read-ahead.js";
+import { VERSION_METADATA } from "./version-header.js";
 
 export function readableOne(request: object): object {
   if (!(request instanceof UndecodableRequest)) return request;
@@ -55,7 +56,7 @@ export async function* readable(
   }
   // The request stream of a cancelled call ends normally, and grpc-js sets `cancelled` only later. Sending the response
   // headers makes grpc-js check for a cancellation at once.
-  call.sendMetadata(new grpc.Metadata());
+  call.sendMetadata(VERSION_METADATA);
   await new Promise((resolve) => setImmediate(resolve));
   if (call.cancelled) throw new CallEndedError();
 }

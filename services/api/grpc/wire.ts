@@ -24,6 +24,8 @@ export interface Wire {
   readonly session?: Session;
   /** When the caller stops waiting, in milliseconds since 1970. Infinite if it has set no deadline. */
   getDeadline?(): Date | number;
+  /** Sends the headers of the answer. Only a grpc-js call has it; the others send their own with the first message. */
+  sendMetadata?(metadata: grpc.Metadata): void;
   /** Sends one message, or an array of messages. If it returns false, wait for "drain" before writing again. */
   write(messages: object): boolean;
   end(): unknown;

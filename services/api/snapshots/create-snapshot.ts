@@ -53,8 +53,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
         yield { progress: { ...progress, awaitedIncarnation: currentTask()?.obstacle?.incarnation ?? "" } };
       }
       const snapshot = await making;
-      const marks = { unsteadyPaths: run.summary?.unsteady.first, limitedByOlderReplica: run.summary?.isLimited };
-      yield { progress, ...(await shown(snapshot)), leftOut, ...marks };
+      yield { progress, ...(await shown(snapshot)), leftOut, unsteadyPaths: run.summary?.unsteady.first };
     } finally {
       stop.abort(new DrainingError());
     }

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
 import type { ChangeTreeRequest, TreeHeader, TreeOperation } from "#gen/tree_service_pb.js";
 import type { Need } from "../../access/rpc-table.js";
-import { ChecksumMismatchError, NotImplementedError, SafeOperationError } from "../../errors/index.js";
+import { ChecksumMismatchError, SafeOperationError } from "../../errors/index.js";
 import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { type LargeChange, type Load, type SubtreeIntent, TREE_PATHS_MAX } from "../../model/large-change.js";
 import { isConditional } from "../../model/operation-request.js";
@@ -51,8 +51,6 @@ class TreeCall {
     const first = await this.next();
     if (first?.case !== "header") refuse("header", "must be the first message");
     const options = this.checkHeader(first.value);
-    if (first.value.keepFormat && !(await large.isReady()))
-      throw new NotImplementedError({ what: "large transactions on a volume of format 1 or 2" });
     const count = Number(first.value.operationCount);
     // Read the first operations before reserving resources. The header names no path, so the call is not authorized
     // until they arrive.

@@ -1,6 +1,7 @@
 /** A user's script, and what such a script can rely on: exit codes, and the names and types of JSON fields. */
 import { hash } from "node:crypto";
 import { writeFileSync } from "node:fs";
+import { ROOT } from "../../../scripts/packages/contents.js";
 import { shell } from "../../attributes/samples.js";
 import type { Cleanup } from "../../support/cleanup.js";
 import { type CliRun, tempDir } from "../../support/cli.js";
@@ -8,60 +9,49 @@ import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 
-/**
- * By the first version that has them. A line with `!` is for the shell, in the volume. `@` is a local directory, and
- * `$NAME` the newest value of that JSON field.
- */
-const LINES = {
-  "0.1.0": `
-    put @/tree/a a; put @/tree/d/b a --label by=job; put @/tree/a a --if-revision 1; put @/missing a; put @/tree a
-    stat a; stat missing; cat missing; log a; get a @/a; get a @/old --revision 1; get a @/none --revision 99
-    append a @/tree/a; chmod 600 a; attr a --set tag=blue; rollback a 1; cp a b; cp a b --label again=1; mv b c; rm c
-    rm missing; mkdir empty; stat empty; tx @/tx.json; put -r @/tree t; ls t; ls -r t; ls missing; get -r t @/got
-    put @/tree/a t/last; restore t --tree --as-of-operation $operationId --to back; watch-restore $restoreId; rm t
-    stat .safefile/format; locks; wait-graph; incidents; rebuild-index; ls --no-such-option`,
-  "0.2.0": `
-    version; diff a 1 2; undelete c; pin a 1; unpin a 1; retention; prune; verify; restores; audit list --limit 3
-    put @/tree/a undone --label by=agent; undo --label by=agent; export t -o @/t.tar; import @/t.tar imported`,
-  "0.3.0": `
-    cp -r t copy; mv copy moved; rm -r moved
-    !mkdir s && echo 1 >s/a && echo 2 >s/b; status s; capture s; captures; log s/a; log s; snapshot create s one
-    snapshot create t one; snapshot list; !echo changed >s/a && rm s/b && echo 3 >s/c; status s --check
-    snapshot create s two; ls s --snapshot one; ls s --deleted; stat s/b --snapshot one; ls s --snapshot none
-    restore s --tree --snapshot one --delete-extra --dry-run; restore s --tree --snapshot one --delete-extra
-    snapshot delete two; du s; ln -s a link; stat link; sync @/tree synced; deploy @/tree site; releases site
-    cp -r t batches --in-batches; tree-jobs; purge a --revision 2 --dry-run; capture s --every 1h; unschedule s`,
-  "0.4.0": "restore a --revision 3; jobs list $restoreId; jobs watch $restoreId; health",
-  "0.5.0": "status s --check-safe; ls site; stat site/a; snapshot create site deployed",
-  "0.6.0": "append --in-place a @/tree/a",
-};
+export const RECORD = `${ROOT}/test/clients/previous/0.7.0.tsv`;
 
-export type Version = keyof typeof LINES;
-export const VERSIONS = Object.keys(LINES) as Version[];
+/** A line with `!` is for the shell, in the volume. `@` is a local directory, and `$NAME` the newest value of that field. */
+const LINES = `
+  put @/tree/a a; put @/tree/d/b a --label by=job; put @/tree/a a --if-revision 1; put @/missing a; put @/tree a
+  stat a; stat missing; cat missing; log a; get a @/a; get a @/old --revision 1; get a @/none --revision 99
+  append a @/tree/a; chmod 600 a; attr a --set tag=blue; rollback a 1; cp a b; cp a b --label again=1; mv b c; rm c
+  rm missing; mkdir empty; stat empty; tx @/tx.json; put -r @/tree t; ls t; ls -r t; ls missing; get -r t @/got
+  put @/tree/a t/last; restore t --tree --as-of-operation $operationId --to back; rm t
+  stat .safefile/format; locks; wait-graph; incidents; rebuild-index; ls --no-such-option
+  version; diff a 1 2; restore c; pin a 1; unpin a 1; retention; prune; verify; audit list --limit 3
+  put @/tree/a undone --label by=agent; undo --label by=agent; export t -o @/t.tar; import @/t.tar imported
+  cp -r t copy; mv copy moved; rm -r moved
+  !mkdir s && echo 1 >s/a && echo 2 >s/b; status s; capture s; log s/a; log /; snapshot create s one
+  snapshot create t one; snapshot list; !echo changed >s/a && rm s/b && echo 3 >s/c; status s --check
+  snapshot create s two; ls s --snapshot one; ls s --deleted; stat s/b --snapshot one; ls s --snapshot none
+  restore s --tree --snapshot one --delete-extra --dry-run; restore s --tree --snapshot one --delete-extra
+  snapshot delete two; du s; ln -s a link; stat link; sync @/tree synced; deploy @/tree site; releases site
+  cp -r t batches --in-batches; jobs; purge a --revision 2 --dry-run; capture s --every 1h; unschedule s
+  restore a --revision 3; jobs list $restoreId; jobs watch $restoreId; health
+  status s --check-safe; ls site; stat site/a; snapshot create site deployed; append --in-place a @/tree/a`;
 
 /** Runs the command of some version. */
 type Command = (args: string[], env: Record<string, string>) => Promise<CliRun>;
 
 /**
- * Runs the lines of a version on a new volume. `main` is as in `ReplicaOptions`. Returns for each line its facts, such
+ * Runs the lines on a new volume. `main` is as in `ReplicaOptions`. Returns for each line its facts, such
  * as `exit=0` and `revision.path:string`.
  */
-export async function runScript(cleanup: Cleanup, version: Version, command: Command, main?: string) {
+export async function runScript(cleanup: Cleanup, command: Command, main?: string) {
   const [volume, local, redis] = await Promise.all([tempVolume(cleanup), tempDir(cleanup), startRedis({ cleanup })]);
   const token = "7".repeat(64);
   shell(local, "mkdir -p tree/d; echo one >tree/a; echo two >tree/d/b");
   writeFileSync(`${local}/tx.json`, JSON.stringify([{ action: "write", path: "tx", text: "x" }]));
   writeFileSync(`${local}/token`, token, { mode: 0o600 });
   writeFileSync(`${local}/callers`, JSON.stringify({ tokens: [{ name: "job", sha256: hash("sha256", token) }] }));
-  const hasCallers = version !== "0.1.0";
-  const config = hasCallers ? { identityFile: `${local}/callers` } : {};
+  const config = { identityFile: `${local}/callers` };
   const { address } = await startReplica({ cleanup, volume, redis: [redis.url], config, ...(main && { main }) });
-  const env = { SAFEFILE_ADDRESS: address, ...(hasCallers && { SAFEFILE_TOKEN_FILE: `${local}/token` }) };
-  const lines = VERSIONS.slice(0, VERSIONS.indexOf(version) + 1).flatMap((each) => LINES[each].trim().split(/[;\n] */));
+  const env = { SAFEFILE_ADDRESS: address, SAFEFILE_TOKEN_FILE: `${local}/token` };
   const facts = new Map<string, Set<string>>();
   let printed = "";
   const newest = (_: string, name: string) => [...printed.matchAll(new RegExp(`"${name}": ?"(.+?)"`, "g"))].at(-1)![1]!;
-  for (const line of lines) {
+  for (const line of LINES.trim().split(/[;\n] */)) {
     if (line.startsWith("!")) {
       shell(volume, line.slice(1));
       continue;

@@ -190,28 +190,6 @@
   plants:
     - { on: AppendFile, set: { offset: "5" } }
 
-- name: append-in-place-warns
-  shows: an append in place that has replaced its file has one warning, also from a replica that ignores the option
-  steps:
-    - do: append
-      with: { path: log, content: { text: "one\n" }, inPlace: true }
-      expect: { result: { warnings: { $absent: true } } }
-    - { fault: { on: AppendFile, times: 1, set: { result.inPlace: false, result.warnings: [a reason] } } }
-    - do: append
-      with: { path: log, content: { text: "two\n" }, inPlace: true }
-      expect: { result: { warnings: [a reason] } }
-    - { fault: { on: AppendFile, set: { result.inPlace: false } } }
-    - do: append
-      with: { path: log, content: { text: "three\n" }, inPlace: true }
-      expect: { result: { warnings: [{ $matches: "log was written as a new file: .* 0.6.0 or later" }] } }
-    - {
-        do: append,
-        with: { path: log, content: { text: "four\n" } },
-        expect: { result: { warnings: { $absent: true } } },
-      }
-  plants:
-    - { on: AppendFile, set: { result.inPlace: false } }
-
 - name: patch
   shows: patch replaces, inserts and removes parts at once
   steps:

@@ -198,6 +198,45 @@
   plants:
     - { on: WriteFile, refuse: { code: UNKNOWN } }
 
+- name: older-replica
+  shows: no answer of an older replica is taken, and a change that it has made is not called uncommitted
+  steps:
+    - { fault: { on: WriteFile, version: "" } }
+    - do: write
+      with: { path: a, content: { text: x } }
+      error: { code: FAILED_PRECONDITION, outcome: UNKNOWN, message: { $matches: Upgrade the replicas first } }
+    - { wire: { on: WriteFile, calls: 1 } }
+    - { file: { path: a, text: x } }
+    - { fault: { on: StatFile, times: 1, version: 0.6.99 } }
+    - { do: stat, with: { path: a }, error: { code: FAILED_PRECONDITION, message: { $matches: is older } } }
+    - { fault: { on: StatFile, times: 1, version: 100.0.0 } }
+    - { do: stat, with: { path: a } }
+    - { fault: { on: StatFile, version: "" } }
+    - { do: stat, with: { path: missing }, error: { reason: PATH_NOT_FOUND } }
+    - { fault: { on: ReadFile, version: "" } }
+    - { do: read, with: { path: a }, error: { code: FAILED_PRECONDITION, message: { $matches: is older } } }
+    - { fault: { on: WatchFiles, version: "" } }
+    - { do: watch, with: { path: a, handle: w }, error: { code: FAILED_PRECONDITION, message: { $matches: is older } } }
+  plants:
+    - { on: WriteFile, version: 100.0.0 }
+    - { on: ReadFile, version: 100.0.0 }
+
+- name: older-replica-replays
+  shows: the outcome stays open if an older replica answers before the last message, as it does to a known request id
+  steps:
+    - { do: changeTree, with: { requestId: older-tree, steps: [{ action: write, path: t, content: { text: x } }] } }
+    - { fault: { on: ChangeTree, version: "" } }
+    - do: changeTree
+      with: { requestId: older-tree, steps: [{ action: write, path: t, content: { text: x } }] }
+      error: { code: FAILED_PRECONDITION, outcome: UNKNOWN }
+    - { do: upload, with: { path: a, requestId: older-upload, content: { fill: { size: 4000000, seed: 1 } } } }
+    - { fault: { on: UploadFile, version: "" } }
+    - do: upload
+      with: { path: a, requestId: older-upload, content: { fill: { size: 4000000, seed: 1 } } }
+      error: { code: FAILED_PRECONDITION, outcome: UNKNOWN }
+  plants:
+    - { on: ChangeTree, version: 100.0.0 }
+
 - name: outcome-said
   shows: after an internal error the outcome is unknown unless the server says otherwise
   steps:

@@ -21,7 +21,7 @@
   plants:
     - { on: UploadFile, set: { result.revision.revision: "2" } }
 
-- name: one-shot-old-replica
+- name: one-shot-unconfirmed
   shows: a stream that is larger than the window needs no confirmation
   steps:
     - { fault: { on: UploadFile, restate: { metadata: { upload_durable_offset: "" } } } }

@@ -144,23 +144,7 @@
     - { wire: { on: ReadFiles, calls: 2 } }
     - { wire: { on: WatchFiles, calls: 0 } }
   plants:
-    - { on: ReadFiles, ignoresFollow: true }
-
-- name: follow-tree-older
-  shows: at a replica before 0.7 a watch says when to read, by changes and by gaps
-  steps:
-    - { fault: { on: ReadFiles, ignoresFollow: true } }
-    - { do: nextState, with: { path: t, handle: f } }
-    - { do: nextState, with: { path: t, handle: f }, later: true, as: next }
-    - { until: { on: WatchFiles, calls: 2 } }
-    - { fault: { on: WatchFiles, gaps: true } }
-    - { do: write, with: { path: t/a, content: { text: x } } }
-    - { join: next, expect: { found: [{ path: t/a }] } }
-    - { until: { on: WatchFiles, calls: 3 } }
-    - { do: write, with: { path: t/b, content: { text: x } } }
-    - { do: nextState, with: { path: t, handle: f }, expect: { found: [{ path: t/a }, { path: t/b }] } }
-  plants:
-    - { on: ReadFiles, skip: 4, set: { trailer.delta: false, entries: [] } }
+    - { on: ReadFiles, skip: 1, times: 1, refuse: { code: UNAVAILABLE } }
 
 - name: follow-tree-persists
   shows: an outage does not end it

@@ -23,7 +23,7 @@
     - { on: StatFile, set: { file.linkTarget: Yg== } }
 
 - name: follow-a-move
-  shows: history follows a move, and the client notices a replica that does not
+  shows: history follows a move, and the client notices a listing that does not
   steps:
     - { do: write, with: { path: old, content: { text: "one\n" } } }
     - { do: move, with: { path: old, target: new } }
@@ -35,10 +35,6 @@
     - { fault: { on: ListRevisions, set: { followed: false } } }
     - { do: follow, with: { path: new }, error: { code: UNIMPLEMENTED } }
     - { do: followNoting, with: { path: new }, expect: { noted: [not followed], revisions: { $any: true } } }
-    - { fault: { on: DiffRevisions, set: { base.path: new } } }
-    - do: diff
-      with: { path: new, basePath: old, baseRevision: 1 }
-      error: { reason: ARGUMENT_INVALID, fieldViolations: [{ field: base_path }] }
   plants:
     - { on: ListRevisions, set: { followed: true } }
 
@@ -138,12 +134,6 @@
     - { do: startRestore, with: { path: t, tree: true, asOfSnapshot: s }, as: job }
     - { do: watchRestore, with: { restoreId: $job.restoreId } }
     - { file: { path: t/a, text: old } }
-    # An older replica would export the live files.
-    - { fault: { on: GetSnapshot, times: 1, refuse: { code: UNIMPLEMENTED } } }
-    - do: importTree
-      with: { export: { path: t, asOfSnapshot: s }, header: { path: copy } }
-      error: { code: UNIMPLEMENTED }
-    - { wire: { on: ExportTree, calls: 1 } }
     # A snapshot with another id stays.
     - { fault: { on: GetSnapshot, times: 1, set: { snapshot.snapshotId: earlier } } }
     - { do: deleteSnapshot, with: { name: s } }

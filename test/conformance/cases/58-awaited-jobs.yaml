@@ -37,40 +37,6 @@
   plants:
     - { on: GetRestore, set: { restore.progress.complete: true, restore.progress.incompleteError: null } }
 
-- name: run-at-older-replica
-  shows: the counts decide where a replica does not say whether a job is complete
-  steps:
-    - { do: write, with: { path: t/a, content: { text: good } }, as: good }
-    - { do: write, with: { path: t/a, content: { text: bad } }, as: bad }
-    - fault:
-        on: GetRestore
-        set:
-          restore.progress.state: RESTORE_STATE_SUCCEEDED
-          restore.progress.complete: false
-          restore.progress.incompleteError: null
-    - { fault: { on: WatchRestore, set: { progress.filesProcessed: 0, progress.bytesProcessed: 0 } } }
-    - { do: append, with: { path: t/a, content: { text: "!" } } }
-    - do: runUndo
-      with: { path: t, operationId: $bad.result.operationId }
-      error:
-        code: FAILED_PRECONDITION
-        reason: JOB_INCOMPLETE
-        outcome: { $absent: true }
-        metadata: { cause: paths_left, job_id: { $any: true } }
-    - { file: { path: t/a, text: bad! } }
-    - do: runRestore
-      with: { path: t, tree: true, asOfOperation: $good.result.operationId, include: [none] }
-      error: { reason: JOB_INCOMPLETE, metadata: { cause: nothing_selected } }
-    - do: runRestore
-      with: { path: t, tree: true, asOfOperation: $good.result.operationId }
-      expect:
-        restore: { progress: { filesRestored: 1 } }
-        progress: { $has: [{ filesProcessed: 1, bytesProcessed: 4 }] }
-      as: job
-    - { file: { path: t/a, text: good } }
-  plants:
-    - { on: StartRestore, refuse: { code: PERMISSION_DENIED } }
-
 - name: run-within-lock
   shows: an undo and a restore that are awaited in a lock's block act under that lock
   steps:

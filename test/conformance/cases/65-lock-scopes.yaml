@@ -187,15 +187,11 @@
     # A library returns the lock as its first renewal describes it.
     - { on: RenewLock, set: { lock.owner: {} } }
 
-- name: lock-token-of-first-path
-  shows: the token of a held lock is that of the first exclusive path that was named
+- name: lock-token
+  shows: the token of a held lock is that of its exclusive paths
   steps:
-    # An older replica gives each path a token of its own.
-    - { fault: { on: AcquireLock, set: { lock.targets.2.fencingToken: "77" } } }
-    - { fault: { on: RenewLock, set: { lock.targets.2.fencingToken: "77" } } }
-    - do: hold
-      with: { targets: [{ path: a, shared: true }, { path: c }, { path: b }], handle: h }
-      expect: { fencingToken: 77 }
+    - { fault: { on: RenewLock, set: { lock.targets.1.fencingToken: "77" } } }
+    - { do: hold, with: { targets: [{ path: a, shared: true }, { path: b }], handle: h }, expect: { fencingToken: 77 } }
     - { do: unhold, with: { handle: h } }
   plants:
-    - { on: RenewLock, set: { lock.targets.2.fencingToken: "5" } }
+    - { on: RenewLock, set: { lock.targets.1.fencingToken: "5" } }

@@ -53,7 +53,6 @@ export function captureDocument(capture: Capture) {
     error: capture.error?.message ?? null,
     problems: capture.problems.map(problemDocument),
     unsteadyPaths: capture.unsteadyPaths,
-    ...(progress?.limitedByOlderReplica && { limitedByOlderReplica: true }),
   };
 }
 

@@ -126,11 +126,7 @@ class TreePut {
     const writes = steps.filter(({ action }) => action !== "directory");
     const requestId = `${this.#run}.${digestOfSteps(writes.length > 0 ? writes : steps, options.label)}`;
     try {
-      const { result } = await transfer(context, `put ${this.target || "."}`, steps, {
-        ...options,
-        requestId,
-        keepFormat: true,
-      });
+      const { result } = await transfer(context, `put ${this.target || "."}`, steps, { ...options, requestId });
       this.report.operationIds.push(result.operationId);
       this.report.countCaveats(result, options);
     } catch (error) {

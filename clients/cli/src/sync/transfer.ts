@@ -15,8 +15,6 @@ import { TransferGarbage } from "../transfer-garbage.js";
 
 export interface TransferFlags extends Pick<ChangeFlags, "requestId" | "label" | "lockId"> {
   readonly dryRun?: boolean | undefined;
-  /** Fail with UNIMPLEMENTED instead of upgrading the volume's storage format. */
-  readonly keepFormat?: boolean;
 }
 
 export function observed({ client, signal, timeoutMs, output, progress: options }: CommandContext): SyncContext {

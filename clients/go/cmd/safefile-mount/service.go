@@ -86,7 +86,7 @@ func (s *service) readable(ctx context.Context) ([]string, error) {
 	answer, err := patiently(ctx, s, func() (*v1.GetVersionResponse, error) {
 		return v1.NewAdminServiceClient(s.client.Conn()).GetVersion(ctx, &v1.GetVersionRequest{})
 	})
-	// Version 0.3.0 never names any. A call for the root then tells whether the caller may read it.
+	// A caller that may read nothing learns that from the refusal of a call for the root.
 	if len(answer.GetReadablePaths()) == 0 {
 		return []string{""}, err
 	}

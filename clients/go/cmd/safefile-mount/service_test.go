@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
@@ -22,7 +23,10 @@ func TestTheMountLeavesARefusingAndASilentReplica(t *testing.T) {
 		for address, handler := range map[string]grpc.StreamHandler{
 			"a:1": func(any, grpc.ServerStream) error { return status.Error(codes.Unavailable, "no Redis") },
 			"b:1": func(_ any, stream grpc.ServerStream) error { <-stream.Context().Done(); return nil },
-			"c:1": func(_ any, stream grpc.ServerStream) error { return stream.SendMsg(&v1.ListSnapshotsResponse{}) },
+			"c:1": func(_ any, stream grpc.ServerStream) error {
+				stream.SetHeader(metadata.Pairs("safefile-version", safefile.Version))
+				return stream.SendMsg(&v1.ListSnapshotsResponse{})
+			},
 		} {
 			listeners[address] = bufconn.Listen(1 << 16)
 			server := grpc.NewServer(grpc.UnknownServiceHandler(handler))

@@ -79,9 +79,6 @@ class AwaitedRestores(History):
                 async for event in events:
                     progress, item = event.progress, event.item
                     if on_progress is not None and event.HasField("progress"):
-                        # A replica up to version 0.4.0 does not send these.
-                        progress.files_processed = progress.files_processed or progress.files_done
-                        progress.bytes_processed = progress.bytes_processed or progress.bytes_done
                         await awaited(on_progress(progress))
                     if on_item is not None and (item.HasField("error") or item.note):
                         await awaited(on_item(item))

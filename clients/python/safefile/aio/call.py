@@ -53,7 +53,7 @@ class _Call:
 @grpc.aio.UnaryUnaryCall.register
 class _UnaryResponse(_Call):
     def __await__(self) -> Generator[Any, None, Any]:
-        return self._state.receive(lambda call: call).__await__()
+        return self._state.message(lambda call: call).__await__()
 
 
 @grpc.aio.UnaryStreamCall.register
@@ -66,7 +66,7 @@ class _StreamResponse(_Call):
         self._state.drop()
 
     async def read(self) -> Any:
-        message = await self._state.receive(lambda call: call.read())
+        message = await self._state.message(lambda call: call.read())
         self._state.route.heard()
         return message
 

@@ -20,6 +20,7 @@ import grpc.aio
 from safefile.aio.closing import calls_of
 from safefile.failover import Failover, Route, is_movable, no_replica_in_time, status_of
 from safefile.method import Method
+from safefile.replica_version import refusal_of
 
 # How the gRPC library describes a message that it could not send. The server's status may come before or after it.
 SEND_FAILED = "Internal error from Core"
@@ -46,6 +47,8 @@ class CallState:
         self._outer: Any = None
         self._error: grpc.aio.AioRpcError | None = None
         """The status with which the client has ended the call."""
+        self._method = method
+        self._is_current = False
         self._has_status = False
         self._started = asyncio.Event()
         self._sent = asyncio.Event()
@@ -128,6 +131,19 @@ class CallState:
                 self._failover.report(self.route, broken_stream() if error.details() == SEND_FAILED else error)
             raise
         raise asyncio.CancelledError if self.is_cancelled else self._error
+
+    async def message(self, take: Callable[[Any], Awaitable[Any]]) -> Any:
+        """Waits for a message of the answer, and refuses one from an older replica."""
+        message = await self.receive(take)
+        # Without a call of gRPC, an interceptor has answered.
+        if not self._is_current and self._inner is not None and message is not grpc.aio.EOF:
+            if refusal := refusal_of(self._method.name, await self._inner.initial_metadata()):
+                self.abort(refusal)
+                # Also when the call has ended already.
+                self._error = refusal
+                raise refusal
+            self._is_current = True
+        return message
 
     async def status(self, part: str) -> Any:
         """The result of the method `part`, such as `code`. It does not wait when the call is done."""

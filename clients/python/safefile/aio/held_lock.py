@@ -11,7 +11,7 @@ from typing import Any, Self
 from safefile.aio.connection import wait
 from safefile.cancellation import Cancellation
 from safefile.errors import SafefileError
-from safefile.own_locks import OwnLocks, fencing_token_of
+from safefile.own_locks import OwnLocks
 from safefile.renewal import Renewal, abandoned
 from safefile.v1.lock_service_pb2 import AcquireLockRequest, Lock
 
@@ -37,8 +37,7 @@ class HeldLock:
         self.lock = lock
         self.cancellation = Cancellation()
         """Cancelled when the lock is lost, or may be."""
-        self._request = request or AcquireLockRequest()
-        self._scope = (own_locks or OwnLocks()).scope_of(lock, self._request.session)
+        self._scope = (own_locks or OwnLocks()).scope_of(lock, request.session if request else "")
         self._closing = closing
         self._renewal = renewal
         self._renew_once = renew
@@ -55,8 +54,8 @@ class HeldLock:
 
     @property
     def fencing_token(self) -> int:
-        """The fencing token of the first exclusive path that was named. It rises with every exclusive holder."""
-        return fencing_token_of(self.lock, self._request.targets)
+        """The fencing token of the exclusive paths, which all have the same. It rises with every exclusive holder."""
+        return max((held.fencing_token for held in self.lock.targets), default=0)
 
     @property
     def lost(self) -> SafefileError | None:

@@ -60,10 +60,10 @@ class Locks:
         **options: Unpack[LockOptions],
     ) -> Lock:
         """Locks all of the paths or none. The lock expires after `ttl` seconds unless it is renewed, as `hold` does."""
-        return (await self._acquire(self._request(targets, options), options, is_held=False))[0]
+        return (await self._acquire(self._request(targets, options), options))[0]
 
     async def _acquire(
-        self, request: AcquireLockRequest, options: LockOptions, *, is_held: bool, is_once: bool = False
+        self, request: AcquireLockRequest, options: LockOptions, *, is_once: bool = False
     ) -> tuple[Lock, Renewal]:
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
         plan = dataclasses.replace(plan, is_once=is_once)
@@ -72,13 +72,10 @@ class Locks:
             request.first_ttl.CopyFrom(duration_of(_FIRST_TTL_SECONDS * 2**lapses))
             with self._own.naming(request.volume, [target.path for target in request.targets]):
                 answer = await self._connection.unary(self._stub.AcquireLock, request, plan, lock_wait)
-            # A replica before 0.6 has granted the whole time at once.
-            seconds = (answer.ttl if answer.HasField("ttl") else answer.lock.remaining).ToNanoseconds() / 1e9
+            seconds = answer.ttl.ToNanoseconds() / 1e9
             # The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it
             # is: the lock lasts for `ttl` from the request on.
             renewal, lock_id = Renewal(seconds, time.monotonic()), answer.lock.lock_id
-            if not is_held and not answer.HasField("ttl"):
-                return self._own.note(answer.lock), renewal
             try:
                 return await self._confirm(lock_id, seconds, options, lock_wait, is_once=is_once), renewal
             except BaseException as failure:
@@ -151,7 +148,7 @@ class Locks:
         return Holding(hold)
 
     async def _hold(self, request: AcquireLockRequest, options: LockOptions, *, is_once: bool = False) -> HeldLock:
-        lock, renewal = await self._acquire(request, options, is_held=True, is_once=is_once)
+        lock, renewal = await self._acquire(request, options, is_once=is_once)
 
         def renew(timeout: float, cancel: Cancellation | None = None) -> Awaitable[object]:
             return self.renew(lock.lock_id, ttl=renewal.ttl, timeout=timeout, cancel=cancel)

@@ -15,7 +15,7 @@ from safefile.aio.follow import Watch
 from safefile.cancellation import Cancellation, following
 from safefile.errors import SafefileError, cancelled
 from safefile.state import ReceivedState, State, TreeCopy
-from safefile.v1.file_ops_service_pb2 import ReadFilesRequest, ReadFilesResponse, WatchFilesResponse
+from safefile.v1.file_ops_service_pb2 import ReadFilesRequest, ReadFilesResponse
 
 
 @dataclasses.dataclass(frozen=True)
@@ -26,7 +26,6 @@ class FollowedTree:
     request_after: Callable[[str], ReadFilesRequest]
     read: Callable[[ReadFilesRequest, Cancellation], Awaitable[ReceivedState]]
     stream: Callable[[str], Incoming[ReadFilesResponse]]
-    watch: Callable[[str], Incoming[WatchFilesResponse]]
 
 
 class StateReceiver:
@@ -58,16 +57,13 @@ class StateReceiver:
 
     async def _run(self) -> None:
         try:
-            while True:
-                await self._receive()
-                await self._await_change()
+            await self._receive()
         except Exception as failure:
             self._failure = failure
         with self._lock:
             self._arrived.cancel()
 
     async def _receive(self) -> None:
-        """Returns only at a replica before 0.7, which ends its answer after one state."""
         token = self._copy.resume_token
         received = ReceivedState(request := self._tree.request_after(token))
         async with Watch(
@@ -81,6 +77,7 @@ class StateReceiver:
                     received = ReceivedState(request)
         if received.has_begun:
             self._publish(received)
+        raise SafefileError(grpc.StatusCode.UNAVAILABLE, "The replica has ended the stream of states.")
 
     def _publish(self, received: ReceivedState) -> None:
         with self._lock:
@@ -92,19 +89,3 @@ class StateReceiver:
                 raise
             self._is_current = self._is_watched
             self._arrived.cancel()
-
-    async def _await_change(self) -> None:
-        """A watch says when to ask such a replica again."""
-        token = self._copy.resume_token
-        async with Watch(
-            self._connection, lambda _: self._tree.watch(token), lambda _: None, None, self.stop, is_endless=True
-        ) as events:
-            async for event in events:
-                if not self._is_watched or event.HasField("gap") or _ends_operation(event):
-                    self._is_watched = True
-                    return
-        raise SafefileError(grpc.StatusCode.UNAVAILABLE, "The replica has ended the watch.")
-
-
-def _ends_operation(event: WatchFilesResponse) -> bool:
-    return event.HasField("change") and (event.change.ends_operation or not event.change.HasField("ends_operation"))

@@ -141,7 +141,7 @@ class SafefileFileSystem(ReadingFileSystem):
             self.transaction.remove(path, recursive=False)
         else:
             # Only a large transaction removes a directory on the condition that it is empty.
-            self._fenced().change_tree(TreeTransaction().remove(path), keep_format=True)
+            self._fenced().change_tree(TreeTransaction().remove(path))
 
     def rm_file(self, path: str) -> None:
         self._remove(self._live(path), recursive=False)

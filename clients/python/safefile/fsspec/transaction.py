@@ -110,8 +110,7 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
                     f"{unclosed[0].name} is still open at the end of the transaction. Nothing was changed."
                 )
             if commit and (steps := self._steps()).steps:
-                # Writing a few files must not change the format of an old volume for good.
-                self.result = fs._fenced().change_tree(steps, keep_format=True)
+                self.result = fs._fenced().change_tree(steps)
         finally:
             fs._intrans, fs._transaction, self.fs = False, None, None
             for file in unclosed:

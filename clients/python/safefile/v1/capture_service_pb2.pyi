@@ -82,7 +82,7 @@ class StartCaptureResponse(_message.Message):
     def __init__(self, capture: _Optional[_Union[Capture, _Mapping]] = ...) -> None: ...
 
 class CaptureProgress(_message.Message):
-    __slots__ = ("state", "counting", "entries_examined", "entries_total", "entries_done", "bytes_total", "bytes_done", "entries_new", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "room", "entries_unsteady", "limited_by_older_replica", "complete", "incomplete_error")
+    __slots__ = ("state", "counting", "entries_examined", "entries_total", "entries_done", "bytes_total", "bytes_done", "entries_new", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "room", "entries_unsteady", "complete", "incomplete_error")
     STATE_FIELD_NUMBER: _ClassVar[int]
     COUNTING_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_EXAMINED_FIELD_NUMBER: _ClassVar[int]
@@ -97,7 +97,6 @@ class CaptureProgress(_message.Message):
     ENTRIES_SKIPPED_FIELD_NUMBER: _ClassVar[int]
     ROOM_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_UNSTEADY_FIELD_NUMBER: _ClassVar[int]
-    LIMITED_BY_OLDER_REPLICA_FIELD_NUMBER: _ClassVar[int]
     COMPLETE_FIELD_NUMBER: _ClassVar[int]
     INCOMPLETE_ERROR_FIELD_NUMBER: _ClassVar[int]
     state: CaptureState
@@ -114,10 +113,9 @@ class CaptureProgress(_message.Message):
     entries_skipped: int
     room: CaptureRoom
     entries_unsteady: int
-    limited_by_older_replica: bool
     complete: bool
     incomplete_error: _status_pb2.Status
-    def __init__(self, state: _Optional[_Union[CaptureState, str]] = ..., counting: _Optional[bool] = ..., entries_examined: _Optional[int] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., entries_new: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., entries_unsteady: _Optional[int] = ..., limited_by_older_replica: _Optional[bool] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[CaptureState, str]] = ..., counting: _Optional[bool] = ..., entries_examined: _Optional[int] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., entries_new: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., entries_unsteady: _Optional[int] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
 
 class CaptureRoom(_message.Message):
     __slots__ = ("needed_bytes", "free_bytes")

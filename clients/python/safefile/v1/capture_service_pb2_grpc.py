@@ -99,7 +99,7 @@ class CaptureServiceServicer:
 
     def StartCapture(self, request, context):
         """Starts a job that captures a file or a tree. It returns once the job is on the volume; when its replica dies or
-        drains, another one goes on. The caller must be allowed to read and write the whole tree. Gives the volume format 3.
+        drains, another one goes on. The caller must be allowed to read and write the whole tree.
         PATH_NOT_FOUND when the path neither exists nor has revisions.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

@@ -39,7 +39,7 @@ class CaptureServiceStub:
     def __new__(cls, channel: _aio.Channel) -> CaptureServiceAsyncStub: ...
     StartCapture: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.StartCaptureRequest, _capture_service_pb2.StartCaptureResponse]
     """Starts a job that captures a file or a tree. It returns once the job is on the volume; when its replica dies or
-    drains, another one goes on. The caller must be allowed to read and write the whole tree. Gives the volume format 3.
+    drains, another one goes on. The caller must be allowed to read and write the whole tree.
     PATH_NOT_FOUND when the path neither exists nor has revisions.
     """
     GetCapture: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.GetCaptureRequest, _capture_service_pb2.GetCaptureResponse]
@@ -89,7 +89,7 @@ class CaptureServiceAsyncStub(CaptureServiceStub):
     def __init__(self, channel: _aio.Channel) -> None: ...
     StartCapture: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.StartCaptureRequest, _capture_service_pb2.StartCaptureResponse]  # type: ignore[assignment]
     """Starts a job that captures a file or a tree. It returns once the job is on the volume; when its replica dies or
-    drains, another one goes on. The caller must be allowed to read and write the whole tree. Gives the volume format 3.
+    drains, another one goes on. The caller must be allowed to read and write the whole tree.
     PATH_NOT_FOUND when the path neither exists nor has revisions.
     """
     GetCapture: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.GetCaptureRequest, _capture_service_pb2.GetCaptureResponse]  # type: ignore[assignment]
@@ -142,7 +142,7 @@ class CaptureServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_capture_service_pb2.StartCaptureResponse, _abc.Awaitable[_capture_service_pb2.StartCaptureResponse]]:
         """Starts a job that captures a file or a tree. It returns once the job is on the volume; when its replica dies or
-        drains, another one goes on. The caller must be allowed to read and write the whole tree. Gives the volume format 3.
+        drains, another one goes on. The caller must be allowed to read and write the whole tree.
         PATH_NOT_FOUND when the path neither exists nor has revisions.
         """
 

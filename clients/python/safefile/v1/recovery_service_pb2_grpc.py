@@ -296,7 +296,7 @@ class RecoveryServiceServicer:
     def PurgeRevisions(self, request, context):
         """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
         forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-        copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+        copies may still hold the content. After a failure, call it again.
         PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
@@ -389,7 +389,7 @@ class RecoveryServiceServicer:
 
     def CloseIncident(self, request, context):
         """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-        `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+        `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
         incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
         still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
         """

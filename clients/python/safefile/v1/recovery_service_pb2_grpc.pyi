@@ -94,7 +94,7 @@ class RecoveryServiceStub:
     PurgeRevisions: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.PurgeRevisionsRequest, _recovery_service_pb2.PurgeRevisionsResponse]
     """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
     forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-    copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+    copies may still hold the content. After a failure, call it again.
     PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
     """
     GetMirror: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.GetMirrorRequest, _recovery_service_pb2.GetMirrorResponse]
@@ -141,7 +141,7 @@ class RecoveryServiceStub:
     """
     CloseIncident: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]
     """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-    `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+    `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
     incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
     still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
     """
@@ -212,7 +212,7 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     PurgeRevisions: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.PurgeRevisionsRequest, _recovery_service_pb2.PurgeRevisionsResponse]  # type: ignore[assignment]
     """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
     forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-    copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+    copies may still hold the content. After a failure, call it again.
     PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
     """
     GetMirror: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.GetMirrorRequest, _recovery_service_pb2.GetMirrorResponse]  # type: ignore[assignment]
@@ -259,7 +259,7 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     """
     CloseIncident: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]  # type: ignore[assignment]
     """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-    `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+    `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
     incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
     still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
     """
@@ -417,7 +417,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_recovery_service_pb2.PurgeRevisionsResponse, _abc.Awaitable[_recovery_service_pb2.PurgeRevisionsResponse]]:
         """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
         forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-        copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+        copies may still hold the content. After a failure, call it again.
         PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
         """
 
@@ -530,7 +530,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.CloseIncidentResponse, _abc.Awaitable[_recovery_service_pb2.CloseIncidentResponse]]:
         """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-        `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+        `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
         incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
         still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
         """

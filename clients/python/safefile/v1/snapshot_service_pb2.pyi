@@ -97,22 +97,20 @@ class SnapshotLeftOut(_message.Message):
     def __init__(self, path: _Optional[str] = ..., problem: _Optional[str] = ...) -> None: ...
 
 class CreateSnapshotResponse(_message.Message):
-    __slots__ = ("progress", "snapshot", "left_out", "replayed", "unsteady_paths", "limited_by_older_replica", "warnings")
+    __slots__ = ("progress", "snapshot", "left_out", "replayed", "unsteady_paths", "warnings")
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     LEFT_OUT_FIELD_NUMBER: _ClassVar[int]
     REPLAYED_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_PATHS_FIELD_NUMBER: _ClassVar[int]
-    LIMITED_BY_OLDER_REPLICA_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
     progress: SnapshotProgress
     snapshot: Snapshot
     left_out: _containers.RepeatedCompositeFieldContainer[SnapshotLeftOut]
     replayed: bool
     unsteady_paths: _containers.RepeatedScalarFieldContainer[str]
-    limited_by_older_replica: bool
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, progress: _Optional[_Union[SnapshotProgress, _Mapping]] = ..., snapshot: _Optional[_Union[Snapshot, _Mapping]] = ..., left_out: _Optional[_Iterable[_Union[SnapshotLeftOut, _Mapping]]] = ..., replayed: _Optional[bool] = ..., unsteady_paths: _Optional[_Iterable[str]] = ..., limited_by_older_replica: _Optional[bool] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, progress: _Optional[_Union[SnapshotProgress, _Mapping]] = ..., snapshot: _Optional[_Union[Snapshot, _Mapping]] = ..., left_out: _Optional[_Iterable[_Union[SnapshotLeftOut, _Mapping]]] = ..., replayed: _Optional[bool] = ..., unsteady_paths: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class GetSnapshotRequest(_message.Message):
     __slots__ = ("volume", "name")

@@ -38,16 +38,14 @@ TREE_JOB_STATE_FAILED: TreeJobState
 TREE_JOB_STATE_CANCELLED: TreeJobState
 
 class TreeHeader(_message.Message):
-    __slots__ = ("volume", "options", "operation_count", "keep_format")
+    __slots__ = ("volume", "options", "operation_count")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     OPTIONS_FIELD_NUMBER: _ClassVar[int]
     OPERATION_COUNT_FIELD_NUMBER: _ClassVar[int]
-    KEEP_FORMAT_FIELD_NUMBER: _ClassVar[int]
     volume: str
     options: _common_pb2.MutationOptions
     operation_count: int
-    keep_format: bool
-    def __init__(self, volume: _Optional[str] = ..., options: _Optional[_Union[_common_pb2.MutationOptions, _Mapping]] = ..., operation_count: _Optional[int] = ..., keep_format: _Optional[bool] = ...) -> None: ...
+    def __init__(self, volume: _Optional[str] = ..., options: _Optional[_Union[_common_pb2.MutationOptions, _Mapping]] = ..., operation_count: _Optional[int] = ...) -> None: ...
 
 class TreeWrite(_message.Message):
     __slots__ = ("size_bytes", "sha256", "mode", "update_time")

@@ -96,7 +96,7 @@ class TreeServiceServicer:
     def StartTreeJob(self, request, context):
         """Starts a job that moves, deletes or copies a tree of any size. Each of its batches is a large transaction; the whole
         is not atomic. It returns once the job is on the volume; when its replica dies or drains, another one goes on. Other
-        changes in its trees wait for its end. Gives the volume format 3. PATH_NOT_FOUND when nothing is at `path`;
+        changes in its trees wait for its end. PATH_NOT_FOUND when nothing is at `path`;
         ALREADY_EXISTS when something is at `target_path`, unless `merge` is set.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

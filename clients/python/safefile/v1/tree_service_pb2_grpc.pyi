@@ -53,7 +53,7 @@ class TreeServiceStub:
     StartTreeJob: _grpc.UnaryUnaryMultiCallable[_tree_service_pb2.StartTreeJobRequest, _tree_service_pb2.StartTreeJobResponse]
     """Starts a job that moves, deletes or copies a tree of any size. Each of its batches is a large transaction; the whole
     is not atomic. It returns once the job is on the volume; when its replica dies or drains, another one goes on. Other
-    changes in its trees wait for its end. Gives the volume format 3. PATH_NOT_FOUND when nothing is at `path`;
+    changes in its trees wait for its end. PATH_NOT_FOUND when nothing is at `path`;
     ALREADY_EXISTS when something is at `target_path`, unless `merge` is set.
     """
     GetTreeJob: _grpc.UnaryUnaryMultiCallable[_tree_service_pb2.GetTreeJobRequest, _tree_service_pb2.GetTreeJobResponse]
@@ -94,7 +94,7 @@ class TreeServiceAsyncStub(TreeServiceStub):
     StartTreeJob: _aio.UnaryUnaryMultiCallable[_tree_service_pb2.StartTreeJobRequest, _tree_service_pb2.StartTreeJobResponse]  # type: ignore[assignment]
     """Starts a job that moves, deletes or copies a tree of any size. Each of its batches is a large transaction; the whole
     is not atomic. It returns once the job is on the volume; when its replica dies or drains, another one goes on. Other
-    changes in its trees wait for its end. Gives the volume format 3. PATH_NOT_FOUND when nothing is at `path`;
+    changes in its trees wait for its end. PATH_NOT_FOUND when nothing is at `path`;
     ALREADY_EXISTS when something is at `target_path`, unless `merge` is set.
     """
     GetTreeJob: _aio.UnaryUnaryMultiCallable[_tree_service_pb2.GetTreeJobRequest, _tree_service_pb2.GetTreeJobResponse]  # type: ignore[assignment]
@@ -144,7 +144,7 @@ class TreeServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_tree_service_pb2.StartTreeJobResponse, _abc.Awaitable[_tree_service_pb2.StartTreeJobResponse]]:
         """Starts a job that moves, deletes or copies a tree of any size. Each of its batches is a large transaction; the whole
         is not atomic. It returns once the job is on the volume; when its replica dies or drains, another one goes on. Other
-        changes in its trees wait for its end. Gives the volume format 3. PATH_NOT_FOUND when nothing is at `path`;
+        changes in its trees wait for its end. PATH_NOT_FOUND when nothing is at `path`;
         ALREADY_EXISTS when something is at `target_path`, unless `merge` is set.
         """
 

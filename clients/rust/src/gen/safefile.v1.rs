@@ -43,7 +43,7 @@ pub struct FileInfo {
     #[prost(bool, tag="11")]
     pub externally_changed: bool,
     /// Extended attributes of a regular file, by name without the prefix "user.". Only StatFile and changes return them;
-    /// lists do not. After version 0.4.0, StatFile and StatPast also return those of a directory.
+    /// lists do not. StatFile and StatPast also return those of a directory.
     #[prost(map="string, bytes", tag="12")]
     pub xattrs: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::bytes::Bytes>,
     /// The id of the user that owns it. Only root may give files away, so after a change by a replica that runs as another
@@ -68,10 +68,10 @@ pub struct FileInfo {
     pub release_path: ::prost::alloc::string::String,
     /// Set if the entry has ACLs, extended attributes other than a security label, or setuid, setgid or sticky bits: the
     /// permission bits for a copy without those, with which nobody gains a right. With an ACL, the group bits of `mode`
-    /// are its mask. Unset in lists, and from a server up to version 0.4.0.
+    /// are its mask. Unset in lists.
     #[prost(uint32, optional, tag="70")]
     pub plain_mode: ::core::option::Option<u32>,
-    /// The type in its SELinux label. Unset without a label, in lists, and from a server up to version 0.4.0.
+    /// The type in its SELinux label. Unset without a label, and in lists.
     #[prost(string, optional, tag="71")]
     pub selinux_type: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -221,7 +221,7 @@ pub struct MutationOptions {
     pub lock_id: ::prost::alloc::string::String,
     /// More locks of the caller that must still be held, at most 64. LOCK_LOST when one has ended. The change does not
     /// pass them. While it waits, deadlock detection counts it to the session of `lock_id`, or else to that of the first of
-    /// these. A replica before version 0.5 ignores them.
+    /// these.
     #[prost(string, repeated, tag="8")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -268,16 +268,16 @@ pub struct MutationResult {
     #[prost(bool, tag="9")]
     pub validated_only: bool,
     /// How many files, links and directories did not get the owner or the group that they should have kept, because the
-    /// service does not run as root. Zero when `replayed` or `validated_only`, and from a server up to version 0.3.0.
+    /// service does not run as root. Zero when `replayed` or `validated_only`.
     #[prost(int64, tag="10")]
     pub owners_not_kept: i64,
     /// What the change could not do as asked, for people: a special file that a copy has skipped, or a moved file that has a
-    /// new inode. After 100, the last one counts the rest. Empty when `replayed`, and from a server up to version 0.3.0.
+    /// new inode. After 100, the last one counts the rest. Empty when `replayed`.
     #[prost(string, repeated, tag="11")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// How many entries lack an ACL, an extended attribute, a capability or a special bit of their source. The volume
     /// cannot hold it, the service may not set it, or it is a privilege that this change does not pass on. Zero when
-    /// `replayed` or `validated_only`, and from a server up to version 0.4.0.
+    /// `replayed` or `validated_only`.
     #[prost(int64, tag="70")]
     pub attributes_not_kept: i64,
     /// How many existing files a write has given a mode with more rights to read or write for the group or for others.
@@ -285,7 +285,7 @@ pub struct MutationResult {
     #[prost(int64, tag="71")]
     pub modes_widened: i64,
     /// True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
-    /// the file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
+    /// the file, `warnings` says why. False for all other calls, and for `validated_only`.
     #[prost(bool, tag="72")]
     pub in_place: bool,
 }
@@ -316,7 +316,7 @@ pub struct ContentHeader {
     /// How many there are in all.
     #[prost(int64, tag="41")]
     pub unsteady_count: i64,
-    /// Set with `revision`. A server up to version 0.4.0 sets neither this nor the next two fields.
+    /// Set with `revision`.
     #[prost(message, optional, tag="70")]
     pub revision_ownership: ::core::option::Option<Ownership>,
     /// What a new file of the service gets. A client that drops another owner or label should tell its user.
@@ -436,8 +436,8 @@ pub struct Alarm {
     /// `keep_times`.
     #[prost(string, tag="8")]
     pub command: ::prost::alloc::string::String,
-    /// What tells the damage from ordinary work. Empty if only the counts do, for an alarm of a version before 0.5, and on
-    /// a rebuilt volume.
+    /// What tells the damage from ordinary work. Empty if only the counts do, for an alarm that was stored without it, and
+    /// on a rebuilt volume.
     #[prost(message, repeated, tag="9")]
     pub evidence: ::prost::alloc::vec::Vec<AlarmEvidence>,
     /// If the damage took several captures: the snapshot from before the last one. It has later work than `snapshot`, and
@@ -887,7 +887,7 @@ pub enum ErrorReason {
     /// watch has to be opened again so that it is checked: repeat the call as it is.
     Unauthenticated = 12,
     /// The path was locked for longer than lock_wait, or than the deadline of the call allows. ABORTED. Try again later,
-    /// or wait longer. Up to version 0.6.0, each call that its caller gave up had this reason, with DEADLINE_EXCEEDED.
+    /// or wait longer.
     LockTimeout = 20,
     /// The call was part of a deadlock and was chosen to end its wait; the metadata names the cycle. ABORTED with
     /// RetryInfo. Release all locks that you hold, then start again, and acquire them in sorted order.
@@ -1078,7 +1078,7 @@ pub struct GetVersionResponse {
     #[prost(string, tag="1")]
     pub version: ::prost::alloc::string::String,
     /// The topmost paths that the caller may read, sorted; at most 20. The empty path is the root. Rules may except paths
-    /// below them. Up to version 0.3.0, this and the following fields are never set.
+    /// below them.
     #[prost(string, repeated, tag="2")]
     pub readable_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// True when the caller has the right `administer`.
@@ -1108,8 +1108,7 @@ pub struct GetReportRequest {
     /// Also returns the activity of each step of the window, for charts.
     #[prost(bool, tag="3")]
     pub include_series: bool,
-    /// Returns only `snapshot_time` and `availability`, and so counts neither history nor locks. A replica before 0.5.0
-    /// ignores it, and returns the whole report without `availability`.
+    /// Returns only `snapshot_time` and `availability`, and so counts neither history nor locks.
     #[prost(bool, tag="4")]
     pub availability_only: bool,
 }
@@ -1264,12 +1263,11 @@ pub struct ReplicaReport {
     /// How many processor cores it kept busy, over the last few seconds.
     #[prost(double, tag="16")]
     pub processor_cores: f64,
-    /// Its long calls and background work at `heartbeat_time`, the oldest first; at most 50. Empty for a replica before 0.4.0.
+    /// Its long calls and background work at `heartbeat_time`, the oldest first; at most 50.
     #[prost(message, repeated, tag="17")]
     pub tasks: ::prost::alloc::vec::Vec<TaskReport>,
     /// The address at which it listens: the first TCP address, or else its socket. The host's name stands for a wildcard.
-    /// For a replica that has reported none, its host, a slash and the end of `incarnation`. Empty when a replica before
-    /// 0.5.0 answers.
+    /// For a replica that has reported none, its host, a slash and the end of `incarnation`.
     #[prost(string, tag="18")]
     pub address: ::prost::alloc::string::String,
     /// True when it has not ended, but its report is overdue. `state` is then the last one that it reported.
@@ -1383,7 +1381,7 @@ pub struct Outage {
     /// When the replica was last known to work. Unset for Redis.
     #[prost(message, optional, tag="5")]
     pub last_seen_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// For Redis, the addresses of the replicas that get no answer. Replicas before 0.5.0 do not report that.
+    /// For Redis, the addresses of the replicas that get no answer.
     #[prost(string, repeated, tag="6")]
     pub replicas: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -1468,10 +1466,10 @@ pub struct GetReportResponse {
     /// A sentence for each part of this report that is missing or incomplete.
     #[prost(string, repeated, tag="16")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Which parts work now, whatever the window is. Unset when a replica before 0.5.0 answers.
+    /// Which parts work now, whatever the window is.
     #[prost(message, optional, tag="17")]
     pub availability: ::core::option::Option<Availability>,
-    /// The callers with the most work within the window, the largest first; at most 10. Replicas before 0.7.0 count none.
+    /// The callers with the most work within the window, the largest first; at most 10.
     #[prost(message, repeated, tag="18")]
     pub busiest_callers: ::prost::alloc::vec::Vec<CallerReport>,
     /// The callers with the most refusals, likewise.
@@ -1683,8 +1681,7 @@ pub struct AuditEvent {
     #[prost(bool, tag="22")]
     pub dry_run: bool,
     /// True when the call may have read or copied the `path` of the search, but the trail cannot tell. The call named a
-    /// tree around it, or more paths than its entry holds, or the same file in a deploy. Replicas up to 0.6.0 omit such
-    /// events. False in a search without `path`.
+    /// tree around it, or more paths than its entry holds, or the same file in a deploy. False in a search without `path`.
     #[prost(bool, tag="23")]
     pub possible_read: bool,
 }
@@ -1971,12 +1968,7 @@ pub struct CaptureProgress {
     /// How many of the new and changed files have got an unsteady revision, as Revision describes it.
     #[prost(int64, tag="40")]
     pub entries_unsteady: i64,
-    /// True when a replica of version 0.3.0 runs. The capture then stores no hard links and no new times, and leaves out the
-    /// files that keep changing.
-    #[prost(bool, tag="41")]
-    pub limited_by_older_replica: bool,
-    /// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
-    /// nor `incomplete_error`.
+    /// True once the job has ended and has done all that was asked.
     #[prost(bool, tag="50")]
     pub complete: bool,
     /// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
@@ -2202,7 +2194,7 @@ pub struct StatusSummary {
     /// How many of the changed entries are `unsteady`.
     #[prost(int64, tag="40")]
     pub entries_unsteady: i64,
-    /// What the counts mean. Only in the summary. A replica before version 0.5 sets neither this nor the next two fields.
+    /// What the counts mean. Only in the summary.
     #[prost(enumeration="Protection", tag="30")]
     pub protection: i32,
     /// True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
@@ -2213,7 +2205,7 @@ pub struct StatusSummary {
     #[prost(bool, tag="32")]
     pub safe: bool,
     /// True while the store has damage that is not repaired, and that concerns the path or may concern any path. It ends
-    /// when VerifyStore no longer finds that damage. A replica before 0.7.0 does not set it.
+    /// when VerifyStore no longer finds that damage.
     #[prost(bool, tag="33")]
     pub damage_known: bool,
     /// How many directories have files that the service could not restore in place. With any, `safe` is false.
@@ -2317,7 +2309,7 @@ pub struct SetCaptureScheduleRequest {
     #[prost(message, optional, tag="4")]
     pub interval: ::core::option::Option<::prost_types::Duration>,
     /// Keeps captures as snapshots. Unset makes none, and leaves those of an earlier schedule alone. All schedules together
-    /// may keep 500. Version 0.3.0 ignores the field, and its answer lacks it.
+    /// may keep 500.
     #[prost(message, optional, tag="5")]
     pub keep: ::core::option::Option<RestorePoints>,
 }
@@ -2351,7 +2343,7 @@ pub struct ListCaptureSchedulesRequest {
     /// The volume. Empty means the replica's only volume.
     #[prost(string, tag="1")]
     pub volume: ::prost::alloc::string::String,
-    /// Also asks for the `coverage` of this path. Empty is the whole volume. A replica before version 0.5 ignores it.
+    /// Also asks for the `coverage` of this path. Empty is the whole volume.
     #[prost(string, optional, tag="30")]
     pub coverage_path: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -2557,7 +2549,7 @@ pub struct StatFileRequest {
     /// As in ListFilesRequest.
     #[prost(bool, tag="3")]
     pub verify: bool,
-    /// Asks for `resolution` in place of `file`. The path need not exist. A replica before version 0.5 ignores it.
+    /// Asks for `resolution` in place of `file`. The path need not exist.
     #[prost(message, optional, tag="30")]
     pub resolve: ::core::option::Option<PathQuery>,
 }
@@ -2593,7 +2585,7 @@ pub struct ListFilesRequest {
     pub page_token: ::prost::alloc::string::String,
     /// Compares each file with its revision, unless its change time proves that nothing has touched it. Otherwise a file
     /// that another program has rewritten with the same size and modification time may still show its revision. The server
-    /// reads such files whole, so give the call time. Up to version 0.3.0 it ignores this.
+    /// reads such files whole, so give the call time.
     #[prost(bool, tag="6")]
     pub verify: bool,
 }
@@ -2701,7 +2693,7 @@ pub struct ReadFilesRequest {
     /// Changes that come while a state is read or sent share the next one. The call counts as a watch, and ends like one:
     /// call again with the last `resume_token`. Its first message is a heartbeat, which has no entries and no trailer, and
     /// a quiet tree gets one each `watchHeartbeatMs`. While Redis does not answer, the first heartbeat is left out, and the
-    /// second is INDEX_UNAVAILABLE. A replica before 0.7 ignores this field: it sends one state, and ends the call with OK.
+    /// second is INDEX_UNAVAILABLE.
     #[prost(bool, tag="6")]
     pub follow: bool,
 }
@@ -2783,8 +2775,7 @@ pub struct WriteFilesRequest {
     /// The write. It needs an options.request_id that no unanswered write of this stream has.
     #[prost(message, optional, tag="1")]
     pub write: ::core::option::Option<WriteFileRequest>,
-    /// More writes, each as if it had come in a message of its own. `write` may be unset then. Version 0.1 of the server
-    /// does not know this field: send it once a response of the stream has had `answers`.
+    /// More writes, each as if it had come in a message of its own. `write` may be unset then.
     #[prost(message, repeated, tag="2")]
     pub writes: ::prost::alloc::vec::Vec<WriteFileRequest>,
     /// From this message on, the server puts all answers into `answers`, as many in one response as are ready.
@@ -2868,7 +2859,7 @@ pub struct UploadHeader {
     pub update_time: ::core::option::Option<::prost_types::Timestamp>,
     /// Announces that the last message is a chunk without data and without crc32c, at the offset where the content ends.
     /// A stream that ends without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. An empty chunk
-    /// with a crc32c, which is 0, only keeps the call alive. Version 0.2 of the server ignores this field and takes both.
+    /// with a crc32c, which is 0, only keeps the call alive.
     ///
     /// A header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT, because a cancellation can reach the
     /// server as a normal end of the stream. With sha256 alone, such an end is CHECKSUM_MISMATCH, and drops the kept bytes.
@@ -2878,7 +2869,7 @@ pub struct UploadHeader {
     /// server then flushes after each quarter of that, and keeps a broken upload for minutes only. To learn what it may
     /// forget, the client opens a second stream whose first chunk is empty and lies at 2^53 - 1. That does not disturb the
     /// first stream, and its error has `upload_durable_offset` in the metadata. Zero means that the client can send all
-    /// bytes again. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+    /// bytes again. Negative is INVALID_ARGUMENT.
     #[prost(int64, tag="10")]
     pub replay_bytes: i64,
 }
@@ -2934,7 +2925,7 @@ pub struct AppendFileRequest {
     pub sha256: ::prost::bytes::Bytes,
     /// Writes only the new bytes, into the existing file, which keeps its inode. A program that reads the volume directly
     /// may then see the beginning of these bytes before their end. Where that is not safe, the file is replaced as without
-    /// this field. A server up to version 0.5.0 always replaces it. A retry may have another value.
+    /// this field. A retry may have another value.
     #[prost(bool, tag="7")]
     pub in_place: bool,
 }
@@ -3403,10 +3394,10 @@ pub struct FileChange {
     /// When the server noticed the change.
     #[prost(message, optional, tag="2")]
     pub event_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// True for the last change of its operation among those that this watch reports. Unset from a replica before 0.6.
+    /// True for the last change of its operation among those that this watch reports.
     #[prost(bool, optional, tag="3")]
     pub ends_operation: ::core::option::Option<bool>,
-    /// True when the path holds nothing after this change: it was deleted or moved away. Unset from a replica before 0.6.
+    /// True when the path holds nothing after this change: it was deleted or moved away.
     #[prost(bool, optional, tag="4")]
     pub deleted: ::core::option::Option<bool>,
 }
@@ -3425,7 +3416,7 @@ pub struct WatchFilesResponse {
     /// Give this back as `resume_token` to continue after this event.
     #[prost(string, tag="1")]
     pub resume_token: ::prost::alloc::string::String,
-    /// Confirms `follow_releases`, which a replica before version 0.5 ignores.
+    /// Repeats `follow_releases` of the request.
     #[prost(bool, tag="5")]
     pub follows_releases: bool,
     /// What happened.
@@ -3617,7 +3608,6 @@ pub struct ListDeletedRequest {
     #[prost(string, tag="5")]
     pub page_token: ::prost::alloc::string::String,
     /// Asks for `summary` in place of a page. The call reads the whole tree. INVALID_ARGUMENT when the path exists.
-    /// A replica before version 0.5 ignores it.
     #[prost(bool, tag="30")]
     pub summarize: bool,
 }
@@ -3841,7 +3831,7 @@ pub struct GetUsageResponse {
     #[prost(int64, tag="3")]
     pub left_out: i64,
     /// With `store_bytes`: the space of all else in ".safefile" and the history root, by the topmost name there, such as
-    /// "uploads", "reserve" or "audit". Names that take no space are left out. Empty from a replica before 0.7.0.
+    /// "uploads", "reserve" or "audit". Names that take no space are left out.
     #[prost(map="string, int64", tag="4")]
     pub overhead_bytes: ::std::collections::HashMap<::prost::alloc::string::String, i64>,
 }
@@ -3952,7 +3942,7 @@ pub struct HeldTarget {
     pub target: ::core::option::Option<LockTarget>,
     /// The fencing token: a number that grows with every exclusive holder of the path, and that the volume keeps. Give it
     /// to other systems that you change under the lock, and let them refuse a lower token than the highest that they have
-    /// seen. All exclusive paths of a lock get the same token, except from a replica before version 0.5.
+    /// seen. All exclusive paths of a lock get the same token.
     /// Zero in SHARED mode, and for the lease of an operation.
     #[prost(int64, tag="2")]
     pub fencing_token: i64,
@@ -4059,12 +4049,12 @@ pub struct AcquireLockRequest {
     #[prost(string, tag="9")]
     pub session: ::prost::alloc::string::String,
     /// The owner's name when `owner_name` is empty, such as PROGRAM@HOST:PID; at most 128 characters. It may differ when a
-    /// request id is repeated, so a program that has restarted gets its lock back. A replica before 0.5 ignores it.
+    /// request id is repeated, so a program that has restarted gets its lock back.
     #[prost(string, tag="10")]
     pub process_name: ::prost::alloc::string::String,
     /// If this is shorter than `ttl`, the lock lasts only so long until its first renewal. So a caller that is cancelled
     /// while the answer is on its way leaves no lock for long. It never shortens a lock that a repeated request id finds.
-    /// Unset or zero means `ttl`. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+    /// Unset or zero means `ttl`. Negative is INVALID_ARGUMENT.
     #[prost(message, optional, tag="11")]
     pub first_ttl: ::core::option::Option<::prost_types::Duration>,
 }
@@ -4461,7 +4451,7 @@ pub struct ListRevisionsResponse {
     /// The `page_token` for the next page. Empty means that this was the last page.
     #[prost(string, tag="2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// True when `follow` was set and has taken effect. False from an older replica, and when a name was left out because
+    /// True when `follow` was set and has taken effect. False when a name was left out because
     /// more than 64 had revisions at the same time.
     #[prost(bool, tag="4")]
     pub followed: bool,
@@ -4549,7 +4539,7 @@ pub struct DiffRevisionsRequest {
     #[prost(int32, optional, tag="5")]
     pub context_lines: ::core::option::Option<i32>,
     /// The path of `base_revision`, such as the name of the file before a move. Empty means `path`. It needs
-    /// `base_revision`. An older replica ignores it: check the path of `base` in the answer.
+    /// `base_revision`.
     #[prost(string, tag="8")]
     pub base_path: ::prost::alloc::string::String,
 }
@@ -4565,8 +4555,7 @@ pub struct DiffRevisionsResponse {
     /// True when the bytes are the same. The mode may still differ.
     #[prost(bool, tag="3")]
     pub identical: bool,
-    /// True when one side has over 8 MiB, is a symbolic link, or is neither UTF-8 nor UTF-16 with a byte-order mark. `diff`
-    /// is then empty.
+    /// True when one side has over 8 MiB, is a symbolic link, or is not text in UTF-8. `diff` is then empty.
     #[prost(bool, tag="4")]
     pub binary: bool,
     /// A unified diff, UTF-8, at most 1 MiB.
@@ -4595,7 +4584,7 @@ pub struct RollbackFileRequest {
     /// DeleteFile.
     #[prost(int64, tag="4")]
     pub revision: i64,
-    /// Also gives the file the modification time of that revision. Without this, and up to version 0.3.0, it gets the present.
+    /// Also gives the file the modification time of that revision. Without this, it gets the present.
     #[prost(bool, tag="5")]
     pub keep_times: bool,
 }
@@ -4710,7 +4699,7 @@ pub struct StartRestoreRequest {
     pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
     /// An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
-    /// to 2 MiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. Captures, schedules and snapshots show a longer one as
+    /// to 2 MiB. Captures, schedules and snapshots show a longer one as
     /// `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as
     /// other tools read that: `*.log` at any depth, with the tree's path in front, or in a foreign syntax.
     #[prost(string, repeated, tag="8")]
@@ -4744,22 +4733,19 @@ pub struct StartRestoreRequest {
     #[prost(bool, tag="18")]
     pub allow_writers: bool,
     /// As in MutationOptions: the job acts under this lock of the caller, and passes it. LOCK_LOST when the lock has ended.
-    /// If it ends later, the job ends as FAILED, and the files that it had not reached are as they were. An older replica
-    /// ignores it, and waits for the lock.
+    /// If it ends later, the job ends as FAILED, and the files that it had not reached are as they were.
     #[prost(string, tag="19")]
     pub lock_id: ::prost::alloc::string::String,
     /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
-    /// version 0.5 ignores them.
+    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
     #[prost(string, repeated, tag="21")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
     /// in an order that is a guess. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
-    /// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo. A replica before version
-    /// 0.5 ignores it and drops nothing, so files may fail with VOLUME_FULL.
+    /// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo.
     ///
     /// To lose nothing, make a dry run, save each content in `dropped`, and start the plan with `unsaved_paths`. Beside
-    /// `plan_id`, this field adds no drop. It makes a replica before version 0.7 answer INVALID_ARGUMENT.
+    /// `plan_id`, this field adds no drop.
     #[prost(bool, tag="60")]
     pub make_room: bool,
     /// The live files among the plan's drops that the caller has not saved, at most 1,000. The job drops none of them: it
@@ -4796,7 +4782,7 @@ pub mod start_restore_request {
         #[prost(string, tag="17")]
         PlanId(::prost::alloc::string::String),
         /// The name of a snapshot, as in Point. Paths that it excludes stay as they are. With delete_extra, so do files that it
-        /// could not capture. An older replica answers INVALID_ARGUMENT.
+        /// could not capture.
         #[prost(string, tag="20")]
         AsOfSnapshot(::prost::alloc::string::String),
     }
@@ -4900,22 +4886,20 @@ pub struct RestoreProgress {
     /// Up to three of those.
     #[prost(string, repeated, tag="43")]
     pub undated_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
-    /// nor `incomplete_error`.
+    /// True once the job has ended and has done all that was asked.
     #[prost(bool, tag="50")]
     pub complete: bool,
     /// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
     #[prost(message, optional, tag="51")]
     pub incomplete_error: ::core::option::Option<::tonic_types::pb::Status>,
     /// For a progress bar: `files_done`, plus the files that a transaction has staged and not yet committed. It never
-    /// falls while the job runs, and equals `files_done` at the end. Zero from a replica up to version 0.4.0.
+    /// falls while the job runs, and equals `files_done` at the end.
     #[prost(int64, tag="52")]
     pub files_processed: i64,
     /// The same for `bytes_done`. The staged part is an estimate.
     #[prost(int64, tag="53")]
     pub bytes_processed: i64,
-    /// The space that the plan needs. Unset while `counting`, for an import, on a volume that tells no size or has a
-    /// format before 3, and from a replica before version 0.5.
+    /// The space that the plan needs. Unset while `counting`, for an import, and on a volume that tells no size.
     #[prost(message, optional, tag="60")]
     pub room: ::core::option::Option<RestoreRoom>,
     /// How many live files and revisions `make_room` has dropped, or would in a dry run.
@@ -4929,7 +4913,7 @@ pub struct RestoreProgress {
     #[prost(message, repeated, tag="63")]
     pub dropped: ::prost::alloc::vec::Vec<DroppedContent>,
     /// At how many paths the plan drops a content that is not `damaged`. Zero does not mean that no work is dropped. It is
-    /// set before the first drop. Unset if the plan drops nothing, and from a replica before version 0.6.
+    /// set before the first drop. Unset if the plan drops nothing.
     #[prost(int64, optional, tag="64")]
     pub files_possible_work: ::core::option::Option<i64>,
 }
@@ -4966,7 +4950,7 @@ pub struct DroppedContent {
     #[prost(bool, tag="4")]
     pub damaged: bool,
     /// For a live file: the etag that the plan saw. A read with another etag does not have this content. Empty for a
-    /// revision, and from a replica before version 0.7.
+    /// revision.
     #[prost(string, tag="5")]
     pub etag: ::prost::alloc::string::String,
 }
@@ -5092,8 +5076,7 @@ pub struct WatchRestoreRequest {
     /// The `cursor` of the last event received: the watch continues after it. Empty begins with the first item.
     #[prost(string, tag="2")]
     pub cursor: ::prost::alloc::string::String,
-    /// Sends only the items that have an `error` or a `note`; the progress still counts all. A replica up to version 0.3.0
-    /// sends all items.
+    /// Sends only the items that have an `error` or a `note`; the progress still counts all.
     #[prost(bool, tag="3")]
     pub notable_only: bool,
 }
@@ -5259,7 +5242,7 @@ pub struct ApplyRetentionRequest {
     #[prost(message, repeated, tag="5")]
     pub policies: ::prost::alloc::vec::Vec<RetentionPolicy>,
     /// Agrees that the clock is right after it has jumped ahead, so that all that was held back may expire, on all replicas.
-    /// Only with an empty `path`. With `dry_run` it shows what would go, and agrees to nothing. An older replica ignores it.
+    /// Only with an empty `path`. With `dry_run` it shows what would go, and agrees to nothing.
     #[prost(bool, tag="6")]
     pub trust_clock: bool,
 }
@@ -5341,7 +5324,7 @@ pub struct PurgeRevisionsRequest {
     #[prost(bool, tag="5")]
     pub dry_run: bool,
     /// Also forgets the paths that are live, with their newest revisions. The live files stay, without a history. Not with
-    /// `revision`. An older replica ignores it, and answers NEWEST for those revisions.
+    /// `revision`.
     #[prost(bool, tag="6")]
     pub keep_live: bool,
 }
@@ -5433,7 +5416,7 @@ pub struct RetentionPolicy {
     pub keep_bytes: i64,
     /// Forgets a path with all its revisions this long after its deletion, whatever the other rules keep, unless a pin or a
     /// running restore needs it. A new file there begins with revision 1. Unset or zero means never. It needs another rule
-    /// beside it, and gives the volume format 3. An older replica ignores it.
+    /// beside it.
     #[prost(message, optional, tag="11")]
     pub keep_deleted: ::core::option::Option<::prost_types::Duration>,
     /// Set in answers for a policy that a move has made: the path of the policy that went along. Ignored in requests.
@@ -5498,7 +5481,6 @@ pub struct ExportTreeRequest {
     pub allow_incomplete: bool,
     /// For a caller that checks the CRC32C of each chunk, and compares each file with the SHA-256 in its extended header.
     /// The trailer then has no digest, and the service checks packed contents only by the digests of their blocks.
-    /// Replicas before version 0.5.0 ignore it, which costs only time.
     #[prost(bool, tag="9")]
     pub skip_digests: bool,
     /// The point in the past. Unset takes each file as it is when it is selected.
@@ -5584,8 +5566,7 @@ pub struct ImportHeader {
     #[prost(string, tag="11")]
     pub lock_id: ::prost::alloc::string::String,
     /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
-    /// version 0.5 ignores them.
+    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
     #[prost(string, repeated, tag="12")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -5670,8 +5651,7 @@ pub struct CloseIncidentResponse {
     /// The incident, with its `resolve_time`.
     #[prost(message, optional, tag="1")]
     pub incident: ::core::option::Option<Incident>,
-    /// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored,
-    /// and at a replica before version 0.5.
+    /// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored.
     #[prost(message, optional, tag="30")]
     pub suspects: ::core::option::Option<SuspectSnapshots>,
 }
@@ -6144,7 +6124,7 @@ pub struct Snapshot {
     #[prost(int64, tag="40")]
     pub unsteady_count: i64,
     /// True if it may hold the damage of an alarm: it was made after the alarm's good state, and before the alarm was
-    /// closed. The mark outlasts the alarm. A replica before version 0.5 never sets it.
+    /// closed. The mark outlasts the alarm.
     #[prost(bool, tag="30")]
     pub suspect: bool,
 }
@@ -6225,9 +6205,6 @@ pub struct CreateSnapshotResponse {
     /// In the last event: the first 100 files of `unsteady_count`. Empty when `replayed`.
     #[prost(string, repeated, tag="40")]
     pub unsteady_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// In the last event: as in CaptureProgress.
-    #[prost(bool, tag="41")]
-    pub limited_by_older_replica: bool,
     /// In the last message: sentences for people, as when the path is a symbolic link, whose target is not in the snapshot.
     /// They include those of Capture.exclude_warnings.
     #[prost(string, repeated, tag="42")]
@@ -6371,10 +6348,6 @@ pub struct TreeHeader {
     /// How many operations follow, 1 to 250,000.
     #[prost(int64, tag="3")]
     pub operation_count: i64,
-    /// On a volume of format 1 or 2, fail with NOT_IMPLEMENTED. Without this, the call upgrades the volume to format 3, which
-    /// version 0.2.0 cannot serve.
-    #[prost(bool, tag="4")]
-    pub keep_format: bool,
 }
 /// In a large transaction: creates or replaces the file. Missing parents are created.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6610,8 +6583,7 @@ pub struct StartTreeJobRequest {
     #[prost(map="string, string", tag="9")]
     pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
     /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
-    /// version 0.5 ignores them.
+    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
     #[prost(string, repeated, tag="10")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -6649,8 +6621,7 @@ pub struct TreeJobProgress {
     /// As in MutationResult, for all batches. It lacks the same batches.
     #[prost(string, repeated, tag="7")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
-    /// nor `incomplete_error`.
+    /// True once the job has ended and has done all that was asked.
     #[prost(bool, tag="50")]
     pub complete: bool,
     /// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.

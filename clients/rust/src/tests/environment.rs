@@ -71,11 +71,11 @@ fn credentials_never_go_to_an_address_from_a_stronger_place() {
 #[test]
 fn a_file_is_read_as_editors_save_it_or_refused_with_the_cause() {
     let windows = format!("\u{feff}{}", CONFIG.replace('\n', "\r\n"));
-    for bytes in [windows.encode_utf16().flat_map(u16::to_le_bytes).collect(), windows.into_bytes()] {
-        assert_eq!(Home::with(bytes).profile(Some("ci"), &[]).unwrap().key, Some("/ci.key".into()));
-    }
+    assert_eq!(Home::with(windows).profile(Some("ci"), &[]).unwrap().key, Some("/ci.key".into()));
     for (config, cause) in [
         (&b"# \xe9"[..], "save it as UTF-8"),
+        (b"\xff\xfea\0", "not text in UTF-8"),
+        (b"a\0:\0", "not text in UTF-8"),
         (b"", "must hold `profiles`"),
         (b"a: [", "is no YAML"),
         (b"profile: a", "has no profile \"a\", only: none"),

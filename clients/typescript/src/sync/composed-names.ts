@@ -2,12 +2,10 @@
  * Decides whether a local file name is converted to Unicode NFC (composed form) before it is sent. Normally its bytes
  * are kept.
  *
- * It is converted on macOS, which treats all normal forms as one name. It is converted if the service has version 0.3.0
- * or older, which accepts only NFC. And it is converted if the volume already has the name in NFC, so that the file
- * does not appear twice.
+ * It is converted on macOS, which treats all normal forms as one name. And it is converted if the volume already has the
+ * name in NFC, so that the file does not appear twice.
  */
 import type { SafefileClient } from "../client.js";
-import { problemOfPath } from "../paths/path-problem.js";
 import { spelled } from "../paths/spelling.js";
 import { isReason } from "../safefile-error.js";
 
@@ -26,17 +24,12 @@ export const composedIn =
       client.stat(pathOf(last), { signal }).then(
         () => "found",
         (error: unknown) => {
-          // In a path, `spelled` has escaped the characters that are not in NFC. If the service rejects the path
-          // although it is valid by our rules, the service is too old to know these escapes.
-          if (isReason(error, "PATH_INVALID") && error.metadata.field && !problemOfPath(pathOf(last)))
-            return "older service";
           // Treat a bad path or a denied permission as "missing". The transfer will hit the same error and report it.
           if (REFUSALS.some((reason) => isReason(error, reason))) return "missing";
           throw error;
         },
       );
     const own = await probe(spelled(name));
-    if (own === "older service") return true;
     if (own === "found" && root !== undefined) return false;
     return process.platform === "darwin" || (root !== undefined && (await probe(name.normalize("NFC"))) === "found");
   };

@@ -11,8 +11,6 @@ import { LocalChangeError } from "./local-change.js";
 
 export interface TransferOptions extends Pick<LocalTreeOptions, "labels" | "lockId" | "dryRun"> {
   readonly requestId?: string | undefined;
-  /** Fail with UNIMPLEMENTED instead of upgrading the volume's storage format. */
-  readonly keepFormat?: boolean;
 }
 
 /** The maximum number of steps in a batch. Tests lower it, because a tree above the real limit takes minutes. */
@@ -39,7 +37,6 @@ export async function transfer(
     ...(labels && { labels }),
     ...(lockId !== undefined && { lockId }),
     validateOnly: options.dryRun ?? false,
-    keepFormat: options.keepFormat ?? false,
     signal,
   };
   if (options.dryRun) return await client.changeTree(steps, sent);

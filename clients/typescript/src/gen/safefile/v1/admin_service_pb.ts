@@ -50,7 +50,7 @@ export type GetVersionResponse = Message<"safefile.v1.GetVersionResponse"> & {
 
   /**
    * The topmost paths that the caller may read, sorted; at most 20. The empty path is the root. Rules may except paths
-   * below them. Up to version 0.3.0, this and the following fields are never set.
+   * below them.
    *
    * @generated from field: repeated string readable_paths = 2;
    */
@@ -122,8 +122,7 @@ export type GetReportRequest = Message<"safefile.v1.GetReportRequest"> & {
   includeSeries: boolean;
 
   /**
-   * Returns only `snapshot_time` and `availability`, and so counts neither history nor locks. A replica before 0.5.0
-   * ignores it, and returns the whole report without `availability`.
+   * Returns only `snapshot_time` and `availability`, and so counts neither history nor locks.
    *
    * @generated from field: bool availability_only = 4;
    */
@@ -508,7 +507,7 @@ export type ReplicaReport = Message<"safefile.v1.ReplicaReport"> & {
   processorCores: number;
 
   /**
-   * Its long calls and background work at `heartbeat_time`, the oldest first; at most 50. Empty for a replica before 0.4.0.
+   * Its long calls and background work at `heartbeat_time`, the oldest first; at most 50.
    *
    * @generated from field: repeated safefile.v1.TaskReport tasks = 17;
    */
@@ -516,8 +515,7 @@ export type ReplicaReport = Message<"safefile.v1.ReplicaReport"> & {
 
   /**
    * The address at which it listens: the first TCP address, or else its socket. The host's name stands for a wildcard.
-   * For a replica that has reported none, its host, a slash and the end of `incarnation`. Empty when a replica before
-   * 0.5.0 answers.
+   * For a replica that has reported none, its host, a slash and the end of `incarnation`.
    *
    * @generated from field: string address = 18;
    */
@@ -799,7 +797,7 @@ export type Outage = Message<"safefile.v1.Outage"> & {
   lastSeenTime?: Timestamp | undefined;
 
   /**
-   * For Redis, the addresses of the replicas that get no answer. Replicas before 0.5.0 do not report that.
+   * For Redis, the addresses of the replicas that get no answer.
    *
    * @generated from field: repeated string replicas = 6;
    */
@@ -1010,14 +1008,14 @@ export type GetReportResponse = Message<"safefile.v1.GetReportResponse"> & {
   warnings: string[];
 
   /**
-   * Which parts work now, whatever the window is. Unset when a replica before 0.5.0 answers.
+   * Which parts work now, whatever the window is.
    *
    * @generated from field: safefile.v1.Availability availability = 17;
    */
   availability?: Availability | undefined;
 
   /**
-   * The callers with the most work within the window, the largest first; at most 10. Replicas before 0.7.0 count none.
+   * The callers with the most work within the window, the largest first; at most 10.
    *
    * @generated from field: repeated safefile.v1.CallerReport busiest_callers = 18;
    */
@@ -1527,8 +1525,7 @@ export type AuditEvent = Message<"safefile.v1.AuditEvent"> & {
 
   /**
    * True when the call may have read or copied the `path` of the search, but the trail cannot tell. The call named a
-   * tree around it, or more paths than its entry holds, or the same file in a deploy. Replicas up to 0.6.0 omit such
-   * events. False in a search without `path`.
+   * tree around it, or more paths than its entry holds, or the same file in a deploy. False in a search without `path`.
    *
    * @generated from field: bool possible_read = 23;
    */

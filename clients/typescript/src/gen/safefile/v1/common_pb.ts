@@ -111,7 +111,7 @@ export type FileInfo = Message<"safefile.v1.FileInfo"> & {
 
   /**
    * Extended attributes of a regular file, by name without the prefix "user.". Only StatFile and changes return them;
-   * lists do not. After version 0.4.0, StatFile and StatPast also return those of a directory.
+   * lists do not. StatFile and StatPast also return those of a directory.
    *
    * @generated from field: map<string, bytes> xattrs = 12;
    */
@@ -164,14 +164,14 @@ export type FileInfo = Message<"safefile.v1.FileInfo"> & {
   /**
    * Set if the entry has ACLs, extended attributes other than a security label, or setuid, setgid or sticky bits: the
    * permission bits for a copy without those, with which nobody gains a right. With an ACL, the group bits of `mode`
-   * are its mask. Unset in lists, and from a server up to version 0.4.0.
+   * are its mask. Unset in lists.
    *
    * @generated from field: optional uint32 plain_mode = 70;
    */
   plainMode?: number | undefined;
 
   /**
-   * The type in its SELinux label. Unset without a label, in lists, and from a server up to version 0.4.0.
+   * The type in its SELinux label. Unset without a label, and in lists.
    *
    * @generated from field: optional string selinux_type = 71;
    */
@@ -509,7 +509,7 @@ export type MutationOptions = Message<"safefile.v1.MutationOptions"> & {
   /**
    * More locks of the caller that must still be held, at most 64. LOCK_LOST when one has ended. The change does not
    * pass them. While it waits, deadlock detection counts it to the session of `lock_id`, or else to that of the first of
-   * these. A replica before version 0.5 ignores them.
+   * these.
    *
    * @generated from field: repeated string fencing_lock_ids = 8;
    */
@@ -624,7 +624,7 @@ export type MutationResult = Message<"safefile.v1.MutationResult"> & {
 
   /**
    * How many files, links and directories did not get the owner or the group that they should have kept, because the
-   * service does not run as root. Zero when `replayed` or `validated_only`, and from a server up to version 0.3.0.
+   * service does not run as root. Zero when `replayed` or `validated_only`.
    *
    * @generated from field: int64 owners_not_kept = 10;
    */
@@ -632,7 +632,7 @@ export type MutationResult = Message<"safefile.v1.MutationResult"> & {
 
   /**
    * What the change could not do as asked, for people: a special file that a copy has skipped, or a moved file that has a
-   * new inode. After 100, the last one counts the rest. Empty when `replayed`, and from a server up to version 0.3.0.
+   * new inode. After 100, the last one counts the rest. Empty when `replayed`.
    *
    * @generated from field: repeated string warnings = 11;
    */
@@ -641,7 +641,7 @@ export type MutationResult = Message<"safefile.v1.MutationResult"> & {
   /**
    * How many entries lack an ACL, an extended attribute, a capability or a special bit of their source. The volume
    * cannot hold it, the service may not set it, or it is a privilege that this change does not pass on. Zero when
-   * `replayed` or `validated_only`, and from a server up to version 0.4.0.
+   * `replayed` or `validated_only`.
    *
    * @generated from field: int64 attributes_not_kept = 70;
    */
@@ -657,7 +657,7 @@ export type MutationResult = Message<"safefile.v1.MutationResult"> & {
 
   /**
    * True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
-   * the file, `warnings` says why. False for all other calls, for `validated_only`, and from a server up to version 0.5.0.
+   * the file, `warnings` says why. False for all other calls, and for `validated_only`.
    *
    * @generated from field: bool in_place = 72;
    */
@@ -734,7 +734,7 @@ export type ContentHeader = Message<"safefile.v1.ContentHeader"> & {
   unsteadyCount: bigint;
 
   /**
-   * Set with `revision`. A server up to version 0.4.0 sets neither this nor the next two fields.
+   * Set with `revision`.
    *
    * @generated from field: safefile.v1.Ownership revision_ownership = 70;
    */
@@ -1036,8 +1036,8 @@ export type Alarm = Message<"safefile.v1.Alarm"> & {
   command: string;
 
   /**
-   * What tells the damage from ordinary work. Empty if only the counts do, for an alarm of a version before 0.5, and on
-   * a rebuilt volume.
+   * What tells the damage from ordinary work. Empty if only the counts do, for an alarm that was stored without it, and
+   * on a rebuilt volume.
    *
    * @generated from field: repeated safefile.v1.AlarmEvidence evidence = 9;
    */

@@ -153,7 +153,7 @@ export enum ErrorReason {
 
   /**
    * The path was locked for longer than lock_wait, or than the deadline of the call allows. ABORTED. Try again later,
-   * or wait longer. Up to version 0.6.0, each call that its caller gave up had this reason, with DEADLINE_EXCEEDED.
+   * or wait longer.
    *
    * @generated from enum value: ERROR_REASON_LOCK_TIMEOUT = 20;
    */

@@ -48,7 +48,7 @@ export type StatFileRequest = Message<"safefile.v1.StatFileRequest"> & {
   verify: boolean;
 
   /**
-   * Asks for `resolution` in place of `file`. The path need not exist. A replica before version 0.5 ignores it.
+   * Asks for `resolution` in place of `file`. The path need not exist.
    *
    * @generated from field: safefile.v1.PathQuery resolve = 30;
    */
@@ -136,7 +136,7 @@ export type ListFilesRequest = Message<"safefile.v1.ListFilesRequest"> & {
   /**
    * Compares each file with its revision, unless its change time proves that nothing has touched it. Otherwise a file
    * that another program has rewritten with the same size and modification time may still show its revision. The server
-   * reads such files whole, so give the call time. Up to version 0.3.0 it ignores this.
+   * reads such files whole, so give the call time.
    *
    * @generated from field: bool verify = 6;
    */
@@ -382,7 +382,7 @@ export type ReadFilesRequest = Message<"safefile.v1.ReadFilesRequest"> & {
    * Changes that come while a state is read or sent share the next one. The call counts as a watch, and ends like one:
    * call again with the last `resume_token`. Its first message is a heartbeat, which has no entries and no trailer, and
    * a quiet tree gets one each `watchHeartbeatMs`. While Redis does not answer, the first heartbeat is left out, and the
-   * second is INDEX_UNAVAILABLE. A replica before 0.7 ignores this field: it sends one state, and ends the call with OK.
+   * second is INDEX_UNAVAILABLE.
    *
    * @generated from field: bool follow = 6;
    */
@@ -600,8 +600,7 @@ export type WriteFilesRequest = Message<"safefile.v1.WriteFilesRequest"> & {
   write?: WriteFileRequest | undefined;
 
   /**
-   * More writes, each as if it had come in a message of its own. `write` may be unset then. Version 0.1 of the server
-   * does not know this field: send it once a response of the stream has had `answers`.
+   * More writes, each as if it had come in a message of its own. `write` may be unset then.
    *
    * @generated from field: repeated safefile.v1.WriteFileRequest writes = 2;
    */
@@ -764,7 +763,7 @@ export type UploadHeader = Message<"safefile.v1.UploadHeader"> & {
   /**
    * Announces that the last message is a chunk without data and without crc32c, at the offset where the content ends.
    * A stream that ends without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. An empty chunk
-   * with a crc32c, which is 0, only keeps the call alive. Version 0.2 of the server ignores this field and takes both.
+   * with a crc32c, which is 0, only keeps the call alive.
    *
    * A header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT, because a cancellation can reach the
    * server as a normal end of the stream. With sha256 alone, such an end is CHECKSUM_MISMATCH, and drops the kept bytes.
@@ -778,7 +777,7 @@ export type UploadHeader = Message<"safefile.v1.UploadHeader"> & {
    * server then flushes after each quarter of that, and keeps a broken upload for minutes only. To learn what it may
    * forget, the client opens a second stream whose first chunk is empty and lies at 2^53 - 1. That does not disturb the
    * first stream, and its error has `upload_durable_offset` in the metadata. Zero means that the client can send all
-   * bytes again. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+   * bytes again. Negative is INVALID_ARGUMENT.
    *
    * @generated from field: int64 replay_bytes = 10;
    */
@@ -903,7 +902,7 @@ export type AppendFileRequest = Message<"safefile.v1.AppendFileRequest"> & {
   /**
    * Writes only the new bytes, into the existing file, which keeps its inode. A program that reads the volume directly
    * may then see the beginning of these bytes before their end. Where that is not safe, the file is replaced as without
-   * this field. A server up to version 0.5.0 always replaces it. A retry may have another value.
+   * this field. A retry may have another value.
    *
    * @generated from field: bool in_place = 7;
    */
@@ -2118,14 +2117,14 @@ export type FileChange = Message<"safefile.v1.FileChange"> & {
   eventTime?: Timestamp | undefined;
 
   /**
-   * True for the last change of its operation among those that this watch reports. Unset from a replica before 0.6.
+   * True for the last change of its operation among those that this watch reports.
    *
    * @generated from field: optional bool ends_operation = 3;
    */
   endsOperation?: boolean | undefined;
 
   /**
-   * True when the path holds nothing after this change: it was deleted or moved away. Unset from a replica before 0.6.
+   * True when the path holds nothing after this change: it was deleted or moved away.
    *
    * @generated from field: optional bool deleted = 4;
    */
@@ -2215,7 +2214,7 @@ export type WatchFilesResponse = Message<"safefile.v1.WatchFilesResponse"> & {
   } | { case: undefined; value?: undefined };
 
   /**
-   * Confirms `follow_releases`, which a replica before version 0.5 ignores.
+   * Repeats `follow_releases` of the request.
    *
    * @generated from field: bool follows_releases = 5;
    */

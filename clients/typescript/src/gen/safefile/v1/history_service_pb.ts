@@ -361,7 +361,6 @@ export type ListDeletedRequest = Message<"safefile.v1.ListDeletedRequest"> & {
 
   /**
    * Asks for `summary` in place of a page. The call reads the whole tree. INVALID_ARGUMENT when the path exists.
-   * A replica before version 0.5 ignores it.
    *
    * @generated from field: bool summarize = 30;
    */
@@ -929,7 +928,7 @@ export type GetUsageResponse = Message<"safefile.v1.GetUsageResponse"> & {
 
   /**
    * With `store_bytes`: the space of all else in ".safefile" and the history root, by the topmost name there, such as
-   * "uploads", "reserve" or "audit". Names that take no space are left out. Empty from a replica before 0.7.0.
+   * "uploads", "reserve" or "audit". Names that take no space are left out.
    *
    * @generated from field: map<string, int64> overhead_bytes = 4;
    */

@@ -119,7 +119,7 @@ export type HeldTarget = Message<"safefile.v1.HeldTarget"> & {
   /**
    * The fencing token: a number that grows with every exclusive holder of the path, and that the volume keeps. Give it
    * to other systems that you change under the lock, and let them refuse a lower token than the highest that they have
-   * seen. All exclusive paths of a lock get the same token, except from a replica before version 0.5.
+   * seen. All exclusive paths of a lock get the same token.
    * Zero in SHARED mode, and for the lease of an operation.
    *
    * @generated from field: int64 fencing_token = 2;
@@ -376,7 +376,7 @@ export type AcquireLockRequest = Message<"safefile.v1.AcquireLockRequest"> & {
 
   /**
    * The owner's name when `owner_name` is empty, such as PROGRAM@HOST:PID; at most 128 characters. It may differ when a
-   * request id is repeated, so a program that has restarted gets its lock back. A replica before 0.5 ignores it.
+   * request id is repeated, so a program that has restarted gets its lock back.
    *
    * @generated from field: string process_name = 10;
    */
@@ -385,7 +385,7 @@ export type AcquireLockRequest = Message<"safefile.v1.AcquireLockRequest"> & {
   /**
    * If this is shorter than `ttl`, the lock lasts only so long until its first renewal. So a caller that is cancelled
    * while the answer is on its way leaves no lock for long. It never shortens a lock that a repeated request id finds.
-   * Unset or zero means `ttl`. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+   * Unset or zero means `ttl`. Negative is INVALID_ARGUMENT.
    *
    * @generated from field: google.protobuf.Duration first_ttl = 11;
    */

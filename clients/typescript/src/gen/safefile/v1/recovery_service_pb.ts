@@ -101,7 +101,7 @@ export type ListRevisionsResponse = Message<"safefile.v1.ListRevisionsResponse">
   nextPageToken: string;
 
   /**
-   * True when `follow` was set and has taken effect. False from an older replica, and when a name was left out because
+   * True when `follow` was set and has taken effect. False when a name was left out because
    * more than 64 had revisions at the same time.
    *
    * @generated from field: bool followed = 4;
@@ -311,7 +311,7 @@ export type DiffRevisionsRequest = Message<"safefile.v1.DiffRevisionsRequest"> &
 
   /**
    * The path of `base_revision`, such as the name of the file before a move. Empty means `path`. It needs
-   * `base_revision`. An older replica ignores it: check the path of `base` in the answer.
+   * `base_revision`.
    *
    * @generated from field: string base_path = 8;
    */
@@ -353,8 +353,7 @@ export type DiffRevisionsResponse = Message<"safefile.v1.DiffRevisionsResponse">
   identical: boolean;
 
   /**
-   * True when one side has over 8 MiB, is a symbolic link, or is neither UTF-8 nor UTF-16 with a byte-order mark. `diff`
-   * is then empty.
+   * True when one side has over 8 MiB, is a symbolic link, or is not text in UTF-8. `diff` is then empty.
    *
    * @generated from field: bool binary = 4;
    */
@@ -425,7 +424,7 @@ export type RollbackFileRequest = Message<"safefile.v1.RollbackFileRequest"> & {
   revision: bigint;
 
   /**
-   * Also gives the file the modification time of that revision. Without this, and up to version 0.3.0, it gets the present.
+   * Also gives the file the modification time of that revision. Without this, it gets the present.
    *
    * @generated from field: bool keep_times = 5;
    */
@@ -741,7 +740,7 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
   } | {
     /**
      * The name of a snapshot, as in Point. Paths that it excludes stay as they are. With delete_extra, so do files that it
-     * could not capture. An older replica answers INVALID_ARGUMENT.
+     * could not capture.
      *
      * @generated from field: string as_of_snapshot = 20;
      */
@@ -769,7 +768,7 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
   /**
    * Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
    * An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
-   * to 2 MiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. Captures, schedules and snapshots show a longer one as
+   * to 2 MiB. Captures, schedules and snapshots show a longer one as
    * `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as
    * other tools read that: `*.log` at any depth, with the tree's path in front, or in a foreign syntax.
    *
@@ -839,8 +838,7 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
 
   /**
    * As in MutationOptions: the job acts under this lock of the caller, and passes it. LOCK_LOST when the lock has ended.
-   * If it ends later, the job ends as FAILED, and the files that it had not reached are as they were. An older replica
-   * ignores it, and waits for the lock.
+   * If it ends later, the job ends as FAILED, and the files that it had not reached are as they were.
    *
    * @generated from field: string lock_id = 19;
    */
@@ -848,8 +846,7 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
 
   /**
    * Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-   * not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
-   * version 0.5 ignores them.
+   * not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
    *
    * @generated from field: repeated string fencing_lock_ids = 21;
    */
@@ -858,11 +855,10 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
   /**
    * If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
    * in an order that is a guess. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
-   * a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo. A replica before version
-   * 0.5 ignores it and drops nothing, so files may fail with VOLUME_FULL.
+   * a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo.
    *
    * To lose nothing, make a dry run, save each content in `dropped`, and start the plan with `unsaved_paths`. Beside
-   * `plan_id`, this field adds no drop. It makes a replica before version 0.7 answer INVALID_ARGUMENT.
+   * `plan_id`, this field adds no drop.
    *
    * @generated from field: bool make_room = 60;
    */
@@ -1118,8 +1114,7 @@ export type RestoreProgress = Message<"safefile.v1.RestoreProgress"> & {
   undatedPaths: string[];
 
   /**
-   * True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
-   * nor `incomplete_error`.
+   * True once the job has ended and has done all that was asked.
    *
    * @generated from field: bool complete = 50;
    */
@@ -1134,7 +1129,7 @@ export type RestoreProgress = Message<"safefile.v1.RestoreProgress"> & {
 
   /**
    * For a progress bar: `files_done`, plus the files that a transaction has staged and not yet committed. It never
-   * falls while the job runs, and equals `files_done` at the end. Zero from a replica up to version 0.4.0.
+   * falls while the job runs, and equals `files_done` at the end.
    *
    * @generated from field: int64 files_processed = 52;
    */
@@ -1148,8 +1143,7 @@ export type RestoreProgress = Message<"safefile.v1.RestoreProgress"> & {
   bytesProcessed: bigint;
 
   /**
-   * The space that the plan needs. Unset while `counting`, for an import, on a volume that tells no size or has a
-   * format before 3, and from a replica before version 0.5.
+   * The space that the plan needs. Unset while `counting`, for an import, and on a volume that tells no size.
    *
    * @generated from field: safefile.v1.RestoreRoom room = 60;
    */
@@ -1179,7 +1173,7 @@ export type RestoreProgress = Message<"safefile.v1.RestoreProgress"> & {
 
   /**
    * At how many paths the plan drops a content that is not `damaged`. Zero does not mean that no work is dropped. It is
-   * set before the first drop. Unset if the plan drops nothing, and from a replica before version 0.6.
+   * set before the first drop. Unset if the plan drops nothing.
    *
    * @generated from field: optional int64 files_possible_work = 64;
    */
@@ -1272,7 +1266,7 @@ export type DroppedContent = Message<"safefile.v1.DroppedContent"> & {
 
   /**
    * For a live file: the etag that the plan saw. A read with another etag does not have this content. Empty for a
-   * revision, and from a replica before version 0.7.
+   * revision.
    *
    * @generated from field: string etag = 5;
    */
@@ -1596,8 +1590,7 @@ export type WatchRestoreRequest = Message<"safefile.v1.WatchRestoreRequest"> & {
   cursor: string;
 
   /**
-   * Sends only the items that have an `error` or a `note`; the progress still counts all. A replica up to version 0.3.0
-   * sends all items.
+   * Sends only the items that have an `error` or a `note`; the progress still counts all.
    *
    * @generated from field: bool notable_only = 3;
    */
@@ -1996,7 +1989,7 @@ export type ApplyRetentionRequest = Message<"safefile.v1.ApplyRetentionRequest">
 
   /**
    * Agrees that the clock is right after it has jumped ahead, so that all that was held back may expire, on all replicas.
-   * Only with an empty `path`. With `dry_run` it shows what would go, and agrees to nothing. An older replica ignores it.
+   * Only with an empty `path`. With `dry_run` it shows what would go, and agrees to nothing.
    *
    * @generated from field: bool trust_clock = 6;
    */
@@ -2200,7 +2193,7 @@ export type PurgeRevisionsRequest = Message<"safefile.v1.PurgeRevisionsRequest">
 
   /**
    * Also forgets the paths that are live, with their newest revisions. The live files stay, without a history. Not with
-   * `revision`. An older replica ignores it, and answers NEWEST for those revisions.
+   * `revision`.
    *
    * @generated from field: bool keep_live = 6;
    */
@@ -2422,7 +2415,7 @@ export type RetentionPolicy = Message<"safefile.v1.RetentionPolicy"> & {
   /**
    * Forgets a path with all its revisions this long after its deletion, whatever the other rules keep, unless a pin or a
    * running restore needs it. A new file there begins with revision 1. Unset or zero means never. It needs another rule
-   * beside it, and gives the volume format 3. An older replica ignores it.
+   * beside it.
    *
    * @generated from field: google.protobuf.Duration keep_deleted = 11;
    */
@@ -2625,7 +2618,6 @@ export type ExportTreeRequest = Message<"safefile.v1.ExportTreeRequest"> & {
   /**
    * For a caller that checks the CRC32C of each chunk, and compares each file with the SHA-256 in its extended header.
    * The trailer then has no digest, and the service checks packed contents only by the digests of their blocks.
-   * Replicas before version 0.5.0 ignore it, which costs only time.
    *
    * @generated from field: bool skip_digests = 9;
    */
@@ -2771,8 +2763,7 @@ export type ImportHeader = Message<"safefile.v1.ImportHeader"> & {
 
   /**
    * Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-   * not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them. A replica before
-   * version 0.5 ignores them.
+   * not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
    *
    * @generated from field: repeated string fencing_lock_ids = 12;
    */
@@ -2985,8 +2976,7 @@ export type CloseIncidentResponse = Message<"safefile.v1.CloseIncidentResponse">
   incident?: Incident | undefined;
 
   /**
-   * The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored,
-   * and at a replica before version 0.5.
+   * The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored.
    *
    * @generated from field: safefile.v1.SuspectSnapshots suspects = 30;
    */
@@ -3954,7 +3944,7 @@ export const RecoveryService: GenService<{
   /**
    * Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
    * forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-   * copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+   * copies may still hold the content. After a failure, call it again.
    * PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
    *
    * @generated from rpc safefile.v1.RecoveryService.PurgeRevisions
@@ -4080,7 +4070,7 @@ export const RecoveryService: GenService<{
   },
   /**
    * Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-   * `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. From 0.8.0, closing a CORRUPTION
+   * `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
    * incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
    * still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
    *

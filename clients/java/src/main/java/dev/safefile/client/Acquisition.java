@@ -17,7 +17,7 @@ final class Acquisition {
     /** How often a lock that expired before its first renewal is acquired again, even when the wait is over. */
     private static final int REPEATS_MIN = 2;
 
-    /** A lock that lasts for at least `ttl` from `askedNanos` on, if it was renewed. */
+    /** A lock that lasts for at least `ttl` from `askedNanos` on. */
     record Acquired(Lock lock, Duration ttl, long askedNanos) {}
 
     private final SafefileClient client;
@@ -46,22 +46,18 @@ final class Acquisition {
         waitEnd = given.lockWait == null ? end : Deadline.in(given.lockWait);
     }
 
-    /**
-     * Acquires the lock for a short first term, and renews it. A replica before 0.6 grants the whole term at once. A
-     * lock that `isHeld` is renewed even then, because the answer does not say how long it was under way.
-     */
-    Acquired confirmed(boolean isHeld) {
+    /** Acquires the lock for a short first term, and renews it. */
+    Acquired confirmed() {
         firstTtl = FIRST_TTL;
         for (int repeats = 0; ; repeats++) {
             AcquireLockResponse answer = send();
             Lock lock = answer.getLock();
-            Duration ttl = Protos.duration(answer.hasTtl() ? answer.getTtl() : lock.getRemaining());
+            Duration ttl = Protos.duration(answer.getTtl());
             long askedNanos = client.options.clock.nanos();
             try {
-                if (isHeld || answer.hasTtl()) lock = renew(lock.getLockId(), ttl);
-                return new Acquired(client.connection.locks.note(lock), ttl, askedNanos);
+                return new Acquired(client.connection.locks.note(renew(lock.getLockId(), ttl)), ttl, askedNanos);
             } catch (RuntimeException failure) {
-                boolean hasExpired = answer.hasTtl() && Failures.isLoss(failure) && !Failures.isCancelled();
+                boolean hasExpired = Failures.isLoss(failure) && !Failures.isCancelled();
                 if (!hasExpired) client.locks().abandon(lock.getLockId());
                 if (!hasExpired || (repeats >= REPEATS_MIN && waitEnd.leftNanos() == 0)) throw failure;
                 if (firstTtl.compareTo(ttl) < 0) firstTtl = firstTtl.multipliedBy(2);

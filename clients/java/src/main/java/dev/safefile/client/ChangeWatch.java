@@ -86,20 +86,6 @@ public final class ChangeWatch implements Iterable<WatchedChange>, AutoCloseable
         var time = change.getEventTime();
         Instant noticed = Instant.ofEpochSecond(time.getSeconds(), time.getNanos());
         return new ChangeEvent(
-                change.getRevision(), noticed, event.getResumeToken(), isDeleted(change), endsOperation(change));
-    }
-
-    static boolean endsOperation(FileChange change) {
-        return !change.hasEndsOperation() || change.getEndsOperation();
-    }
-
-    /** A replica before 0.6 does not say it. */
-    private static boolean isDeleted(FileChange change) {
-        if (change.hasDeleted()) return change.getDeleted();
-        return switch (change.getRevision().getKind()) {
-            case REVISION_KIND_DELETE, REVISION_KIND_EXTERNAL_DELETE, REVISION_KIND_REMOVE_DIRECTORY -> true;
-            case REVISION_KIND_MOVE -> change.getRevision().getEtag().isEmpty();
-            default -> false;
-        };
+                change.getRevision(), noticed, event.getResumeToken(), change.getDeleted(), change.getEndsOperation());
     }
 }

@@ -102,14 +102,7 @@ abstract class Changes extends Reads {
         request.setData(Protos.view(bytes)).setSha256(Protos.sha256(bytes));
         if (given.mode != null) request.setMode(given.mode);
         request.setInPlace(given.inPlace);
-        AppendFileResponse answer = change(FileOpsServiceGrpc.getAppendFileMethod(), request.build(), given);
-        MutationResult result = answer.getResult();
-        boolean isReplaced = !(result.getInPlace() || result.getValidatedOnly() || result.getReplayed());
-        // A replica that knows the option says why it has replaced the file.
-        if (!given.inPlace || !isReplaced || result.getWarningsCount() > 0) return answer;
-        String warning = path + " was written as a new file: an append in place needs a replica of 0.6.0 or later";
-        MutationResult.Builder warned = result.toBuilder().addWarnings(warning);
-        return answer.toBuilder().setResult(warned).build();
+        return change(FileOpsServiceGrpc.getAppendFileMethod(), request.build(), given);
     }
 
     /**

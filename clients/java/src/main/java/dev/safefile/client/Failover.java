@@ -206,18 +206,24 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
         AtomicReference<Peer> replica = Objects.requireNonNullElseGet(options.getOption(REPLICA), AtomicReference::new);
         boolean endsAtClose = method.getType() == MethodDescriptor.MethodType.SERVER_STREAMING
                 || method == LockServiceGrpc.getAcquireLockMethod();
-        return new OpenCall<>(next.newCall(method, options.withOption(REPLICA, replica)), replica, endsAtClose);
+        return new OpenCall<>(next.newCall(method, options.withOption(REPLICA, replica)), method, replica, endsAtClose);
     }
 
     /** gRPC throws when a cancelled call sends, so sending is synchronized with `abandon`. */
     private final class OpenCall<Q, A> extends SimpleForwardingClientCall<Q, A> {
+        final MethodDescriptor<Q, A> method;
         final AtomicReference<Peer> replica;
         final boolean endsAtClose;
-        /** The status to report, once the call was cancelled because of silence or `close`. */
+        /** The status to report, once the call was cancelled because of silence, `close` or an older replica. */
         volatile Status abandoned;
 
-        OpenCall(ClientCall<Q, A> call, AtomicReference<Peer> replica, boolean endsAtClose) {
+        OpenCall(
+                ClientCall<Q, A> call,
+                MethodDescriptor<Q, A> method,
+                AtomicReference<Peer> replica,
+                boolean endsAtClose) {
             super(call);
+            this.method = method;
             this.endsAtClose = endsAtClose;
             this.replica = replica;
         }
@@ -226,6 +232,14 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
         public synchronized void start(Listener<A> listener, Metadata headers) {
             Listener<A> observer = new SimpleForwardingClientCallListener<>(listener) {
                 private boolean wasReady;
+                private boolean isOutdated;
+                private boolean isRefused;
+
+                @Override
+                public void onHeaders(Metadata received) {
+                    isOutdated = ReplicaVersion.isOutdated(method, received);
+                    super.onHeaders(received);
+                }
 
                 /** From the second time on, a message that had to wait was taken. A health check may wait behind it. */
                 @Override
@@ -239,7 +253,9 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
                 @Override
                 public void onMessage(A message) {
                     silence.heard(replica.get());
-                    super.onMessage(message);
+                    isRefused = isOutdated;
+                    if (isRefused) abandon(ReplicaVersion.OUTDATED);
+                    else super.onMessage(message);
                 }
 
                 @Override
@@ -247,7 +263,8 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
                     calls.remove(OpenCall.this);
                     if (abandoned == null) ended(status, trailers);
                     boolean isAbandoned = abandoned != null && status.getCode() == Status.Code.CANCELLED;
-                    super.onClose(isAbandoned ? abandoned : status, trailers);
+                    if (isRefused) super.onClose(ReplicaVersion.OUTDATED, new Metadata());
+                    else super.onClose(isAbandoned ? abandoned : status, trailers);
                 }
             };
             calls.add(this);

@@ -40,7 +40,9 @@ final class Failures {
         boolean unknown =
                 status.getCode() == Status.Code.UNIMPLEMENTED || status.getCode() == Status.Code.UNAUTHENTICATED;
         boolean refused = said || !sent || unknown;
-        Outcome outcome = found.outcome().orElse(refused ? Outcome.NOT_COMMITTED : unanswered);
+        // The refused answer of an older replica may have been the result, even before the last message of an upload.
+        Outcome open = status.getCode() == Status.Code.FAILED_PRECONDITION ? Outcome.UNKNOWN : unanswered;
+        Outcome outcome = found.outcome().orElse(refused ? Outcome.NOT_COMMITTED : open);
         return found.with(outcome, Map.of("request_id", requestId));
     }
 

@@ -5,7 +5,7 @@ import io.grpc.Status;
 import java.util.Optional;
 
 /**
- * What a replica says about itself. A value is empty when the replica is too old to know it.
+ * What a replica says about itself. A value is empty when the health service does not know its name.
  *
  * @param serving it answers calls and does not drain
  * @param takesChanges it can change files

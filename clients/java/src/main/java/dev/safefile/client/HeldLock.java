@@ -65,7 +65,7 @@ public final class HeldLock implements AutoCloseable {
         return lock.getLockId();
     }
 
-    /** The fencing token of the first exclusive path that was named. It rises with every exclusive holder. */
+    /** The fencing token of the exclusive paths, which all have the same. It rises with every exclusive holder. */
     public long fencingToken() {
         return fencingToken;
     }

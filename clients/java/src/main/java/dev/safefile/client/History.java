@@ -34,7 +34,6 @@ import dev.safefile.v1.VerifyStoreResponse;
 import dev.safefile.v1.WaitForMirrorRequest;
 import java.io.IOException;
 import java.io.InputStream;
-import java.text.Normalizer;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
@@ -75,10 +74,7 @@ abstract class History extends Changes {
     public DiffRevisionsResponse diff(DiffRevisionsRequest request, Consumer<CallOptions> fill) {
         CallOptions given = filled(new CallOptions(), fill);
         var sent = DiffRevisionsRequest.newBuilder().setVolume(volume(given)).mergeFrom(request);
-        DiffRevisionsResponse answer = ask(RecoveryServiceGrpc.getDiffRevisionsMethod(), sent.build(), given);
-        String basePath = Normalizer.normalize(request.getBasePath(), Normalizer.Form.NFC);
-        if (basePath.isEmpty() || basePath.equals(answer.getBase().getPath())) return answer;
-        throw Failures.refused("base_path", "is not known to this replica, which has an older version", null);
+        return ask(RecoveryServiceGrpc.getDiffRevisionsMethod(), sent.build(), given);
     }
 
     /** Brings a deleted file back, and never replaces anything. Revision 0 is the newest with content. */
@@ -282,9 +278,6 @@ abstract class History extends Changes {
     /** Opens a file or a tree as a tar archive. It is complete only once its end was read without an exception. */
     public Download exportTree(ExportTreeRequest request) {
         var sent = ExportTreeRequest.newBuilder().setVolume(options.volume).mergeFrom(request);
-        // A replica that knows no snapshots would export the files as they are.
-        if (sent.hasAsOfSnapshot())
-            new Snapshots(this).get(sent.getAsOfSnapshot(), given -> given.volume(sent.getVolume()));
         return contents.open(
                 new CallOptions(),
                 () -> contents.download(

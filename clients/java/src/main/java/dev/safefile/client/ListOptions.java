@@ -26,7 +26,7 @@ public final class ListOptions extends AbstractCallOptions<ListOptions> {
         return this;
     }
 
-    /** Called when the replica has not followed a move, as an older one does not. Without it, the listing fails. */
+    /** Called when a name was left out, because more than 64 had revisions at once. Without it, the listing fails. */
     public ListOptions onNotFollowed(Runnable tell) {
         onNotFollowed = tell;
         return this;

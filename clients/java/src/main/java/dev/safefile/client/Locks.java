@@ -39,7 +39,7 @@ public final class Locks {
 
     /** Locks all of the paths or none. The lock expires after its time to live unless it is renewed, as `hold` does. */
     public Lock acquire(Collection<LockWish> wishes, Consumer<LockOptions> options) {
-        return new Acquisition(client, wishes, filled(options)).confirmed(false).lock();
+        return new Acquisition(client, wishes, filled(options)).confirmed().lock();
     }
 
     private LockOptions filled(Consumer<LockOptions> options) {
@@ -100,8 +100,8 @@ public final class Locks {
      */
     public HeldLock hold(Collection<LockWish> wishes, Consumer<LockOptions> options) {
         LockOptions given = filled(options);
-        Acquisition.Acquired acquired = new Acquisition(client, wishes, given).confirmed(true);
-        long token = fencingToken(acquired.lock(), wishes);
+        Acquisition.Acquired acquired = new Acquisition(client, wishes, given).confirmed();
+        long token = fencingToken(acquired.lock());
         HeldLock held = new HeldLock(
                 this,
                 client.options.clock,
@@ -116,20 +116,12 @@ public final class Locks {
         return held;
     }
 
-    /** The service sorts the targets, and a replica before version 0.5 gives each a token of its own. */
-    private static long fencingToken(Lock lock, Collection<LockWish> wishes) {
-        String first = wishes.stream()
-                .filter(wish -> !wish.shared())
-                .map(LockWish::path)
-                .findFirst()
-                .orElse(null);
-        List<HeldTarget> exclusive = lock.getTargetsList().stream()
-                .filter(held -> held.getFencingToken() > 0)
-                .toList();
-        for (HeldTarget held : exclusive) {
-            if (held.getTarget().getPath().equals(first)) return held.getFencingToken();
-        }
-        return exclusive.isEmpty() ? 0 : exclusive.get(0).getFencingToken();
+    /** All exclusive paths have the same token, and shared ones have none. */
+    private static long fencingToken(Lock lock) {
+        return lock.getTargetsList().stream()
+                .mapToLong(HeldTarget::getFencingToken)
+                .max()
+                .orElse(0);
     }
 
     /** Releases the lock of a leader whose work has ended: in one attempt, on a connection of its own. */

@@ -12,11 +12,9 @@ import dev.safefile.v1.RevisionKind;
 import dev.safefile.v1.StatFileRequest;
 import dev.safefile.v1.WatchFilesRequest;
 import dev.safefile.v1.WatchFilesResponse;
-import io.grpc.Status;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.Collection;
-import java.util.Map;
 import java.util.function.Consumer;
 
 /** The calls that change nothing. */
@@ -150,16 +148,10 @@ abstract class Reads extends Calls {
                 .watch(
                         FileOpsServiceGrpc.getWatchFilesMethod(),
                         token -> request.setResumeToken(token).build(),
-                        event -> positionOf(event, given),
+                        WatchFilesResponse::getResumeToken,
                         given.resumeToken,
                         options.idle)
                 .limitedBy(given);
-    }
-
-    private static String positionOf(WatchFilesResponse event, WatchOptions given) {
-        if (!given.followReleases || event.getFollowsReleases()) return event.getResumeToken();
-        String problem = "This replica is too old to follow releases. Upgrade it, or watch PATH.releases.";
-        throw Failures.own(Status.Code.UNIMPLEMENTED, problem, Map.of(), null);
     }
 
     /**

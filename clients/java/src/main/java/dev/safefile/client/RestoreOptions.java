@@ -82,7 +82,7 @@ public final class RestoreOptions extends AbstractCallOptions<RestoreOptions> {
 
     /**
      * For `startPlan`, after the caller has saved the plan's dropped contents: the live files that it could not read
-     * with their listed etag. The job does not drop these. A replica before version 0.7 refuses even an empty list.
+     * with their listed etag. The job does not drop these.
      */
     public RestoreOptions unsavedPaths(Collection<String> paths) {
         request.setMakeRoom(true).addAllUnsavedPaths(paths);

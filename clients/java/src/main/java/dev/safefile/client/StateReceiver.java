@@ -3,7 +3,6 @@ package dev.safefile.client;
 import dev.safefile.v1.FileOpsServiceGrpc;
 import dev.safefile.v1.ReadFilesRequest;
 import dev.safefile.v1.ReadFilesResponse;
-import dev.safefile.v1.WatchFilesResponse;
 import io.grpc.Context;
 import io.grpc.Status;
 import java.util.List;
@@ -62,16 +61,12 @@ final class StateReceiver implements AutoCloseable {
 
     private void run() {
         try {
-            while (true) {
-                receive();
-                awaitChange();
-            }
+            receive();
         } catch (RuntimeException error) {
             fail(error);
         }
     }
 
-    /** Returns only at a replica before 0.7, which ends its answer after one state. */
     private void receive() {
         ReadFilesRequest request = reader.request()
                 .setTree(tree)
@@ -90,25 +85,7 @@ final class StateReceiver implements AutoCloseable {
             }
             if (parts.hasBegun()) publish(parts);
         }
-    }
-
-    /** A watch says when to ask such a replica again. */
-    private void awaitChange() {
-        try (var events = client.watch(tree, options -> {
-            options.isOnce = true;
-            options.volume(reader.given().volume)
-                    .recursive(true)
-                    .followReleases(true)
-                    .resumeToken(resumeToken);
-        })) {
-            for (WatchFilesResponse event : events) {
-                boolean endsOperation = event.hasChange() && ChangeWatch.endsOperation(event.getChange());
-                if (isWatched && !event.hasGap() && !endsOperation) continue;
-                isWatched = true;
-                return;
-            }
-        }
-        throw Failures.own(Status.Code.UNAVAILABLE, "The watch ended.", Map.of(), null);
+        throw Failures.own(Status.Code.UNAVAILABLE, "The replica has ended the stream of states.", Map.of(), null);
     }
 
     private synchronized void publish(StateParts parts) {

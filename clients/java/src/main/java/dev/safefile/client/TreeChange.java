@@ -16,7 +16,6 @@ record TreeChange(Calls client, TreeHeader header, List<TreeTransaction.Step> st
                 .setVolume(client.volume(given))
                 .setOptions(given.message())
                 .setOperationCount(transaction.steps.size())
-                .setKeepFormat(given.keepFormat)
                 .build();
         List<TreeTransaction.Step> steps = new ArrayList<>();
         byte[] buffer = new byte[client.options.chunkBytes];

@@ -6,17 +6,10 @@ import java.util.function.Consumer;
 
 /** Options of a large transaction. Conditions belong to its steps, and it has no deadline. */
 public final class TreeOptions extends AbstractChangeOptions<TreeOptions> {
-    boolean keepFormat;
     BiConsumer<Long, Long> onSent = (sentBytes, totalBytes) -> {};
     Consumer<TreeProgress> onStage = progress -> {};
 
     TreeOptions() {}
-
-    /** On a volume of format 1 or 2, fail with NOT_IMPLEMENTED. By default the call upgrades the volume. */
-    public TreeOptions keepFormat(boolean value) {
-        keepFormat = value;
-        return this;
-    }
 
     /** Called after each chunk with the bytes that were sent, those of earlier attempts included, and the total. */
     public TreeOptions onSent(BiConsumer<Long, Long> tell) {

@@ -11,6 +11,7 @@ import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -128,7 +129,10 @@ class AccessTest {
                 for (int call = 0; call < 3; call++) byCommand.write("a", new byte[0]);
                 Files.writeString(file("token"), "\uFEFFone\r\n");
                 byFile.write("a", new byte[0]);
-                Files.writeString(file("token"), "two", StandardCharsets.UTF_16);
+                Files.writeString(file("token"), "two", StandardCharsets.UTF_16LE);
+                var refused = assertThrows(UncheckedIOException.class, () -> TextFile.read(file("token")));
+                assertTrue(refused.getMessage().contains("not text in UTF-8"));
+                Files.writeString(file("token"), "two");
                 byFile.write("a", new byte[0]);
             }
             var key = Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);

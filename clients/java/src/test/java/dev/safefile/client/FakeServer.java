@@ -3,6 +3,7 @@ package dev.safefile.client;
 import com.google.protobuf.Any;
 import com.google.rpc.ErrorInfo;
 import io.grpc.BindableService;
+import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.Metadata;
 import io.grpc.Server;
 import io.grpc.ServerCall;
@@ -43,7 +44,14 @@ final class FakeServer implements AutoCloseable {
                     public <Q, A> ServerCall.Listener<Q> interceptCall(
                             ServerCall<Q, A> call, Metadata received, ServerCallHandler<Q, A> next) {
                         headers.add(received);
-                        return next.startCall(call, received);
+                        var versioned = new SimpleForwardingServerCall<>(call) {
+                            @Override
+                            public void sendHeaders(Metadata sent) {
+                                sent.put(ReplicaVersion.HEADER, ReplicaVersion.VERSION);
+                                super.sendHeaders(sent);
+                            }
+                        };
+                        return next.startCall(versioned, received);
                     }
                 })
                 .build()

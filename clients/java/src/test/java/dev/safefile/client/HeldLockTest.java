@@ -51,7 +51,10 @@ class HeldLockTest {
 
         @Override
         public void acquireLock(AcquireLockRequest request, StreamObserver<AcquireLockResponse> answer) {
-            answer.onNext(AcquireLockResponse.newBuilder().setLock(lock()).build());
+            answer.onNext(AcquireLockResponse.newBuilder()
+                    .setLock(lock())
+                    .setTtl(Protos.duration(TTL))
+                    .build());
             answer.onCompleted();
         }
 
