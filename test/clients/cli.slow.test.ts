@@ -272,7 +272,7 @@ test("a restore is watched to its end, and its state determines the exit code", 
   fake.plant("WatchRestore", (call) => {
     call.write(progress(2, {}));
     call.write(item({ path: "t/a", action: 1, revision: 3n, sourceRevision: 1n, sizeBytes: 10n }));
-    call.write(progress(3, { filesDone: 2n, filesRestored: 1n, filesSkipped: 1n, bytesDone: 10n }));
+    call.write(progress(3, { filesDone: 2n, filesRestored: 1n, filesSkipped: 1n, bytesDone: 10n, complete: true }));
     call.end();
   });
   const args = ["restore", "t", "--tree", "--as-of", "10m", "--include", "*.a", "--include", "*.b", "--dry-run"];
@@ -285,7 +285,8 @@ test("a restore is watched to its end, and its state determines the exit code", 
 
   fake.plant("WatchRestore", (call) => {
     call.write(item({ path: "t/b", action: 5, error: { code: 10, message: "locked by another" } }));
-    call.write(progress(4, { filesDone: 2n, filesRestored: 1n, filesFailed: 1n }));
+    const incompleteError = { code: 9, message: "1 path has failed." };
+    call.write(progress(4, { filesDone: 2n, filesRestored: 1n, filesFailed: 1n, incompleteError }));
     call.end();
   });
   const partly = await run("--json", "restore", "t", "--tree", "--as-of-operation", "X.1");
@@ -296,7 +297,7 @@ test("a restore is watched to its end, and its state determines the exit code", 
     ["started", "item", "end"],
   );
   assert.equal(events[2]!.state, "partially_failed");
-  assert.match(JSON.parse(partly.stderr).error.message, /not complete \(paths_failed\)/);
+  assert.match(JSON.parse(partly.stderr).error.message, /^1 path has failed/);
 
   const started = await run("restore", "t", "--as-of", "1h", "--no-watch");
   assert.equal(started.code, 0);

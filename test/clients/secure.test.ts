@@ -97,7 +97,9 @@ test("a refused token: the function is asked once more, and the call repeated on
 
   // Streams carry the token, too.
   const answer = (call: WritesCall, kind: object) => {
-    call.on("data", ({ write }) => call.write({ requestId: write?.options?.requestId ?? "", answer: kind }));
+    call.on("data", ({ write }) =>
+      call.write({ answers: [{ requestId: write?.options?.requestId ?? "", answer: kind }] }),
+    );
     call.on("end", () => call.end());
   };
   const refusal = fromBinary(StatusSchema, REFUSED.metadata.get("grpc-status-details-bin")[0] as Buffer);

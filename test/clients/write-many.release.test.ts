@@ -134,7 +134,7 @@ test("a write that is answered UNAVAILABLE is repeated on another stream, with t
   const refuses = () =>
     streams((ids, call) => {
       const id = ids.at(-1)!;
-      call.write(id === "b" ? { requestId: id, answer: { case: "error", value: busy } } : done(id));
+      call.write(id === "b" ? { answers: [{ requestId: id, answer: { case: "error", value: busy } }] } : done(id));
     });
   fake.plant("WriteFiles", refuses(), refuses(), refuses());
   const writes = ["a", "b", "c"].map((name) => ({ path: name, data: bytes(name), requestId: name }));
@@ -227,7 +227,7 @@ test("an outcome that was lost with a stream stays UNKNOWN until the service its
       streams((ids, call) => {
         const id = ids.at(-1)!;
         const value = id === "open" ? says(14, "REPLICA_DRAINING") : says(10, "LOCK_FENCED");
-        call.write({ requestId: id, answer: { case: "error", value } });
+        call.write({ answers: [{ requestId: id, answer: { case: "error", value } }] });
       }),
     ),
   );
@@ -304,9 +304,11 @@ async function start(t: TestContext, options: Partial<ClientOptions> = {}) {
     return (call: Stream) => {
       const ids: string[] = [];
       seen.push(ids);
-      call.on("data", ({ write }: WriteFilesRequest) => {
-        ids.push(write?.options?.requestId ?? "");
-        look(ids, call);
+      call.on("data", ({ write, writes }: WriteFilesRequest) => {
+        for (const each of [write, ...writes]) {
+          ids.push(each?.options?.requestId ?? "");
+          look(ids, call);
+        }
       });
       call.on("end", () => call.end());
     };
@@ -314,7 +316,7 @@ async function start(t: TestContext, options: Partial<ClientOptions> = {}) {
   return { fake, client, streams: Object.assign(streams, { seen }) };
 }
 
-const done = (requestId: string) => ({ requestId, answer: { case: "result", value: { requestId } } });
+const done = (requestId: string) => ({ answers: [{ requestId, answer: { case: "result", value: { requestId } } }] });
 
 /** Gives code that was started by mistake the time to show itself. */
 async function settled(): Promise<void> {

@@ -37,7 +37,7 @@
       expect: { events: { $has: [{ change: { revision: { path: www/a } } }] } }
     - { do: watchStop, with: { handle: w } }
   plants:
-    - { on: WatchFiles, skip: 1, set: { followsReleases: false } }
+    - { on: WatchFiles, skip: 1, set: { change.revision.path: www.releases/1/a } }
 
 - name: watch-resume
   shows: a watch resumes after the last change seen

@@ -79,23 +79,6 @@
   plants:
     - { on: WatchFiles, set: { change.endsOperation: true } }
 
-- name: changes-old-replica
-  shows: without the marks, the revision says whether the file is gone
-  steps:
-    - { do: watch, with: { path: a, handle: w } }
-    - { do: write, with: { path: a, content: { text: "" } } }
-    - { do: watchNext, with: { handle: w, changes: 1 }, as: seen }
-    - { do: move, with: { path: a, target: b } }
-    - { do: move, with: { path: b, target: a } }
-    - { do: remove, with: { path: a } }
-    - { fault: { on: WatchFiles, set: { change.deleted: null, change.endsOperation: null } } }
-    - do: changes
-      with: { path: a, resumeToken: $seen.events.0.resumeToken, count: 4 }
-      expect:
-        { changes: [{ deleted: false, endsOperation: true }, { deleted: true }, { deleted: false }, { deleted: true }] }
-  plants:
-    - { on: WatchFiles, set: { change.deleted: false } }
-
 - name: changes-gap
   shows: a gap has a reason of its own
   steps:
