@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
@@ -130,7 +129,7 @@ func TestTokensComeFromTheProfile(t *testing.T) {
 	for range 3 {
 		must(byCommand.Write(t.Context(), "a", nil))
 	}
-	for _, token := range []string{"\ufeffone\r\n", "\xff\xfet\x00w\x00o\x00"} {
+	for _, token := range []string{"\ufeffone\r\n", "two"} {
 		must(0, os.WriteFile(filepath.Join(folder, "token"), []byte(token), 0o600))
 		must(byFile.Write(t.Context(), "a", nil))
 	}

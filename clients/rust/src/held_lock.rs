@@ -217,20 +217,20 @@ mod tests {
     async fn a_lock_that_ran_out_is_lost_before_anything_runs() {
         let script = Script::new(|_| Err(tonic::Code::Unavailable)).await;
         let asked_at = Instant::now() - Duration::from_millis(20);
-        let held = HeldLock::new(script.client.locks(), lock(), None, Duration::from_millis(10), asked_at);
+        let held = HeldLock::new(script.client.locks(), lock(), Duration::from_millis(10), asked_at);
         // This test awaits nothing, so the task that renews the lock could not run.
         let told = held.lost();
         assert!(held.is_lost() && told.is_cancelled());
         assert!(matches!(held.error(), Some(Error::LockLost { cause: None, .. })));
         assert!(held.error().unwrap().is_reason("LOCK_LOST"));
-        let lasting = HeldLock::new(script.client.locks(), lock(), None, Duration::from_secs(60), Instant::now());
+        let lasting = HeldLock::new(script.client.locks(), lock(), Duration::from_secs(60), Instant::now());
         assert!(!lasting.is_lost() && lasting.error().is_none());
     }
 
     #[tokio::test]
     async fn no_moment_overflows() {
         let script = Script::new(|_| Err(tonic::Code::Unavailable)).await;
-        let held = HeldLock::new(script.client.locks(), lock(), None, Duration::MAX, Instant::now());
+        let held = HeldLock::new(script.client.locks(), lock(), Duration::MAX, Instant::now());
         tokio::task::yield_now().await;
         assert!(!held.is_lost() && !held.renewing.is_finished());
     }
@@ -238,7 +238,7 @@ mod tests {
     #[tokio::test]
     async fn a_release_that_nobody_waits_for_is_made() {
         let mut script = Script::new(|_| Ok(v1::ReleaseLockResponse { released: true }.encode_to_vec())).await;
-        let held = HeldLock::new(script.client.locks(), lock(), None, Duration::from_secs(60), Instant::now());
+        let held = HeldLock::new(script.client.locks(), lock(), Duration::from_secs(60), Instant::now());
         // The future is dropped before the call was sent.
         assert!(held.release().now_or_never().is_none());
         script.called("ReleaseLock").await;
