@@ -229,9 +229,9 @@ mod tests {
     async fn a_lock_that_cannot_be_held_is_released() {
         let mut script = Script::new(|name| match name {
             "AcquireLock" => {
-                let remaining = Some(duration(Duration::from_secs(60)));
-                let lock = v1::Lock { lock_id: "l".into(), remaining, ..Default::default() };
-                Ok(v1::AcquireLockResponse { lock: Some(lock), ..Default::default() }.encode_to_vec())
+                let ttl = Some(duration(Duration::from_secs(60)));
+                let lock = v1::Lock { lock_id: "l".into(), ..Default::default() };
+                Ok(v1::AcquireLockResponse { lock: Some(lock), ttl, ..Default::default() }.encode_to_vec())
             }
             "ReleaseLock" => Ok(v1::ReleaseLockResponse { released: true }.encode_to_vec()),
             _ => Err(Code::Internal),

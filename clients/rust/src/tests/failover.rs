@@ -15,6 +15,7 @@ use tonic::Code;
 use tonic::codegen::http::Response;
 
 use crate::connection::{connect_by, files, locks};
+use crate::replica_version::{VERSION, VERSION_HEADER};
 use crate::replicas::Lookup;
 use crate::script::Script;
 use crate::{Client, v1};
@@ -89,7 +90,8 @@ async fn a_call_after_goaway_goes_to_the_next_replica_and_an_open_stream_goes_on
         let mut connection = h2::server::handshake(listener.accept().await.unwrap().0).await.unwrap();
         drop(listener);
         let (_request, mut response) = connection.accept().await.unwrap().unwrap();
-        let stream = response.send_response(Response::new(()), false).unwrap();
+        let head = Response::builder().header(VERSION_HEADER, VERSION).body(()).unwrap();
+        let stream = response.send_response(head, false).unwrap();
         let mut pings = connection.ping_pong().unwrap();
         connection.graceful_shutdown();
         tokio::join!(connection.accept(), async {

@@ -37,6 +37,7 @@ class HeldLockTest {
     private enum StatusOfRenewals {
         FINE,
         LOST,
+        REFUSED,
         UNANSWERED
     }
 
@@ -67,6 +68,7 @@ class HeldLockTest {
                     answer.onCompleted();
                 }
                 case LOST -> answer.onError(FakeServer.error(Status.Code.ABORTED, "LOCK_LOST", Map.of()));
+                case REFUSED -> answer.onError(Status.PERMISSION_DENIED.asException());
                 case UNANSWERED -> unanswered.countDown();
             }
         }
@@ -130,10 +132,10 @@ class HeldLockTest {
 
     @Test
     void aLockWhoseFirstRenewalFailsIsReleased() {
-        state = StatusOfRenewals.LOST;
+        state = StatusOfRenewals.REFUSED;
         var error =
                 assertThrows(SafefileException.class, () -> fake.client.locks().hold("a"));
-        assertEquals("LOCK_LOST", error.reason().orElseThrow());
+        assertEquals(Status.Code.PERMISSION_DENIED, error.code());
         assertEquals(1, releases.get());
     }
 
