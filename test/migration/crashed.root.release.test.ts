@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { Disk, whyNoDisk } from "../faults/disk.js";
 import { IN_ANOTHER_BOOT } from "../formats/elsewhere.js";
 import { assertMigrated } from "../formats/stored.js";
+import { findingsOf } from "../mirror/rebuild/origin.js";
 import { releasedClient, releasedVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
@@ -33,7 +34,9 @@ for (const version of ["0.1.0", "0.2.0", "0.7.0"] as const)
       const config = { leaseMs: 2_000, ...(version !== "0.1.0" && { compactMs: 1_000 }) };
       const old = { cleanup, volume, redis, main, config, uid: 0 };
       const replicas = [await startReplica(old), await startReplica(old)];
-      const clients = [...replicas, ...replicas].map(({ address }) => new Client({ address, retry: { attemptsMax: 1 } }));
+      const clients = [...replicas, ...replicas].map(
+        ({ address }) => new Client({ address, retry: { attemptsMax: 1 } }),
+      );
       cleanup.defer(() => clients.map((client) => client.close()));
       const first = clients[0]!;
       // In 0.1.0, the record of a rollback names the object of the revision that it brings back.
@@ -56,8 +59,10 @@ for (const version of ["0.1.0", "0.2.0", "0.7.0"] as const)
       const { client } = connect(cleanup, replica);
       assertMigrated(volume);
       await assertKept(client, volume, cut ? beforeCut : load.acknowledged);
+      assert.deepEqual(await findingsOf(client), []);
       if (lock) assert((await client.locks.acquire("locked")).targets[0]!.fencingToken > lock.targets[0]!.fencingToken);
+      // The two newest revisions always stay, so this removes the first.
       await client.setRetention([{ path: "rolled", keepLast: 1 }]);
-      assert.equal((await client.applyRetention({ path: "rolled" })).revisionsRemoved, 2n);
+      assert.equal((await client.applyRetention({ path: "rolled" })).revisionsRemoved, 1n);
       assert(LARGE.equals((await client.readRevision("rolled", 3)).bytes));
     });
