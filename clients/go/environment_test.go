@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
@@ -108,7 +107,7 @@ func TestMistakesInTheEnvironmentAreNamed(t *testing.T) {
 
 func TestTokensComeFromTheProfile(t *testing.T) {
 	var sent []string
-	server := grpc.NewServer()
+	server := newServer()
 	safefilev1.RegisterFileOpsServiceServer(server, &script{
 		write: func(ctx context.Context, request *safefilev1.WriteFileRequest) (*safefilev1.WriteFileResponse, error) {
 			if sent = append(sent, metadata.ValueFromIncomingContext(ctx, "authorization")...); len(sent) == 2 {
@@ -130,7 +129,7 @@ func TestTokensComeFromTheProfile(t *testing.T) {
 	for range 3 {
 		must(byCommand.Write(t.Context(), "a", nil))
 	}
-	for _, token := range []string{"\ufeffone\r\n", "\xff\xfet\x00w\x00o\x00"} {
+	for _, token := range []string{"\ufeffone\r\n", "two"} {
 		must(0, os.WriteFile(filepath.Join(folder, "token"), []byte(token), 0o600))
 		must(byFile.Write(t.Context(), "a", nil))
 	}

@@ -1,6 +1,6 @@
-import type { Lacking } from "./captured-state.js";
+import type { UncapturedPaths } from "./captured-state.js";
 import { type FilePath, isWithin } from "./paths/path.js";
-import { shellWord } from "./shell-word.js";
+import { shellWord } from "./paths/shown-name.js";
 
 /**
  * A named state of a tree, stored as JSON. It copies no data, but refers to a `generation`, a version number of the
@@ -32,10 +32,7 @@ export interface Snapshot {
   /** Who made it; empty for a caller without a name. */
   readonly identity: string;
   readonly requestId: string;
-  /**
-   * The number of files that changed while the capture read them. This field and the next two are set only if the
-   * volume's format has the feature flag `exact-trees`.
-   */
+  /** The number of files that changed while the capture read them. */
   readonly unsteady?: number | undefined;
   /**
    * True if the capture also recorded unusual names, such as those that are not UTF-8. Version 0.3.0 skipped them
@@ -64,9 +61,9 @@ export type Role =
   | { readonly is: "restore point" }
   /**
    * A provisional snapshot, taken before a capture records deletions or damage. If an alarm follows, it is the state to
-   * restore. `isOver` is a legacy field of version 0.4.0.
+   * restore.
    */
-  | { readonly is: "precaution"; readonly isOver?: boolean | undefined }
+  | { readonly is: "precaution" }
   /**
    * A state from before the damage, kept while the alarm `incident` is open. An alarm may keep several snapshots. The
    * one that has `finding` is the one to restore.
@@ -95,7 +92,7 @@ export function restoreCommandOf({ path, name }: { path: string; name: string })
 export const datedName = (prefix: string, timeMs: number, id: string): string =>
   `${prefix}-${new Date(timeMs).toISOString().replace(/[-:]|\.\d+/g, "")}-${id.slice(-6).toLowerCase()}`;
 
-export const isCaptured = ({ uncaptured }: Lacking, path: string): boolean =>
+export const isCaptured = ({ uncaptured }: UncapturedPaths, path: string): boolean =>
   !uncaptured.some((tree) => isWithin(path, tree));
 
 /**

@@ -272,7 +272,7 @@ test("a restore is watched to its end, and its state determines the exit code", 
   fake.plant("WatchRestore", (call) => {
     call.write(progress(2, {}));
     call.write(item({ path: "t/a", action: 1, revision: 3n, sourceRevision: 1n, sizeBytes: 10n }));
-    call.write(progress(3, { filesDone: 2n, filesRestored: 1n, filesSkipped: 1n, bytesDone: 10n }));
+    call.write(progress(3, { filesDone: 2n, filesRestored: 1n, filesSkipped: 1n, bytesDone: 10n, complete: true }));
     call.end();
   });
   const args = ["restore", "t", "--tree", "--as-of", "10m", "--include", "*.a", "--include", "*.b", "--dry-run"];
@@ -285,7 +285,8 @@ test("a restore is watched to its end, and its state determines the exit code", 
 
   fake.plant("WatchRestore", (call) => {
     call.write(item({ path: "t/b", action: 5, error: { code: 10, message: "locked by another" } }));
-    call.write(progress(4, { filesDone: 2n, filesRestored: 1n, filesFailed: 1n }));
+    const incompleteError = { code: 9, message: "1 path has failed." };
+    call.write(progress(4, { filesDone: 2n, filesRestored: 1n, filesFailed: 1n, incompleteError }));
     call.end();
   });
   const partly = await run("--json", "restore", "t", "--tree", "--as-of-operation", "X.1");
@@ -296,16 +297,16 @@ test("a restore is watched to its end, and its state determines the exit code", 
     ["started", "item", "end"],
   );
   assert.equal(events[2]!.state, "partially_failed");
-  assert.match(JSON.parse(partly.stderr).error.message, /not complete \(paths_failed\)/);
+  assert.match(JSON.parse(partly.stderr).error.message, /^1 path has failed/);
 
   const started = await run("restore", "t", "--as-of", "1h", "--no-watch");
   assert.equal(started.code, 0);
   assert.match(started.stdout, /safefile jobs watch R1/);
 
   // A watch that ends without a final state does not count as success.
-  assert.equal((await run("watch-restore", "R1")).code, 1);
+  assert.equal((await run("jobs", "watch", "R1")).code, 1);
   fake.plant("WatchRestore", (call) => void call.write(progress(2, {})));
-  const left = await safefile(["--json", "--progress", "watch-restore", "R1"], {
+  const left = await safefile(["--json", "--progress", "jobs", "watch", "R1"], {
     address: fake.address,
     interruptAt: /progress/,
   });
@@ -314,12 +315,18 @@ test("a restore is watched to its end, and its state determines the exit code", 
   assert.deepEqual(fake.unhit, []);
 });
 
-test("a replica of the first release tells no version, and undo does not trust its lists", async (t) => {
+test("a removed command is refused, and names its replacement", async (t) => {
   const { run } = await start(t);
-  assert.match((await run("version")).stdout, /^server too old to tell its version/m);
-  const { code, stderr } = await run("undo", "team", "--label", "agent=bot");
-  assert.equal(code, 1);
-  assert.match(stderr, /too old for undo/);
+  for (const [command, says] of [
+    ["undelete", /`safefile restore PATH`/],
+    ["restores", /`safefile jobs`/],
+    ["watch-capture", /`safefile jobs watch ID`/],
+    ["cancel-tree-job", /`safefile jobs cancel ID`/],
+  ] as const) {
+    const { code, stderr } = await run(command, "a");
+    assert.equal(code, 2, stderr);
+    assert.match(stderr, says);
+  }
 });
 
 async function start(t: TestContext) {

@@ -8,13 +8,13 @@ const RETIREMENT = "services/history/coordination/retirement.js";
 
 export const COLD_PATH_PLANTS: readonly Plant[] = [
   {
-    name: "a birth leaves the files of its rivals",
+    name: "a birth leaves the intents of its rivals",
     file: BIRTH,
     text: "name !== intent && name.endsWith(hash)",
     planted: "false",
     suite: "cold races",
     says: /a second baton/,
-    by: { only: "no second baton" },
+    by: { only: "a cancelled birth" },
   },
   {
     name: "a birth goes on in a directory that it has not made",
@@ -38,7 +38,8 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     name: "two blank batons have the same name",
     file: "services/storage/protocol/hot-batons.js",
     text: "blankId: () =>",
-    planted: 'blankId: () => "same" ||',
+    // Listings leave out a name that does not look like an id.
+    planted: 'blankId: () => "01ARZ3NDEKTSV4RRFFQ69G5FAV.1.1" ||',
     suite: "cold races",
     says: /the head is lost/,
     by: { only: "a later blank baton" },
@@ -109,10 +110,10 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   {
     name: "a writer reads the manifest before it has a blank baton",
     file: FILES,
-    text: "const blanks = this.blanksIn(",
+    text: "for (const each of this.blanksIn(",
     planted: `const early = await warming.headNow();
       warming = { ...warming, headNow: async () => early };
-      const blanks = this.blanksIn(`,
+      for (const each of this.blanksIn(`,
     suite: "retirement",
     says: /not ok \d+ - I3: a writer that found a path cold/,
     by: { only: "I3: a writer that found a path cold" },

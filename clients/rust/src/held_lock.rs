@@ -30,8 +30,6 @@ const TTL_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 pub struct HeldLock {
     locks: Locks,
     scoped: Arc<ScopedLock>,
-    /// The first exclusive path that the caller named. The service sorts the targets.
-    first_path: Option<String>,
     state: Arc<State>,
     renewing: JoinHandle<()>,
     is_released: bool,
@@ -67,19 +65,13 @@ impl State {
 
 impl HeldLock {
     /// `asked_at` is when the last renewal was requested. The lock lasts for at least `ttl` from then on.
-    pub(crate) fn new(
-        locks: Locks,
-        scoped: Arc<ScopedLock>,
-        first_path: Option<String>,
-        ttl: Duration,
-        asked_at: Instant,
-    ) -> Self {
+    pub(crate) fn new(locks: Locks, scoped: Arc<ScopedLock>, ttl: Duration, asked_at: Instant) -> Self {
         let ttl = ttl.min(TTL_MAX);
         let term = Term { ends_at: asked_at + ttl, failure: None };
         let state =
             Arc::new(State { lost: locks.caller.channel.failover.closed.child_token(), term: Mutex::new(term) });
         let renewing = tokio::spawn(renew(locks.clone(), scoped.lock.lock_id.clone(), ttl, state.clone()));
-        HeldLock { locks, scoped, first_path, state, renewing, is_released: false }
+        HeldLock { locks, scoped, state, renewing, is_released: false }
     }
 
     /// The lock as it was when it was acquired.
@@ -103,11 +95,9 @@ impl HeldLock {
         &self.scoped.lock.lock_id
     }
 
-    /// The fencing token of the first exclusive path that was named. It rises with every exclusive holder.
+    /// The fencing token of the exclusive paths, which all have the same. It rises with every exclusive holder.
     pub fn fencing_token(&self) -> i64 {
-        let exclusive = || self.lock().targets.iter().filter(|held| held.fencing_token > 0);
-        let named = exclusive().find(|held| held.target.as_ref().map(|it| &it.path) == self.first_path.as_ref());
-        named.or_else(|| exclusive().next()).map_or(0, |held| held.fencing_token)
+        self.lock().targets.iter().map(|held| held.fencing_token).max().unwrap_or(0)
     }
 
     /// A token that is cancelled when the lock is lost, or may be. Pass it as `cancel` to the calls made under the
@@ -227,20 +217,20 @@ mod tests {
     async fn a_lock_that_ran_out_is_lost_before_anything_runs() {
         let script = Script::new(|_| Err(tonic::Code::Unavailable)).await;
         let asked_at = Instant::now() - Duration::from_millis(20);
-        let held = HeldLock::new(script.client.locks(), lock(), None, Duration::from_millis(10), asked_at);
+        let held = HeldLock::new(script.client.locks(), lock(), Duration::from_millis(10), asked_at);
         // This test awaits nothing, so the task that renews the lock could not run.
         let told = held.lost();
         assert!(held.is_lost() && told.is_cancelled());
         assert!(matches!(held.error(), Some(Error::LockLost { cause: None, .. })));
         assert!(held.error().unwrap().is_reason("LOCK_LOST"));
-        let lasting = HeldLock::new(script.client.locks(), lock(), None, Duration::from_secs(60), Instant::now());
+        let lasting = HeldLock::new(script.client.locks(), lock(), Duration::from_secs(60), Instant::now());
         assert!(!lasting.is_lost() && lasting.error().is_none());
     }
 
     #[tokio::test]
     async fn no_moment_overflows() {
         let script = Script::new(|_| Err(tonic::Code::Unavailable)).await;
-        let held = HeldLock::new(script.client.locks(), lock(), None, Duration::MAX, Instant::now());
+        let held = HeldLock::new(script.client.locks(), lock(), Duration::MAX, Instant::now());
         tokio::task::yield_now().await;
         assert!(!held.is_lost() && !held.renewing.is_finished());
     }
@@ -248,7 +238,7 @@ mod tests {
     #[tokio::test]
     async fn a_release_that_nobody_waits_for_is_made() {
         let mut script = Script::new(|_| Ok(v1::ReleaseLockResponse { released: true }.encode_to_vec())).await;
-        let held = HeldLock::new(script.client.locks(), lock(), None, Duration::from_secs(60), Instant::now());
+        let held = HeldLock::new(script.client.locks(), lock(), Duration::from_secs(60), Instant::now());
         // The future is dropped before the call was sent.
         assert!(held.release().now_or_never().is_none());
         script.called("ReleaseLock").await;

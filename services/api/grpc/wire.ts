@@ -17,13 +17,15 @@ export interface Session {
  * implement this interface.
  */
 export interface Wire {
-  /** The request. It starts as raw bytes (`Undecoded`), which `Calls` replaces by the decoded message. */
+  /** The request. It starts as raw bytes (`UndecodedRequest`), which `Calls` replaces by the decoded message. */
   request: object;
   readonly metadata: { get(name: string): readonly (string | Buffer)[] };
   /** The call's connection. Undefined for a grpc-js call, which keeps its session in a private field. */
   readonly session?: Session;
   /** When the caller stops waiting, in milliseconds since 1970. Infinite if it has set no deadline. */
   getDeadline?(): Date | number;
+  /** Sends the headers of the answer. Only a grpc-js call has it; the others send their own with the first message. */
+  sendMetadata?(metadata: grpc.Metadata): void;
   /** Sends one message, or an array of messages. If it returns false, wait for "drain" before writing again. */
   write(messages: object): boolean;
   end(): unknown;

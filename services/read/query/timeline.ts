@@ -7,6 +7,7 @@ import type { RevisionPeriod } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { Head } from "../../storage/protocol/heads.js";
+import { isSameWrite } from "../../volume/unchanged.js";
 import type { Volume } from "../../volume/volume.js";
 import { RevisionLostError } from "./lost.js";
 import type { PointCaptures } from "./point-captures.js";
@@ -38,7 +39,7 @@ export interface Point {
 }
 
 /** What a path held at a point. */
-export interface Then {
+export interface RevisionAtPoint {
   /** The newest change of the path at present. */
   readonly head?: Head | undefined;
   /** The newest revision at that point; undefined when the path had none yet. */
@@ -76,7 +77,7 @@ export class Timeline {
    * Finds what `path` held at `point`. Throws RevisionRemovedError if retention has removed that revision, since an
    * older one would be wrong. Throws RevisionLostError if the revision may be a lost one.
    */
-  async at(path: FilePath, point: Point): Promise<Then> {
+  async at(path: FilePath, point: Point): Promise<RevisionAtPoint> {
     const foundMs = (await point.captures?.of(path))?.foundMs;
     try {
       return await this.foundBy(path, point, foundMs);
@@ -89,7 +90,7 @@ export class Timeline {
     }
   }
 
-  private async foundBy(path: FilePath, point: Point, foundMs: number | undefined): Promise<Then> {
+  private async foundBy(path: FilePath, point: Point, foundMs: number | undefined): Promise<RevisionAtPoint> {
     const head = await this.revisions.head(path);
     const named = point.snapshot
       ? await this.revisions.numberIn(point.snapshot, path)
@@ -160,8 +161,7 @@ export class Timeline {
   private async publishedMs({ revision }: RevisionInfo, head: Head | undefined): Promise<number | undefined> {
     if (!head?.change.content || head.change.revision !== revision) return undefined;
     const stats = await this.volume?.peek(head.change.path).catch(() => undefined);
-    const isHead = stats?.inode === head.change.inode && stats.mtimeNs === head.change.mtimeNs;
-    const madeMs = isHead ? Number(stats.ctimeNs / 1_000_000n) : 0;
+    const madeMs = stats && isSameWrite(head.change, stats) ? Number(stats.ctimeNs / 1_000_000n) : 0;
     return madeMs >= FIRST_MS ? madeMs : undefined;
   }
 

@@ -46,9 +46,9 @@ import { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Part } from "../../storage/protocol/part.js";
 import { layoutOf, stagedNameIn } from "../../storage/protocol/staging.js";
 import { Takeover } from "../../storage/protocol/takeover.js";
+import { DeadReplicaRecovery } from "../../storage/recovery/dead-replica-recovery.js";
 import { LostBatons } from "../../storage/recovery/lost-batons.js";
 import { Replay } from "../../storage/recovery/replay.js";
-import { Survivor } from "../../storage/recovery/survivor.js";
 import { LargeTransactions } from "../../trees/large-transactions.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { VolumeFiller } from "../../volume/fill/filler.js";
@@ -61,16 +61,12 @@ import { Backup } from "../../write/pipeline/backup.js";
 import { Commit } from "../../write/pipeline/commit.js";
 import { Contents } from "../../write/pipeline/contents.js";
 import { Execute } from "../../write/pipeline/execute.js";
-import { withReclaiming, withReserve } from "../../write/pipeline/freeing.js";
 import { Grouping } from "../../write/pipeline/grouping.js";
 import { HeadReadAhead } from "../../write/pipeline/head-read-ahead.js";
 import { Appending } from "../../write/pipeline/in-place/appending.js";
 import { ExternalDeltas } from "../../write/pipeline/in-place/external-deltas.js";
-import { withFallback } from "../../write/pipeline/in-place/fallback.js";
 import { LogDigests } from "../../write/pipeline/in-place/log-digests.js";
-import { withLinks } from "../../write/pipeline/link-met.js";
 import { Lock } from "../../write/pipeline/lock.js";
-import { withNamedLocks } from "../../write/pipeline/named-locks.js";
 import { type Observer, Pipeline } from "../../write/pipeline/pipeline.js";
 import { Prefills } from "../../write/pipeline/prefills.js";
 import { Prepare } from "../../write/pipeline/prepare.js";
@@ -298,7 +294,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       .catch((error: unknown) => listener.warn("the index could not be rebuilt; it is tried again", error));
   });
   const tails = new Tails(index, journals, checkpoints, batons, heads, config.recoverParallel);
-  const survivor = new Survivor({
+  const survivor = new DeadReplicaRecovery({
     ...{ ...storage, volume, index, tails },
     own: incarnation,
     deadMs: config.incarnationDeadMs,
@@ -356,11 +352,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     backups,
     managedIn: (tree) => managed.within(tree),
   });
-  // Called when a delete finds the volume full, to free space by compaction.
-  const compact = () => history.compact();
-  const submit = withFallback(submitTo(pipeline, incarnation, resolver), contents);
-  const withLocks = withNamedLocks(large.beside(submit), clientLocks);
-  const withSpace = withReclaiming(reclaimer, withReserve(reserve, withLocks, compact));
+  const compacting = new SingleFlight();
+  const compact = () => compacting.run(() => history.compact());
   return {
     ...storage,
     volume,
@@ -382,7 +375,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     pipeline,
     pauses,
     large,
-    submit: withLinks(withSpace),
+    submit: submitTo({ pipeline, large, incarnation, resolver, clientLocks, reserve, reclaimer, contents, compact }),
     files,
     listing,
     revisions,

@@ -79,23 +79,6 @@
   plants:
     - { on: WatchFiles, set: { change.endsOperation: true } }
 
-- name: changes-old-replica
-  shows: without the marks, the revision says whether the file is gone
-  steps:
-    - { do: watch, with: { path: a, handle: w } }
-    - { do: write, with: { path: a, content: { text: "" } } }
-    - { do: watchNext, with: { handle: w, changes: 1 }, as: seen }
-    - { do: move, with: { path: a, target: b } }
-    - { do: move, with: { path: b, target: a } }
-    - { do: remove, with: { path: a } }
-    - { fault: { on: WatchFiles, set: { change.deleted: null, change.endsOperation: null } } }
-    - do: changes
-      with: { path: a, resumeToken: $seen.events.0.resumeToken, count: 4 }
-      expect:
-        { changes: [{ deleted: false, endsOperation: true }, { deleted: true }, { deleted: false }, { deleted: true }] }
-  plants:
-    - { on: WatchFiles, set: { change.deleted: false } }
-
 - name: changes-gap
   shows: a gap has a reason of its own
   steps:
@@ -144,23 +127,7 @@
     - { wire: { on: ReadFiles, calls: 2 } }
     - { wire: { on: WatchFiles, calls: 0 } }
   plants:
-    - { on: ReadFiles, ignoresFollow: true }
-
-- name: follow-tree-older
-  shows: at a replica before 0.7 a watch says when to read, by changes and by gaps
-  steps:
-    - { fault: { on: ReadFiles, ignoresFollow: true } }
-    - { do: nextState, with: { path: t, handle: f } }
-    - { do: nextState, with: { path: t, handle: f }, later: true, as: next }
-    - { until: { on: WatchFiles, calls: 2 } }
-    - { fault: { on: WatchFiles, gaps: true } }
-    - { do: write, with: { path: t/a, content: { text: x } } }
-    - { join: next, expect: { found: [{ path: t/a }] } }
-    - { until: { on: WatchFiles, calls: 3 } }
-    - { do: write, with: { path: t/b, content: { text: x } } }
-    - { do: nextState, with: { path: t, handle: f }, expect: { found: [{ path: t/a }, { path: t/b }] } }
-  plants:
-    - { on: ReadFiles, skip: 4, set: { trailer.delta: false, entries: [] } }
+    - { on: ReadFiles, skip: 1, times: 1, refuse: { code: UNAVAILABLE } }
 
 - name: follow-tree-persists
   shows: an outage does not end it

@@ -7,8 +7,9 @@ import { until } from "../../../model/async/waiting.js";
 import type { Intent, Operation } from "../../../model/operation-request.js";
 import type { FilePath } from "../../../model/paths/path.js";
 import type { Head } from "../../../storage/protocol/heads.js";
+import { hasGrown } from "../../../volume/unchanged.js";
 import { type Name, type Stat, unless, type Volume } from "../../../volume/volume.js";
-import { OtherWayError } from "./other-way.js";
+import { RestartAppend } from "./restart-append.js";
 
 /** A writer counts only if it is still there after these pauses. `>>` and other replicas close the file at once. */
 const BRIEFLY = { attemptsMax: 5, pauseMs: (attempt: number) => 3 ** attempt };
@@ -27,21 +28,19 @@ async function staysOpen(volume: Volume, live: Name): Promise<boolean | undefine
 }
 
 /** A live file, and the newest revision of its path. */
-interface Found {
+interface HeadAndStat {
   readonly head: Head | undefined;
   readonly stat?: Stat | undefined;
 }
 
 /** Whether another program has appended to the file since its last revision. */
-function hasGrown({ head, stat }: Found): boolean {
-  const { inode, content } = head?.change ?? {};
-  return stat !== undefined && content !== undefined && stat.inode === inode && stat.sizeBytes > content.sizeBytes;
-}
+const isAppendedTo = ({ head, stat }: HeadAndStat): boolean =>
+  hasGrown({ inode: head?.change.inode, sizeBytes: head?.change.content?.sizeBytes }, stat);
 
 /** Throws if a program has the file open for writing. `reason` says why the change cannot be made in place. */
-export async function assertClosed(volume: Volume, path: FilePath, found: Found, reason: string): Promise<void> {
+export async function assertClosed(volume: Volume, path: FilePath, found: HeadAndStat, reason: string): Promise<void> {
   await using live = await unless(["ENOENT"], volume.locate(path));
-  const isGrowing = hasGrown(found) && Number((found.stat?.mtimeNs ?? 0n) / 1_000_000n) > Date.now() - GROWING_MS;
+  const isGrowing = isAppendedTo(found) && Number((found.stat?.mtimeNs ?? 0n) / 1_000_000n) > Date.now() - GROWING_MS;
   if (live && ((await staysOpen(volume, live)) ?? isGrowing)) throw new OpenForWritingError({ path, reason });
 }
 
@@ -57,7 +56,7 @@ const isOwnFile = ({ change: { kind, captured, inPlace } }: Head): boolean =>
   !captured && !inPlace && kind !== "MOVE" && kind !== "ATTRIBUTES";
 
 /**
- * For an append that is about to replace the file with `stat`. Throws OtherWayError if it is to go in place, and
+ * For an append that is about to replace the file with `stat`. Throws RestartAppend if it is to go in place, and
  * OpenForWritingError if it would have to, and cannot.
  */
 export async function checkWriters(
@@ -67,7 +66,7 @@ export async function checkWriters(
   { head, isHead, stat }: { readonly head: Head | undefined; readonly isHead: boolean; readonly stat: Stat },
 ): Promise<void> {
   // The obstacle was that of another file, as after a rotation.
-  if ((intent.replacesOnly ?? stat.inode) !== stat.inode) throw new OtherWayError();
+  if ((intent.replacesOnly ?? stat.inode) !== stat.inode) throw new RestartAppend();
   const isOwn = isHead && head !== undefined && isOwnFile(head);
   // On a local volume the last check asks anyway, without a round trip of its own.
   if (isOwn && volume.kind === "local" && !intent.disturbances) return;
@@ -78,9 +77,9 @@ export async function checkWriters(
       { head, stat },
       intent.obstacle ?? "the append is part of a transaction",
     );
-  if (hasGrown({ head, stat })) throw new OtherWayError();
+  if (isAppendedTo({ head, stat })) throw new RestartAppend();
   await using live = await volume.locate(intent.path);
   const isOpen = await (isOwn ? staysOpen(volume, live) : volume.isOpenForWriting(live));
   // If the kernel does not tell, the program that has made or grown the file may still have it open.
-  if (isOpen ?? !isOwn) throw new OtherWayError();
+  if (isOpen ?? !isOwn) throw new RestartAppend();
 }

@@ -1,0 +1,165 @@
+import { SafeOperationError } from "../../errors/index.js";
+import { mayPassAfterMs } from "../../jobs/obstacles.js";
+import { inSlices } from "../../model/async/event-loop.js";
+import type { LargeProgress, TreeIntent } from "../../model/large-change.js";
+import type { FilePath } from "../../model/paths/path.js";
+import type { Receipt } from "../../model/receipt.js";
+import type { OperationRecord } from "../../model/record.js";
+import { withLosses } from "../attribute-losses.js";
+import type { RestoreDependencies } from "../dependencies.js";
+import { type RestoreJob, transactionIdOf } from "../job.js";
+import { failed, isFileState, type RestoreStep } from "../step.js";
+import { isInDoubt, type StepExecutor } from "./step-executor.js";
+
+/** If one path makes a restore's transaction fail, it is retried without that path. This is the most such retries. */
+const REPEATS_MAX = 2;
+/**
+ * Exponential backoff: after a failed transaction, the next 1, 2, 4, … transactions are skipped, up to this many. Their
+ * steps run individually.
+ */
+const RESTS_MAX = 16;
+/**
+ * The time limit of a transaction, as a fraction of `lockWaitMs`. Other writers wait up to `lockWaitMs` for the paths
+ * that the transaction locks, so it must end well before. The transaction itself waits for its locks for a fifth of its
+ * limit.
+ */
+const WAIT_SHARE = 1 / 4;
+
+/**
+ * A transaction is worthwhile for at least `restoreGroupMin` steps. It is also used for fewer steps, if their files
+ * total at least `restoreGroupMin * STEP_BYTES`.
+ */
+const STEP_BYTES = 64 * 1024;
+
+/** The revision of each path that an operation has changed. */
+export async function revisionsBy(
+  { journals }: Pick<RestoreDependencies, "journals">,
+  record: OperationRecord,
+  named = record.changes,
+): Promise<Map<FilePath, number>> {
+  const isWhole = named.length >= (record.large?.changeCount ?? 0);
+  const revisions = new Map<FilePath, number>();
+  for await (const { changes } of isWhole ? [{ changes: named }] : journals.packed.partsOf(record.operation))
+    for (const { path, revision } of changes) revisions.set(path, revision);
+  return revisions;
+}
+
+/**
+ * Runs the steps of a restore in large transactions. Unless space is low, this is only an optimization: a step that is
+ * left out of its transaction, for any reason, then runs individually and gets its own result.
+ */
+export class TransactionExecutor {
+  private rests = { left: 0, next: 1 };
+
+  constructor(
+    private readonly dependencies: RestoreDependencies,
+    private readonly job: RestoreJob,
+    private readonly executor: StepExecutor,
+    private readonly onStaged: (files: number, bytes: number) => void,
+  ) {}
+
+  /**
+   * Runs `steps` as one transaction, and returns the results of those that need not be run individually. Throws as
+   * `StepExecutor.carryOut` does. A bulk (`isBulk`) transaction gets one attempt, since the caller falls back to
+   * smaller ones.
+   */
+  async carryOut(
+    transaction: number,
+    steps: readonly RestoreStep[],
+    signal: AbortSignal,
+    isBulk = false,
+  ): Promise<Map<RestoreStep, RestoreStep>> {
+    const { dependencies, executor } = this;
+    // The planner sets `roomBytes` when space is low. Then always use a transaction, because a step that runs
+    // individually also copies its file into the history, and so needs twice the space.
+    const isTight = steps[0]?.roomBytes !== undefined;
+    const { restoreGroupMin } = dependencies.limits;
+    const isLarge = steps.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) >= restoreGroupMin * STEP_BYTES;
+    const stepsMin = isTight || isLarge ? 1 : restoreGroupMin;
+    if (steps.length < stepsMin || (!isTight && (isBulk ? this.rests.left : this.rests.left--) > 0)) return new Map();
+    const intents = await this.intentsOf(steps);
+    const counted = steps.filter(({ path, serves }) => !serves && intents.has(path));
+    const bytes = counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const onStaged = (share: number) => this.onStaged(Math.round(share * counted.length), Math.round(share * bytes));
+    for (let repeats = 0; intents.size >= stepsMin; repeats++) {
+      let receipt: Receipt;
+      try {
+        receipt = await executor.withRetries(
+          () => this.submit(transaction, [...intents.values()], signal, onStaged, isTight),
+          signal,
+          false,
+        );
+      } catch (error) {
+        if (executor.isEndedBy(error, signal)) throw error;
+        if (isInDoubt(error) || (error instanceof SafeOperationError && error.outcome === "COMMITTED"))
+          return new Map(steps.flatMap((step) => (intents.has(step.path) ? [[step, failed(step, error)]] : [])));
+        if (isBulk) break;
+        const path = error instanceof SafeOperationError && mayPassAfterMs(error) === undefined && error.metadata.path;
+        if (repeats < REPEATS_MAX && intents.delete(path as FilePath)) continue;
+        this.rests = { left: this.rests.next, next: Math.min(2 * this.rests.next, RESTS_MAX) };
+        break;
+      }
+      this.rests = { left: 0, next: 1 };
+      // Read from the commit's result which paths were changed, rather than assume those in `intents`. The job's
+      // previous replica may already have committed this request id with other steps, and the result is then that
+      // earlier commit's (I5).
+      const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord, receipt.named);
+      const results = new Map<RestoreStep, RestoreStep>();
+      for await (const step of inSlices(steps)) {
+        const revision = revisions.get(step.path);
+        if (revision) results.set(step, { ...(await withLosses(dependencies.volume, step, receipt)), revision });
+      }
+      return results;
+    }
+    return new Map();
+  }
+
+  private async intentsOf(steps: readonly RestoreStep[]): Promise<Map<FilePath, TreeIntent>> {
+    const { dependencies, executor } = this;
+    // On a network volume, a step that creates a file only if none exists must run individually. A transaction would
+    // create it by link(2) from a temporary name. Other replicas stop a stalled transaction by removing that name, but
+    // a file server may still carry out a delayed link afterwards (I3).
+    const isSingle = ({ seen, type }: RestoreStep) =>
+      executor.isGuarded && dependencies.volume.kind === "network" && type !== "directory" && !isFileState(seen);
+    return await executor.readyIntents(steps.filter((step) => !isSingle(step)));
+  }
+
+  private async submit(
+    transaction: number,
+    intents: TreeIntent[],
+    signal: AbortSignal,
+    onStaged: (share: number) => void,
+    isTight: boolean,
+  ): Promise<Receipt> {
+    const { dependencies, job, executor } = this;
+    const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
+    const late = new AbortController();
+    // CANCELLED, so that monitoring does not count a failure: the job goes on with individual steps.
+    const giveUp = () =>
+      late.abort(new SafeOperationError("RECOVERY_RESTORE", "CANCELLED", "A transaction took too long."));
+    const timer = setTimeout(giveUp, waitMs);
+    const onProgress = ({ stage, doneCount, pathCount }: LargeProgress): void => {
+      if (stage !== "execute") return;
+      // The transaction has begun to write files, so it no longer waits for other replicas or for compaction. Cancel
+      // the time limit in two cases where giving up would not help. Either the job holds a lease on the whole tree
+      // (`standing`), which blocks other writers anyway, or space is too low to run the steps individually.
+      if (executor.standing || isTight) clearTimeout(timer);
+      if (doneCount > 0) onStaged(doneCount / pathCount);
+    };
+    const requestId = transactionIdOf(job, transaction);
+    try {
+      const { receipt } = await dependencies.submit({
+        ...executor.submission(requestId, executor.standing, AbortSignal.any([signal, late.signal])),
+        intents: [],
+        large: { intents, sparesNew: executor.isGuarded, yields: !executor.standing, onProgress },
+        // A retry with the same request id must have the same `asked`. Leave the steps out of it, so that a retry with
+        // different steps gets the result of the first commit instead of an error.
+        asked: [requestId],
+        lockWaitMs: waitMs / 5,
+      });
+      return receipt;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
