@@ -33,7 +33,7 @@ test("a volume of 0.4.0 moves its history out and back, and every revision reads
   };
   const old = await startOld();
   await use(old);
-  assert.match((await move()).said, /Stop all replicas/);
+  assert.match((await move()).said, /earlier release serve the volume.*Stop /);
   await old.replica.kill();
   await assert.rejects(start(), /safefile-server move-history/);
   fs.writeFileSync(`${historyRoot}/photo.jpg`, "");
