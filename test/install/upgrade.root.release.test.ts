@@ -27,7 +27,9 @@ test("the manual's upgrade touches no running replica", { ...SLOW, skip: whyNoHo
   const cleanup = Cleanup.of(t);
   const previous = process.env.SAFEFILE_TEST_PREVIOUS_PACKAGES ?? (await buildPrevious(cleanup));
   const { root, disk } = await newHost(cleanup);
-  const admin = (script: string) => root(`export PATH=/opt/safefile/bin:$PATH; cd /root\n${script}`);
+  // The new command refuses old replicas.
+  let installed = "/opt/safefile-0.7.0";
+  const admin = (script: string) => root(`export PATH=${installed}/bin:$PATH; cd /root\n${script}`);
   await shell('cp "$1"/safefile-0.7.0-linux-*.tar.gz "$2/mnt"', {}, previous, disk);
   await root("mkdir /mnt/second /mnt/history");
   for (const command of productionCommands()) await root(`PACKAGES=/mnt; ${command.replace(VERSION, "0.7.0")}`);
@@ -59,6 +61,7 @@ test("the manual's upgrade touches no running replica", { ...SLOW, skip: whyNoHo
   await until(async () => (await root("cat /var/log/journal.txt")).includes(WAITING));
   await snapshot();
   await underLoad(codeOf(PAGE, "systemctl restart safefile-2"));
+  installed = "/opt/safefile";
   await root("rm -r /opt/safefile-0.7.0");
   assert.equal(await directories(), `safefile-${VERSION}`);
   await atEachReplica();
