@@ -1,6 +1,6 @@
 # The image of a replica. Its context is the directory of `make packages`:
 #
-#   docker build -f Containerfile -t localhost/safefile:0.7.0 dist/packages
+#   docker build -f Containerfile -t localhost/safefile:0.8.0 dist/packages
 #
 # BASE may be any image with apt and glibc. podman and buildah need `--format docker`, or they drop the health check.
 ARG BASE=docker.io/library/debian:bookworm-slim

@@ -6,7 +6,7 @@
 
   <groupId>dev.safefile</groupId>
   <artifactId>safefile-client</artifactId>
-  <version>0.7.0</version>
+  <version>0.8.0</version>
   <packaging>jar</packaging>
   <name>Safefile client</name>
   <description>Safe file changes over gRPC, for Java 17 or newer</description>

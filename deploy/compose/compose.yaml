@@ -2,7 +2,7 @@
 name: safefile
 
 x-container: &container
-  image: ${IMAGE:-localhost/safefile:0.7.0}
+  image: ${IMAGE:-localhost/safefile:0.8.0}
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

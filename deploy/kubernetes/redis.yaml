@@ -31,7 +31,7 @@ spec:
         fsGroup: 10001
       containers:
         - name: safefile-redis
-          image: localhost/safefile:0.7.0
+          image: localhost/safefile:0.8.0
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

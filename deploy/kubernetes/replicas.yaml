@@ -33,7 +33,7 @@ spec:
       terminationGracePeriodSeconds: 45
       containers:
         - name: safefile
-          image: localhost/safefile:0.7.0
+          image: localhost/safefile:0.8.0
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

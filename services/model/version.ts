@@ -1,2 +1,2 @@
 /** The version of this software. `make version` sets it, and `make check` compares it with package.json. */
-export const VERSION = "0.7.0";
+export const VERSION = "0.8.0";

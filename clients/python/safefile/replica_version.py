@@ -10,7 +10,7 @@ import grpc.aio
 
 from safefile.failover import status_of
 
-VERSION = "0.7.0"
+VERSION = "0.8.0"
 VERSION_HEADER = "safefile-version"
 """The header in which a replica names its version, before the first message of an answer."""
 

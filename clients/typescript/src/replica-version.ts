@@ -1,7 +1,7 @@
 /** Replicas are upgraded first. An older one may ignore a field of a request, so the client takes no answer from it. */
 import { status as Code, InterceptingCall, type Interceptor, Metadata, type StatusObject } from "@grpc/grpc-js";
 
-const VERSION = "0.7.0";
+const VERSION = "0.8.0";
 /** The header in which a replica names its version, before the first message of an answer. */
 export const VERSION_HEADER = "safefile-version";
 const OUTDATED =

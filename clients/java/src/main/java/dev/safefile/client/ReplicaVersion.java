@@ -8,7 +8,7 @@ import java.util.regex.Pattern;
 
 /** Replicas are upgraded first. An older one may ignore a field of a request, so the client takes no answer from it. */
 final class ReplicaVersion {
-    static final String VERSION = "0.7.0";
+    static final String VERSION = "0.8.0";
     /** The header in which a replica names its version, before the first message of an answer. */
     static final Metadata.Key<String> HEADER = Metadata.Key.of("safefile-version", Metadata.ASCII_STRING_MARSHALLER);
     /** Takes the place of a message from an older replica. */
