@@ -236,6 +236,13 @@ export class History {
     });
   }
 
+  /** Makes the next reads go to the volume. The caches outlast damage, and would show lost revisions as sound. */
+  emptyCaches(): void {
+    const { journals, store } = this.dependencies;
+    for (const each of [journals, store]) each.emptyCaches();
+    this.packs[Symbol.dispose]();
+  }
+
   /** The newest packed change of each path at and below `tree`. */
   headsIn(tree: string) {
     return this.dependencies.archive.headsIn(tree);

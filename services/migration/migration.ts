@@ -107,17 +107,12 @@ export const hasOldLayout = async (volume: Volume, format: Format, manifest: Man
   manifest?.epochFloor === undefined && (format.version < 3 || (await oldBatonDirectories(volume)).length > 0);
 
 /**
- * For a repair, the steps that work on a damaged volume: `beginMigration` before it registers, and this afterwards.
+ * For a repair, the steps that work on a damaged volume, after the mark and `restoreDirectories`.
  * `format` may be only a guess of the repair, so they run whatever it says. The next start does the other steps.
  */
 export async function migrateForRepair(volume: Volume, format: Format, manifests: Manifests, current?: Manifest) {
   await addManifest(volume, format, manifests);
   await moveOldBatons(volume, current, () => undefined);
-}
-
-export async function beginMigration(volume: Volume, format: Format): Promise<void> {
-  if (!isMigrated(format)) await markMigrating(volume, format);
-  await restoreDirectories(volume);
 }
 
 async function assertSound(volume: Volume, format: Format, { keys }: MigrationDependencies): Promise<void> {
@@ -128,7 +123,8 @@ async function assertSound(volume: Volume, format: Format, { keys }: MigrationDe
   await assertKeys({ volume, keys }, manifests.known.manifest);
 }
 
-async function markMigrating(volume: Volume, format: Format): Promise<void> {
+/** From here on, earlier releases refuse the volume. */
+export async function markMigrating(volume: Volume, format: Format): Promise<void> {
   const features = [...new Set([...format.features, MIGRATING])];
   await writeFormat(volume, { ...format, features });
 }

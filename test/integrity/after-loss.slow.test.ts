@@ -42,6 +42,23 @@ async function acceptAll({ client }: Served): Promise<void> {
     await client.closeIncident(incidentId);
 }
 
+for (const verifies of [false, true])
+  test(`a replica that has a lost pack in its caches stores its files again${verifies ? ", after a verification" : ""}`, async (t) => {
+    const { root, site, pack } = await captured(t);
+    await using served = await site.serve();
+    for (const name of NAMES) await served.client.readRevision(name, 1);
+    rmSync(pack);
+    if (verifies) {
+      const events = await listOf(served.client.verifyStore());
+      assert(events.some(({ event }) => event.case === "finding" && event.value.path === NAMES[0]));
+    }
+    assert.equal(await isSafe(served), false);
+    await capture(served);
+    rmSync(`${root}/${NAMES[0]}`);
+    assert.equal((await safefile(["restore", NAMES[0]!], served)).code, 0);
+    assert.deepEqual(readFileSync(`${root}/${NAMES[0]}`), bytesOf(NAMES[0]!));
+  });
+
 test("after a pack is lost, a capture stores its files again, the loss is accepted, and the pack may return", async (t) => {
   const { site, pack } = await captured(t);
   const sound = readFileSync(pack);

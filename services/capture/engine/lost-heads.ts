@@ -32,6 +32,7 @@ export class LostHeads {
     const key = JSON.stringify([scope.tree, scope.exclude ?? []]);
     const signs = await this.signs();
     if (signs === "" || this.cleared.get(key) === signs) return yield* trips;
+    this.dependencies.history.emptyCaches();
     let isClear = !scope.after;
     for await (const items of trips) {
       await eachOf(items, PARALLEL, async (item) => {

@@ -106,6 +106,7 @@ export class Verification {
       if (scope.tree === "") this.expectedBytes = await this.storedBytes();
       for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
       yield* this.checkPacks();
+      if (this.counts.damaged > 0) scope.history.emptyCaches();
       for await (const finding of regainRecords(scope)) yield this.counted(finding);
       for (const table of scope.tree === "" ? ((await scope.manifest()).heads ?? []) : [])
         yield* this.step(`${PACKS_DIRECTORY}/${table.name}`, checkTable(scope, table));

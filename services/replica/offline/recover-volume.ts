@@ -38,6 +38,10 @@ export async function recoverVolume(config: Config): Promise<Recovered> {
 async function recover(volume: Volume, config: Config): Promise<Recovered> {
   if (!isMigrated(await openFormat(volume))) {
     if (volume.kind === "network") return "KEPT";
+    // The migration cannot be undone, so it runs only for a replay.
+    const isKnown = await volume.isThere(volume.control("generations"));
+    const state = isKnown ? await new Generations(volume).bootState() : "BEHIND";
+    if (state !== "BEHIND") return state;
     // A replica that runs has recovered the volume, or is doing so.
     if (await livingReplica(volume, config.incarnationDeadMs)) return "CURRENT";
     await new VolumeMigration(volume, config).runIfWritable();

@@ -14,7 +14,8 @@ import { healAll, salvageAll, surveyBlocks } from "../../integrity/repair/unread
 import { BadBlocks } from "../../integrity/salvage/bad-blocks.js";
 import { zeroFilled } from "../../integrity/salvage/zero-filled.js";
 import { noteDamageLeft } from "../../integrity/verify/bookmark.js";
-import { beginMigration, hasOldLayout, migrateForRepair } from "../../migration/migration.js";
+import { hasOldLayout, isMigrated, markMigrating, migrateForRepair } from "../../migration/migration.js";
+import { restoreDirectories } from "../../migration/old-directories.js";
 import { DamagedStore } from "../../mirror/damaged-store.js";
 import { rebuildAdvice } from "../../mirror/lost-volume.js";
 import { MirrorReader } from "../../mirror/reader.js";
@@ -98,13 +99,17 @@ export async function repairVolume(config: Config, options: RepairOptions, print
         packs: new Packs(volume, { keys }),
       };
       const manifest = (await surveyManifests(volume)).current?.manifest;
+      if (!isMigrated(format)) {
+        const text = `begin the migration from format ${format.version}, after which earlier releases refuse the volume`;
+        await report.step(text, () => markMigrating(volume, format));
+      }
       if (options.dryRun) {
         if (await hasOldLayout(volume, format, manifest))
           throw new RepairRefusedError("a dry run cannot survey it before its migration. Repair a copy, or the volume");
         await makeMissing();
         return await runRepair(work, undefined);
       }
-      await beginMigration(volume, format);
+      await restoreDirectories(volume);
       await makeMissing();
       await repairAlone(work, members, (manifests) => migrateForRepair(volume, format, manifests, manifest));
     });
