@@ -10,7 +10,7 @@ import { type IncarnationId, type OperationId, operationId, partsOf } from "../.
 import type { FilePath } from "../../model/paths/path.js";
 import { memoryOf, type OperationRecord, withOwnBytes } from "../../model/record.js";
 import { orFromReserve } from "../../volume/reserve/reserve-use.js";
-import type { Volume } from "../../volume/volume.js";
+import { unless, type Volume } from "../../volume/volume.js";
 import { Followed } from "./followed.js";
 import { FrameType } from "./frame.js";
 import { FrameReads } from "./frame-reads.js";
@@ -303,7 +303,11 @@ export class Journals {
 
   private async readRecord(operation: OperationId, at: Position): Promise<OperationRecord> {
     const { emptyings } = this;
-    const record = decodeOperation((await this.frames.at(at)).payload);
+    // This replica gives its open segment a lost name back. Any other missing segment is damage.
+    const isOpen = at.incarnation === this.incarnation && at.segment === this.writer.end.segment;
+    const frame = await unless(isOpen ? [] : ["ENOENT"], this.frames.at(at));
+    if (!frame) throw new JournalCorruptError(at, "its segment is missing");
+    const record = decodeOperation(frame.payload);
     if (record.operation !== operation)
       throw new JournalCorruptError(at, `${record.operation} instead of ${operation}`);
     if (emptyings === this.emptyings) this.cache.set(operation, record);

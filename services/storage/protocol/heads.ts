@@ -259,16 +259,17 @@ export class Heads {
     if (!sameMetadata(content, metadataOf(stats, await this.volume.extended(live)))) return false;
     const isOther = seen?.operation === operation || !isSameWrite({ inode, mtimeNs }, stats);
     const isTouched = isOther || (await this.isTouched(head, stats));
-    if (isTouched ?? needsProof) {
-      const sha256 = await unless(
-        ["ENOENT"],
-        untilFresh(() => this.digestAt(live, stats, head)),
-      ).catch(ignoreNotPlain);
+    const compare = async (): Promise<boolean> => {
+      const reading = untilFresh(() => this.digestAt(live, stats, head));
+      const sha256 = await unless(["ENOENT"], reading).catch(ignoreNotPlain);
       if (!sha256) return false;
       const matches = sameBytes(sha256, content.sha256);
       this.see(path, operation, stats, matches);
       return matches;
-    }
+    };
+    if (isTouched) return await compare();
+    // Without any sign of a change, a file whose mode forbids the comparison can still be replaced or deleted.
+    if (isTouched === undefined && needsProof) return (await unless(["EACCES"], compare())) ?? true;
     this.see(path, operation, stats, true, isTouched === undefined);
     return true;
   }

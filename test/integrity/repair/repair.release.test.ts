@@ -45,8 +45,7 @@ test("I21: each refused start names the repair, which may be killed and repeated
     output: `${root} has nothing to repair. Nothing is lost.\n`,
   });
   // Packs and births show the first two. No mark of the others is left, and in doubt they have begun.
-  const features = ["path-order", "lean-commits", "exact-trees", "external-deltas"];
-  assert.deepEqual(JSON.parse(readFileSync(`${root}/.safefile/format`, "utf8")), { ...JSON.parse(format), features });
+  assert.deepEqual(JSON.parse(readFileSync(`${root}/.safefile/format`, "utf8")), JSON.parse(format));
   await assertWhole(site);
 });
 

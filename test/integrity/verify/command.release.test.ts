@@ -62,7 +62,7 @@ test("a verification that was stopped goes on in another replica, with its earli
     if (bytes === 0n) await assert.rejects(listOf(client.verifyStore()), { reason: "LIMIT_EXCEEDED" });
     bytes = event.value.bytesDone;
   }
-  await until(() => JSON.parse(readFileSync(`${volume}/.safefile/verification`, "utf8")).beatMs === 0, WAIT_MS);
+  await until(() => JSON.parse(readFileSync(`${volume}/.safefile/verification`, "utf8")).holder === undefined, WAIT_MS);
   await replica.kill();
   // A run that read the object again would find nothing.
   writeFileSync(object!, sound);

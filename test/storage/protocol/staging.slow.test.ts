@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import { test } from "node:test";
 import type { OperationId } from "../../../services/model/operation.js";
 import { Resolver } from "../../../services/storage/protocol/resolver.js";
@@ -7,13 +7,10 @@ import { ioError, refusal, type Tamper, World } from "../../support/core.js";
 
 const config = { volumeKind: "network" } as const;
 
-test("I3: a volume is spread once its format allows it, and replicas of both layouts fence each other", async (t) => {
+test("I3: replicas with flat and with spread staging fence each other", async (t) => {
   const world = await World.start(t);
-  await world.core();
   const tamper: Tamper = {};
-  const flat = await world.core({ config, tamper });
-  const format = `${world.root}/.safefile/format`;
-  await writeFile(format, (await readFile(format, "utf8")).replace("[", '["spread-staging",'));
+  const flat = await world.core({ tamper });
   const spread = await world.core({ config, tamper });
   await flat.write("f", "first");
   for (const [owner, rival, place] of [

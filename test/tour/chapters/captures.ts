@@ -41,13 +41,20 @@ export const captures: Chapter = {
     await shows("team", tree);
   },
 
-  "a large file that is changed and renamed borrows from its first revision": async ({ run, outside, shows }) => {
+  "a large file that is changed and renamed borrows from its first revision": async ({
+    run,
+    outside,
+    shows,
+    onMounts,
+  }) => {
     await outside("images", "head -c 17000000 /dev/urandom > disk");
     await run("capture images");
     const tree = await outside("images", "printf changed | dd of=disk bs=1 seek=9000000 conv=notrunc; mv disk moved");
     await run("capture images");
     assert((await run("du images/moved --json")).last.storedBytes < 100_000);
     await outside("images", "rm moved");
+    // GlusterFS still answers a stat of the name for a second after its listings have lost it.
+    await onMounts("images", (top) => assert.rejects(stat(`${top}/moved`), { code: "ENOENT" }));
     await run("restore images/moved");
     await shows("images", tree);
   },
