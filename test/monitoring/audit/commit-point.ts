@@ -1,5 +1,5 @@
 /**
- * Loaded into a replica by `node --import`. Kills it just before it publishes a file `before`, or just after a file
+ * Loaded into a replica by `node --import`. Kills it just before it replaces a file `before`, or just after a file
  * `after`.
  */
 import fs from "node:fs";

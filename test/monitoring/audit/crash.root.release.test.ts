@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { isReason, Outcome, type SafefileClient } from "@safefile/client";
@@ -82,9 +82,10 @@ test("a change that is killed at its commit point gets an entry only if it has p
   const env = { NODE_OPTIONS: `--import ${new URL("./commit-point.js", import.meta.url).href}` };
   for (const when of ["before", "after"]) {
     const victim = await startReplica({ cleanup, volume, redis: [redis.url], config: SETTINGS, env });
+    writeFileSync(path.join(volume, when), "old");
     await assert.rejects(clientOf(cleanup, victim).write(when, DATA, { requestId: when }));
     await completed(volume, victim);
-    assert.equal(existsSync(path.join(volume, when)), when === "after");
+    assert.equal(readFileSync(path.join(volume, when), "utf8") === "old", when === "before");
   }
   const events = await eventsOf(client, { method: "WriteFile" });
   assert.deepEqual(
