@@ -132,7 +132,7 @@ test("entries wait out a full volume, and no act of an administrator goes unreco
   const long = `/${"x".repeat(4_000)}`;
   for (let at = 0; at < 8; at++) await assert.rejects(client.remove(long));
   await assert.rejects(client.rebuildIndex(), /cannot write its audit trail/);
-  assert.match(replica.logs(), /the audit trail cannot be written/);
+  await until(() => /the audit trail cannot be written/.test(replica.logs()), WAIT_MS);
   const late = clientOf(
     cleanup,
     await startReplica({ cleanup, volume: disk.live, redis: [redis.url], config: SETTINGS }),
