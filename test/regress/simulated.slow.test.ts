@@ -10,6 +10,7 @@ const FOUND: readonly { readonly seed: number; readonly was: string }[] = [
   { seed: 27, was: "a power cut lost the content of a birth file, and the path could never be written again" },
   { seed: 95, was: "a replica that was declared dead while it staged a file answered INTERNAL" },
   { seed: 111, was: "a lost reply to the link of an upload led to INTERNAL" },
+  { seed: 1_111_500, was: "a lost answer left one epoch of the index on two servers, and replicas used both" },
 ];
 
 for (const { seed, was } of FOUND)

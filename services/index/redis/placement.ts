@@ -173,8 +173,10 @@ export class Placement {
   /** Begins an epoch on the first of `targets` that accepts a write. The next `check` switches to that server. */
   private async moveTo(targets: readonly string[]): Promise<void> {
     const number = Number(this.epoch.split(".")[1] ?? 0) + 1;
-    const epoch = `index.${String(number).padStart(10, "0")}.${randomBytes(8).toString("hex")}`;
     for (const url of targets.filter((each) => !this.servers.evicts(each))) {
+      // Each server gets a name of its own. A write whose answer was lost may have happened, and with one epoch on two
+      // servers, replicas would use two indexes.
+      const epoch = `index.${String(number).padStart(10, "0")}.${randomBytes(8).toString("hex")}`;
       const [chosen] = await Promise.allSettled([
         this.servers.clientOf(url).hset(this.connection.key("placement"), epoch, CHOSEN),
       ]);
