@@ -1,7 +1,10 @@
 import { SafeOperationError } from "./safe-operation-error.js";
 
-/** What is wrong with the credentials of a call. Programs read it in the metadata. */
-export type CredentialProblem = "missing" | "expired" | "unknown" | "malformed";
+/**
+ * What is wrong with the credentials of a call. Programs read it in the metadata. `user` means that the server takes no
+ * tokens, and does not admit the caller's user of the host.
+ */
+export type CredentialProblem = "missing" | "expired" | "unknown" | "malformed" | "user";
 
 /** The server requires authentication, and the call's credentials are missing or invalid. */
 export class UnauthenticatedError extends SafeOperationError {

@@ -184,6 +184,12 @@ async function underSystemd(cleanup: Cleanup, images: Images, packages: string):
   assert.equal(await root("systemd-analyze verify /etc/systemd/system/safefile*.service 2>&1"), "");
   await root("printf one | safefile put - a");
   assert.equal(await root("stat -c %U /srv/data/a"), "safefile");
+  const caller = (address: string) => root(`runuser -u caller -- env SAFEFILE_ADDRESS=${address} safefile cat a 2>&1`);
+  await root("useradd caller");
+  await assert.rejects(caller("127.0.0.1:7420"), /admits only its own user/);
+  await assert.rejects(caller("unix:/run/safefile/api.sock"));
+  await root("usermod -aG safefile caller");
+  assert.equal(await caller("unix:/run/safefile/api.sock"), "one");
 
   await root(`kill -KILL ${await shown("MainPID")}`);
   await eventually(async () => assert.equal(await shown("NRestarts"), "1"));

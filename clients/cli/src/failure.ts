@@ -197,6 +197,8 @@ function adviceFor(error: SafefileError, address: string): string | undefined {
   }
   if (tlsProblemOf(error) !== undefined) return `Check --ca, --server-name and the profile for ${address}.`;
   if (error.status === "UNAUTHENTICATED") {
+    if (error.metadata.problem === "user")
+      return "If the replica has a Unix socket, name it with --address unix:/PATH.";
     return "Say who you are: with a profile, with --token-file, or with --cert and --key.";
   }
   if (isRefused(error) && NOT_PLAIN.test(error.message)) {

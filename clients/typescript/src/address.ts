@@ -56,6 +56,7 @@ function hostOf(address: string, endpoint: string, isPortOptional: boolean): str
   }
   const [url] = /^[a-z][a-z\d+.-]*:\/\//i.exec(endpoint) ?? [];
   if (url !== undefined) throw refusal(address, `"${url}" does not belong there`, endpoint.slice(url.length));
+  if (endpoint.startsWith("unix:")) throw refusal(address, "a Unix socket must be the only address", endpoint);
   if (/[/?#@\\]/.test(endpoint)) throw refusal(address, "it holds more than a host and a port", endpoint);
   if (isIPv6(endpoint)) throw refusal(address, "an IPv6 address needs brackets", `[${endpoint}]:${PORT}`);
   const [, bracketed, plain, port] = /^(?:\[([^[\]]*)\]|([^:[\]]*))(?::([^:]*))?$/s.exec(endpoint) ?? [];

@@ -102,6 +102,8 @@ export interface CallsDependencies {
   readonly scheduler: Scheduler;
   /** Authenticates callers. Undefined when all callers are anonymous. */
   readonly callers: Callers | undefined;
+  /** Throws if a caller without an identity must be refused. Undefined when a proxy in front has decided that. */
+  readonly admitAnonymous?: ((wire: Wire) => void) | undefined;
   /** The access policies. Undefined when every caller may do everything. */
   readonly policies: Policies | undefined;
   /** Undefined when the replica keeps no audit trail. */
@@ -205,6 +207,7 @@ export class Calls {
       const credentials = callers && credentialsOf(call.wire);
       const beganMs = Date.now();
       if (credentials) call.caller = await this.callerLimits.identify(callers, credentials, host);
+      if (!call.caller.identity) this.dependencies.admitAnonymous?.(call.wire);
       this.admit(call, host);
       const decoding = decode(call);
       if (decoding) await decoding;

@@ -9,6 +9,7 @@ import { withDeployedPaths } from "../../api/deployed/services.js";
 import { CopySources } from "../../api/file-ops/copies.js";
 import { fileOpsService } from "../../api/file-ops/service.js";
 import { Calls } from "../../api/grpc/call.js";
+import { admitLocalUser } from "../../api/grpc/local-user.js";
 import { Server } from "../../api/grpc/server.js";
 import type { Services } from "../../api/grpc/services.js";
 import { historyService } from "../../api/history/service.js";
@@ -194,6 +195,8 @@ export function serve(
       },
       scheduler: engine.scheduler,
       callers: access.callers,
+      admitAnonymous:
+        config.front === "none" ? (wire) => admitLocalUser(wire, Boolean(config.identityFile)) : undefined,
       policies: access.policies,
       auditing: trail && { trail, auditReads },
       get volumeAnswers() {
