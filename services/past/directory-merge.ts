@@ -22,6 +22,8 @@ export interface PathNode {
    * revision.
    */
   readonly row?: HeadRow | undefined;
+  /** A directory above it could not be listed, so an unset `live` proves nothing. */
+  readonly isUnlisted?: boolean;
 }
 
 /** A part of the tree that no walk can enter. */
@@ -40,7 +42,10 @@ export interface WalkObstacle {
 
 export const isObstacle = (found: PathNode | WalkObstacle): found is WalkObstacle => "why" in found;
 
-export const pathOf = ({ path }: PathNode): FilePath => path as FilePath;
+/** Whether anything may lie below the path, on disk or in the history. */
+export const isParent = ({ live, hasBelow }: PathNode): boolean => hasBelow || live === "directory";
+
+export const pathOf = ({ path }: Pick<PathNode, "path">): FilePath => path as FilePath;
 
 export const liveNode = (path: FilePath, live: EntryType): PathNode => ({
   path,

@@ -7,6 +7,7 @@ import { NothingThenError } from "./errors.js";
 import { noteOn } from "./lacking.js";
 import { PackedHeads } from "./packed-heads.js";
 import { PastTree } from "./past-tree.js";
+import { hasEntries } from "./reader-walk.js";
 import { directoryState, isEntry, type PastState, pastStateOf, ROOT } from "./state.js";
 import { type Child, positionIn, type TreeWalk } from "./tree-walk.js";
 
@@ -111,12 +112,12 @@ export class PastListing {
     inside?: readonly Buffer[],
   ): AsyncGenerator<ListingStep> {
     const own = this.isCovered(found) ? undefined : found;
-    const hasEntries = this.walk.hasEntries(node);
+    const isParent = hasEntries(node, this.reader);
     const isSent = inside !== undefined && depth < (this.from?.openDepth ?? 0);
     const isWanted = !isSent && depth <= this.depthMax && this.reader.rights.mayRead(node.path);
     const isDirectory = isEntry(own) && own.file.type === "directory";
-    if (!isWanted || isDirectory || !hasEntries) {
-      const enters = hasEntries && (depth < this.depthMax || !isDirectory);
+    if (!isWanted || isDirectory || !isParent) {
+      const enters = isParent && (depth < this.depthMax || !isDirectory);
       if (!isSent && (own || !enters)) yield await this.step(node.path, own, depth, enters);
       if (enters) yield* this.entries(node, depth + 1, inside);
       return;
@@ -212,7 +213,7 @@ export class PastListing {
     const isLong = this.searched > 2 * BATCH_MAX;
     const empty = isLong ? await allOf(nodes.map((node) => this.heads.heldNothing(node, this.point))) : [];
     const paths = nodes.flatMap(({ path }, at) => (empty[at] ? [] : (path as FilePath)));
-    const answers = paths.length > 0 ? await this.past.of(paths, false) : [];
+    const answers = paths.length > 0 ? await this.past.of(paths) : [];
     const states = new Map(answers.map((answer) => [answer.path as string, pastStateOf(answer)]));
     return found.map((each) => (isObstacle(each) ? undefined : states.get(each.path)));
   }

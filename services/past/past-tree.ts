@@ -2,6 +2,7 @@ import { WINDOW } from "../history/store/window.js";
 import { BATCH, mapBatches, rebatched } from "../model/async/batches.js";
 import { allOf } from "../model/async/each.js";
 import { yieldIfDue } from "../model/async/event-loop.js";
+import { asHint } from "../model/async/hint.js";
 import type { UncapturedPaths } from "../model/captured-state.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
@@ -23,13 +24,11 @@ import { FoundDirectories } from "./found-directories.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
 import { liveStampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
-import { PackedHeads } from "./packed-heads.js";
 import { fileOf, NOTHING, type PastContent, type PastPath, plainOf, type SourceRevision } from "./past-content.js";
-import { recentPast } from "./recent-past.js";
-import { type ScopeRequest, ScopeWalk } from "./scope-walk.js";
-import { SnapshotStates, type States, thenIn } from "./snapshot-states.js";
+import { orThrow, type ReadAhead, readAhead, revisionAt, revisionsAt } from "./revisions-at.js";
+import { type ScopeRequest, scopeWalk } from "./scope-walk.js";
 import { storedRights } from "./stored-rights.js";
-import { unchangedAmong } from "./unchanged-paths.js";
+import { unchangedSince } from "./unchanged-paths.js";
 
 const NO_HISTORY: RevisionAtPoint = { revision: undefined, next: undefined, undated: undefined };
 export const WRITTEN_LATER =
@@ -46,14 +45,14 @@ type Whole = UncapturedPaths | LastCapture;
 
 export type { PastPath };
 
-/**
- * A path that the walk has found. `answer` is its past state, if that is known without reading a record. `states` has
- * the snapshot's revisions, prefetched for this path and its neighbours.
- */
-interface Prepared {
+/** A path to look up. `isManaged` is false if a walk has seen that it had no revisions. */
+type AskedPath = Pick<PathNode, "path" | "isManaged">;
+
+/** A path that the walk has found. `answer` is its past state, if that is known without reading a record. */
+interface WalkedPath {
   readonly found: PathNode | WalkObstacle;
   readonly answer: PastPath | undefined;
-  readonly states: States | undefined;
+  readonly ahead: ReadAhead;
 }
 
 /**
@@ -106,52 +105,42 @@ export class PastTree {
   async *within(scope: ScopeRequest["scope"], onPath?: () => void): AsyncGenerator<PastPath[]> {
     const { parts, point, isInPlace } = this;
     this.leftOut = await leftOutIn(scope.path, point);
-    if (!scope.tree) return yield await this.of([scope.path as FilePath], false);
-    const walk = new ScopeWalk(parts, this.directories, { scope, point, isInPlace, leftOut: this.leftOut, onPath });
-    yield* mapBatches(this.prepared(walk), (batch) => this.answersFor(batch));
+    if (!scope.tree) return yield await this.of([scope.path as FilePath]);
+    const walk = scopeWalk(parts, this.directories, { scope, point, isInPlace, leftOut: this.leftOut, onPath });
+    yield* mapBatches(this.batchesOf(walk), async (batch) => {
+      const open = batch.flatMap(({ found, answer }) => (answer || isObstacle(found) ? [] : found));
+      const answers = (await this.answersFor(open, batch[0]?.ahead)).values();
+      return batch.map(({ answer }) => answer ?? answers.next().value!);
+    });
   }
 
-  /**
-   * Does the cheap work for each batch of walked paths. Paths that are unchanged since the point are answered from the
-   * head tables, the index of newest revisions. If the point is a snapshot, the other paths' revisions are prefetched
-   * in bulk.
-   */
-  private async *prepared(walk: ScopeWalk): AsyncGenerator<Prepared[]> {
+  /** Cuts the walk into batches. A restore in place gets the answers for its unchanged paths here. */
+  private async *batchesOf(walk: AsyncIterable<(PathNode | WalkObstacle)[]>): AsyncGenerator<WalkedPath[]> {
     const { parts, point, snapshot } = this;
-    const heads = this.isInPlace && (snapshot || point?.captures) ? new PackedHeads(parts) : undefined;
-    await heads?.prepare([point, undefined]);
-    for await (const window of rebatched(walk.runs(), WINDOW)) {
+    const isCovered = this.isInPlace && point && (snapshot || point.captures);
+    const unchangedAmong = isCovered ? await unchangedSince(parts, point) : undefined;
+    for await (const window of rebatched(walk, WINDOW)) {
+      const nodes = window.filter((each): each is PathNode => !isObstacle(each));
       const seen: PathNode[] = [];
-      for (const each of window) {
-        const whole = snapshot ?? (await this.wholeOf(each.path));
-        if (!isObstacle(each) && whole && this.hasSeen(whole, each.path)) seen.push(each);
+      for (const node of isCovered ? nodes : []) {
+        const whole = snapshot ?? (await this.wholeOf(node.path));
+        if (whole && this.hasSeen(whole, node.path)) seen.push(node);
       }
-      const valid = await heads?.validAt(seen, [point, undefined]);
-      const unchanged = valid && point && (await unchangedAmong(parts.volume, point, valid));
-      const open = seen.filter((node) => !unchanged?.has(node));
-      const rows = open.map(({ row }) => row);
-      const states = snapshot && (await new SnapshotStates(parts.archive, snapshot).of(open.map(pathOf), rows));
-      const batch: Prepared[] = [];
+      const unchanged = await unchangedAmong?.(seen);
+      const open = nodes.filter((node) => !unchanged?.has(node));
+      const ahead = point && (await readAhead(parts, open, point));
+      const batch: WalkedPath[] = [];
       let unanswered = 0;
       for (const found of window) {
         const answer = isObstacle(found) ? unknownAt(found) : unchanged?.get(found);
         if (!answer) unanswered += 1;
-        if (batch.push({ found, answer, states }) < PATHS_MAX && unanswered < BATCH) continue;
+        if (batch.push({ found, answer, ahead }) < PATHS_MAX && unanswered < BATCH) continue;
         yield batch.splice(0);
         unanswered = 0;
         await yieldIfDue();
       }
       if (batch.length > 0) yield batch;
     }
-  }
-
-  private async answersFor(batch: readonly Prepared[]): Promise<PastPath[]> {
-    const open = batch.flatMap(({ found, answer }) => (answer || isObstacle(found) ? [] : found));
-    const answers = new Map<PathNode | WalkObstacle, PastPath>();
-    for (const [isHistoryFirst, nodes] of Map.groupBy(open, ({ isManaged }) => this.isInPlace && isManaged))
-      for (const [at, answer] of (await this.of(nodes.map(pathOf), isHistoryFirst, batch[0]?.states)).entries())
-        answers.set(nodes[at]!, answer);
-    return batch.map(({ found, answer }) => answer ?? answers.get(found)!);
   }
 
   /**
@@ -165,16 +154,17 @@ export class PastTree {
     return await this.directory(path, live, then ?? NO_HISTORY, true);
   }
 
+  /** Returns what each of `paths` held at the point. */
+  of(paths: readonly FilePath[]): Promise<PastPath[]> {
+    return this.answersFor(paths.map((path) => ({ path, isManaged: true })));
+  }
+
   /**
-   * Returns what each of `paths` held at the point.
-   *
-   * By default it stats the live files first and reads the history second. If the service replaces a file in between,
-   * it has saved the old file as a revision, so nothing is missed. A caller whose lease blocks such changes may reverse
-   * the order with `isHistoryFirst`. That is faster: matching a live file to its revision needs records, which are then
-   * already cached.
+   * Stats the live files first and reads the history second. If the service replaces a file in between, it has saved
+   * the old file as a revision, so nothing is missed.
    */
-  async of(paths: readonly FilePath[], isHistoryFirst: boolean, packed?: States): Promise<PastPath[]> {
-    const early = isHistoryFirst ? await this.recent(paths, packed) : undefined;
+  private async answersFor(asked: readonly AskedPath[], ahead?: ReadAhead): Promise<PastPath[]> {
+    const paths = asked.map(pathOf);
     const wholes = new Map<FilePath, Whole | undefined>();
     for (const path of paths) wholes.set(path, this.snapshot ?? (await this.wholeOf(path)));
     const hasCaptured = (path: FilePath, whole = wholes.get(path)): boolean => !!whole && this.hasSeen(whole, path);
@@ -182,17 +172,20 @@ export class PastTree {
     // must know what it replaces. Exports and listings then work even if the live tree is inaccessible.
     const needsLive = (path: FilePath): boolean => this.isInPlace || !hasCaptured(path);
     // If the batch fails, each path is examined separately, so that an error affects only its own path.
-    const lives = await this.directories.entriesAt(paths.filter(needsLive)).catch(() => undefined);
-    const needsHistory = (live: FileInfo | undefined): boolean =>
+    const lives = await asHint(this.directories.entriesAt(paths.filter(needsLive)));
+    const needsHistory = ({ path, isManaged }: AskedPath, live = lives?.get(path as FilePath)): boolean =>
       live && hasContent(live.type)
-        ? live.revision > 0 || live.externallyChanged
-        : !live || isHistoryFirst || !this.isInPlace;
-    const asked = paths.filter((path) => needsHistory(lives?.get(path)));
-    const thens = early ?? (await this.recent(asked, packed));
-    const answer = async (path: FilePath): Promise<PastPath> => {
+        ? live.revision > 0 || live.externallyChanged || (isManaged && hasCaptured(path as FilePath))
+        : !live || isManaged || !this.isInPlace;
+    const wanted = asked.filter((each) => needsHistory(each)).map(pathOf);
+    // After a failed batch, the history is read only once the path's own stat has succeeded.
+    const found = lives && this.point ? await revisionsAt(this.parts, wanted, this.point, ahead) : [];
+    const thens = new Map(found.map((then, at) => [wanted[at]!, then]));
+    const answer = async (each: AskedPath): Promise<PastPath> => {
+      const path = pathOf(each);
       try {
         const live = needsLive(path) ? (lives ?? (await this.directories.entriesAt([path]))).get(path) : undefined;
-        const then = thens.get(path) ?? (needsHistory(live) ? await this.thenOf(path) : NO_HISTORY);
+        const then = orThrow(thens.get(path) ?? (needsHistory(each, live) ? await this.thenOf(path) : NO_HISTORY));
         const held = await this.heldAt(path, live, then, wholes.get(path));
         const revision = held.is === "content" ? then.revision : undefined;
         const isAhead = this.isInPlace && live && (await this.isAhead(live, then, wholes.get(path)));
@@ -204,7 +197,7 @@ export class PastTree {
         return { path, live: undefined, held: { is: "unknown", why: `had a revision then that ${what}`, error } };
       }
     };
-    return await allOf(paths.map(answer));
+    return await allOf(asked.map(answer));
   }
 
   private async wholeOf(path: string): Promise<Whole | undefined> {
@@ -234,26 +227,8 @@ export class PastTree {
     );
   }
 
-  /**
-   * Reads the history of many paths in bulk. After a failure the caller reads each alone, so damage affects only its
-   * own paths.
-   */
-  private async recent(
-    paths: readonly FilePath[],
-    packed?: States,
-  ): Promise<Map<FilePath, RevisionAtPoint | undefined>> {
-    const { point, parts, snapshot } = this;
-    const seen = snapshot ? paths.filter((path) => this.hasSeen(snapshot, path)) : [];
-    const states = packed ?? (snapshot && (await new SnapshotStates(parts.archive, snapshot).of(seen)));
-    const thens = new Map(seen.map((path) => [path, thenIn(states?.get(path))]));
-    const rest = paths.filter((path) => !thens.get(path));
-    const found = point && rest.length > 0 ? await recentPast(parts.revisions, rest, point).catch(() => []) : [];
-    for (const [at, path] of rest.entries()) thens.set(path, found[at]);
-    return thens;
-  }
-
   private async thenOf(path: FilePath): Promise<RevisionAtPoint> {
-    return this.point ? await this.parts.timeline.at(path, this.point) : NO_HISTORY;
+    return this.point ? await revisionAt(this.parts, path, this.point) : NO_HISTORY;
   }
 
   private async heldAt(

@@ -13,10 +13,11 @@ import { untouchedAmong } from "./live-stats.js";
 import { PackedHeads } from "./packed-heads.js";
 import { PastListing } from "./past-listing.js";
 import { PastTree } from "./past-tree.js";
+import { hasEntries, readerWalk } from "./reader-walk.js";
 import { sideOf } from "./side.js";
 import { DENIED, isEntry, type PastEntry, type PastState, pastStateOf } from "./state.js";
 import { rightsOf } from "./stored-rights.js";
-import { TreeWalk } from "./tree-walk.js";
+import type { TreeWalk } from "./tree-walk.js";
 
 /**
  * The batch sizes of the two stages of a diff. The first cheaply rules out unchanged paths by the head tables, the
@@ -60,7 +61,7 @@ export class TreeDiff {
     private readonly points: readonly [base: Point | undefined, target: Point | undefined],
     private readonly reader: Reader,
   ) {
-    this.walk = new TreeWalk(parts, tree, points, reader);
+    this.walk = readerWalk(parts, tree, points, reader);
     this.heads = new PackedHeads(parts);
   }
 
@@ -76,7 +77,7 @@ export class TreeDiff {
       for (const each of await leftOutIn(walk.tree, point))
         if (this.reader.rights.mayRead(each)) this.leftOut.set(each, uncapturedAt(point));
     if (top.path !== "") yield (await this.compareAll([top])).filter((each) => each !== undefined);
-    if (walk.hasEntries(top)) yield* mapBatches(this.candidates(top), (batch) => this.compareAll(batch));
+    if (hasEntries(top, this.reader)) yield* mapBatches(this.candidates(top), (batch) => this.compareAll(batch));
     // The remaining uncaptured paths were not walked: they have no history, and no longer exist.
     yield [...this.leftOut].map(([path, why]) => ({ path, kind: "UNKNOWN", why }));
   }
@@ -90,7 +91,7 @@ export class TreeDiff {
     await this.heads.prepare(this.points);
     const top = await walk.nodeAt(walk.tree);
     yield* (await this.statesOf(this.readable([top]), point)).filter((each) => each !== undefined);
-    if (!walk.hasEntries(top)) return;
+    if (!hasEntries(top, this.reader)) return;
     for await (const batch of rebatched(walk.below(top), BATCH)) {
       const nodes = this.readable(batch);
       const states = await this.statesOf(nodes, point);
@@ -153,11 +154,11 @@ export class TreeDiff {
   private async statesOf(nodes: readonly PathNode[], point: Point | undefined): Promise<(PastState | undefined)[]> {
     if (nodes.length === 0) return [];
     const paths = nodes.map(pathOf);
-    const states = (await new PastTree(this.parts, point, false).of(paths, false)).map(pastStateOf);
+    const states = (await new PastTree(this.parts, point, false).of(paths)).map(pastStateOf);
     for (const [at, node] of nodes.entries()) {
       const own = states[at];
       const isDirectory = isEntry(own) && own.file.type === "directory";
-      if (point && !isDirectory && this.walk.hasEntries(node))
+      if (point && !isDirectory && hasEntries(node, this.reader))
         states[at] = await new PastListing(this.parts, this.walk, point, this.reader, 0, this.heads).stateOf(node);
       // Treat pipes, sockets and devices as absent. The history never has them, so they would always differ.
       if (isEntry(own) ? own.file.type === "other" : node.live === "other" && !own?.error) states[at] = undefined;

@@ -14,7 +14,7 @@ import { objectNameOf } from "../storage/objects/store.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { isObstacle, type PathNode } from "./directory-merge.js";
 import { statsOf } from "./live-stats.js";
-import { TreeWalk } from "./tree-walk.js";
+import { readerWalk } from "./reader-walk.js";
 
 export const ROWS_MAX = 250_000;
 const BATCH = 125;
@@ -81,7 +81,7 @@ export class TreeUsage {
 
   private async addLive(): Promise<boolean> {
     const { parts, reader, request } = this;
-    const walk = new TreeWalk(parts, request.tree, [], reader);
+    const walk = readerWalk(parts, request.tree, [], reader);
     const top = await walk.nodeAt(request.tree);
     const add = async (nodes: readonly PathNode[]): Promise<void> => {
       const files = nodes.filter(({ live }) => live === "file").map(({ path }) => path as FilePath);

@@ -2,9 +2,22 @@ import { untouchedFile } from "../read/query/files.js";
 import type { Point } from "../read/query/timeline.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import type { Stat, Volume } from "../volume/volume.js";
+import type { PastParts } from "./dependencies.js";
 import type { PathNode } from "./directory-merge.js";
 import { untouchedAmong } from "./live-stats.js";
+import { PackedHeads } from "./packed-heads.js";
 import { NOTHING, type PastPath } from "./past-content.js";
+
+/**
+ * Returns a function that answers for the unchanged paths among captured ones. Call this before the walk begins; see
+ * `PackedHeads.prepare`.
+ */
+export async function unchangedSince(parts: PastParts, point: Point) {
+  const heads = new PackedHeads(parts);
+  await heads.prepare([point, undefined]);
+  return async (nodes: readonly PathNode[]) =>
+    await unchangedAmong(parts.volume, point, await heads.validAt(nodes, [point, undefined]));
+}
 
 /**
  * The fast path of a restore in place: finds the paths that are unchanged since `point` by `lstat` alone, without
@@ -18,7 +31,7 @@ import { NOTHING, type PastPath } from "./past-content.js";
  *
  * Directories, symbolic links and hard links are excluded, because only their records describe them fully.
  */
-export async function unchangedAmong(
+async function unchangedAmong(
   volume: Volume,
   point: Point,
   heads: ReadonlyMap<PathNode, HeadEntry>,

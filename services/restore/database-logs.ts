@@ -116,7 +116,7 @@ export class DatabaseLogs {
 
   private async isAsThen(live: FileInfo): Promise<boolean> {
     if (this.request.target !== undefined) return false;
-    const [{ held } = { held: undefined }] = await this.past.of([live.path as FilePath], false);
+    const [{ held } = { held: undefined }] = await this.past.of([live.path as FilePath]);
     if (held?.is !== "content") return false;
     const { stamp, sha256 } = held.source;
     return stamp !== undefined || (!!sha256 && !!live.sha256 && sameBytes(sha256, live.sha256));

@@ -1,15 +1,18 @@
-/** The one pass by which restores and exports find their paths. */
+/** The one pass by which restores, exports, listings and diffs find their paths. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { open } from "node:fs/promises";
 import { test } from "node:test";
-import type { FilePath } from "../../services/model/paths/path.js";
+import { type FilePath, parentOf } from "../../services/model/paths/path.js";
+import { PastListing } from "../../services/past/past-listing.js";
 import { PastTree } from "../../services/past/past-tree.js";
+import { readerWalk } from "../../services/past/reader-walk.js";
+import { isEntry } from "../../services/past/state.js";
 import { setXattr } from "../../services/volume/native.js";
 import { plant } from "../capture/engine/fixture.js";
 import { ioError, toWrite, World } from "../support/core.js";
 import { ownerToGive } from "../support/rights.js";
-import { diffOf, pastOf, snapshotOf, timeOf } from "./passes.js";
+import { diffOf, pastOf, READER, snapshotOf, TREE, timeOf } from "./passes.js";
 
 const filesOf = (paths: readonly string[]) => Object.fromEntries(paths.map((path) => [path, "good"]));
 
@@ -36,7 +39,7 @@ test("only an untouched file is answered without its record, and that answer is 
     for (const point of points) {
       const [, ...files] = await pastOf(core, point, true);
       const paths = names.map((name) => `t/${name}` as FilePath);
-      const alone = await new PastTree(core, point, true).of(paths, true);
+      const alone = await new PastTree(core, point, true).of(paths);
       const [found, wanted] = [files, alone].map((each) =>
         each.map(({ held, live }) => ({ held, revision: live?.revision, etag: live?.etag, id: live?.hardLinkId })),
       );
@@ -82,6 +85,32 @@ test("a copy has a file without a history that the service deletes during the wa
   };
   assert.equal((await pastOf(core, point, false)).find(({ path }) => path === "t/b/x")?.held.is, "content");
 });
+
+for (const gone of [["t/b/x"], ["t/b/x", "t/b/y"], ["t/c/d/x"]])
+  test(`a listing and a diff have ${gone.join(" and ")}, which the service deletes during the walk`, async (t) => {
+    const world = await World.start(t);
+    const core = await world.core();
+    const files = ["t/a/x", "t/b/x", "t/b/y", "t/c/d/x"];
+    const runsBelow = core.listing.runsBelow.bind(core.listing);
+    const racing = async () => {
+      plant(world.root, filesOf(files));
+      const due = [...gone];
+      core.listing.runsBelow = async function* (...given) {
+        if (given[0] === parentOf(gone[0] as FilePath)) for (const path of due.splice(0)) await core.remove(path);
+        yield* runsBelow(...given);
+      };
+      return await timeOf(core);
+    };
+    const point = await racing();
+    const listing = new PastListing(core, readerWalk(core, TREE, [point], READER), point, READER, Infinity);
+    const states = (await Array.fromAsync(listing.steps())).flatMap((step) => step.states);
+    assert.deepEqual(
+      states.flatMap((state) => (isEntry(state) && state.file.type === "file" ? state.path : [])),
+      files,
+    );
+    const differences = await diffOf(core, await racing(), undefined);
+    for (const path of gone) assert(differences.includes(`DELETED ${path}`), String(differences));
+  });
 
 test("a directory whose listing fails is reported, and hides neither its known files nor its neighbours", async (t) => {
   const world = await World.start(t);

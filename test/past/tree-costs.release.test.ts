@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { DeletedPaths } from "../../services/past/deleted.js";
-import { TreeWalk } from "../../services/past/tree-walk.js";
+import { readerWalk } from "../../services/past/reader-walk.js";
 import { all, capture, plant } from "../capture/engine/fixture.js";
 import { type Core, World } from "../support/core.js";
 import { countPackReads } from "../support/pack-reads.js";
@@ -17,7 +17,7 @@ const DAMAGED = PATHS.filter((_, at) => at % 400 === 0);
 const RECORDS_MAX = FILES / 20;
 
 async function deletedIn(core: Core): Promise<string[]> {
-  const paths = new DeletedPaths(core, new TreeWalk(core, TREE, [undefined], READER), READER);
+  const paths = new DeletedPaths(core, readerWalk(core, TREE, [undefined], READER), READER);
   return (await all(paths.scan(true, undefined))).flatMap(({ path, deleted }) => (deleted?.last ? path : []));
 }
 

@@ -5,7 +5,7 @@ import { type DeletedEntry, DeletedEntrySchema } from "#gen/history_service_pb.j
 import type { RevisionInfo } from "../../model/file-info.js";
 import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { DeletedPaths } from "../../past/deleted.js";
-import { TreeWalk } from "../../past/tree-walk.js";
+import { readerWalk } from "../../past/reader-walk.js";
 import { jobOf } from "../../restore/own-deletion.js";
 import type { EntryType } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -30,7 +30,7 @@ export const listDeleted =
     const [id = randomBytes(12).toString("base64url"), after] = fromToken(request.pageToken, TOKEN) ?? [];
     if (after !== undefined && after !== tree && problemOfPath(checkPagePosition(Buffer.from(after), tree).toString()))
       refuseToken();
-    const deleted = new DeletedPaths(past, new TreeWalk(past, tree, [undefined], context, id), context);
+    const deleted = new DeletedPaths(past, readerWalk(past, tree, [undefined], context, id), context);
     const shown = (info: RevisionInfo | undefined) => info && toRevision(volumeName, info, context.rights);
     async function* found(isRecursive: boolean, from?: string) {
       for await (const { path, deleted: gone } of deleted.scan(isRecursive, from as FilePath | undefined)) {

@@ -7,8 +7,8 @@ import { type ListPastRequest, ListPastResponseSchema, PathNoteSchema } from "#g
 import { type FilePath, parentOf } from "../../model/paths/path.js";
 import { noteOn, uncapturedIn, withCaptures } from "../../past/lacking.js";
 import { type ListingPosition, PastListing } from "../../past/past-listing.js";
+import { readerWalk } from "../../past/reader-walk.js";
 import { isEntry } from "../../past/state.js";
-import { TreeWalk } from "../../past/tree-walk.js";
 import type { Point } from "../../read/query/timeline.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { AnswerBudget } from "../grpc/answer-size.js";
@@ -48,7 +48,7 @@ export const listPast =
     const point = await pointOf(dependencies, path, request.point, context.rights, timeMs);
     if (after && point.snapshot && point.timeMs !== Number(timeMs))
       refuse("page_token", "belongs to an earlier snapshot of that name");
-    const walk = new TreeWalk(past, path, [point], context, id);
+    const walk = readerWalk(past, path, [point], context, id);
     const listing = new PastListing(past, walk, point, context, request.recursive ? Number.POSITIVE_INFINITY : 1);
 
     const untilMs = performance.now() + PAGE_MS_MAX;

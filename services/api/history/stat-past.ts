@@ -5,9 +5,9 @@ import type { Reader } from "../../past/dependencies.js";
 import { NothingThenError, UnknownThenError } from "../../past/errors.js";
 import { leftOutIn, noteOn, uncapturedAt } from "../../past/lacking.js";
 import { PastListing } from "../../past/past-listing.js";
+import { readerWalk } from "../../past/reader-walk.js";
 import { sideOf } from "../../past/side.js";
 import { isEntry, type PastEntry } from "../../past/state.js";
-import { TreeWalk } from "../../past/tree-walk.js";
 import { RevisionLostError } from "../../read/query/lost.js";
 import { RevisionRemovedError } from "../../read/query/removed.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -50,7 +50,7 @@ export async function entryAt(
   context: Context,
 ): Promise<PastEntry & { readonly pointNote: string }> {
   const point = await requiredPoint(on, path, wanted, context.rights);
-  const walk = new TreeWalk(on.past, path, [point], context);
+  const walk = readerWalk(on.past, path, [point], context);
   const state = await new PastListing(on.past, walk, point, context, 0).stateOf(await walk.nodeAt(path));
   const doubt = (await leftOutIn(path, point)).includes(path) ? uncapturedAt(point) : undefined;
   const pointNote = noteOn(point);

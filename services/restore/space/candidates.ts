@@ -5,6 +5,7 @@ import { flattened, type Items, mapped } from "../../model/async/sequences.js";
 import { keyOf } from "../../model/delta.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { isCaptured } from "../../model/snapshot.js";
+import { revisionAt } from "../../past/revisions-at.js";
 import { isOutside, type Point } from "../../read/query/timeline.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
@@ -127,8 +128,8 @@ export class Candidates {
   }
 
   private async at(path: FilePath, cost: Cost | undefined): Promise<Changed | undefined> {
-    const { timeline, revisions, volume, store } = this.dependencies;
-    const { head, revision: then } = await timeline.at(path, this.point);
+    const { revisions, volume, store } = this.dependencies;
+    const { head, revision: then } = await revisionAt(this.dependencies, path, this.point);
     if (head?.change.isLost || (head?.change.content && !(await store.holds(head.change.content)))) return undefined;
     const found: DropCandidate[] = [];
     let first: Original | undefined;
