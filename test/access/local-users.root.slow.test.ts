@@ -65,7 +65,7 @@ for (const host of ["127.0.0.1", "[::1]"])
     assert.match(refusal, /Unix socket with a group.*token.*front: trusted/);
     assert.equal(await readFile(`${volume}/secret`, "utf8"), "password");
     assert.match(await atConsole(OTHER), REFUSAL);
-    assert.match(await commandAs(OTHER, address, "health"), /^serving/i);
+    assert.match(await commandAs(OTHER, address, "health"), / is serving/);
     assert.equal(await commandAs(MEMBER, socket, "cat", "secret"), "password");
     assert.doesNotMatch(await commandAs(OTHER, socket, "cat", "secret"), /password/);
   });
