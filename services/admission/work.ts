@@ -62,8 +62,11 @@ export class Work {
     this.charged.emit(identity, units);
   }
 
-  /** Begins a call. With `isPressing`, the reads of heavier callers give way to it; a watch has no need of that. */
-  begin(identity: string, connection: object, isPressing: boolean): CallWork {
+  /**
+   * Begins a call. With `isPressing`, the reads of heavier callers give way to it; a watch has no need of that. Without
+   * `isReported`, its work still decides who goes first.
+   */
+  begin(identity: string, connection: object, isPressing: boolean, isReported = true): CallWork {
     const account = this.accountOf(identity, connection);
     const beganMs = this.nowMs();
     const units = account.unitsAt(beganMs);
@@ -77,7 +80,7 @@ export class Work {
       isHeavy: () => this.isHeavy(account),
       charge: (more) => {
         account.add(more, this.nowMs());
-        this.charged.emit(identity, more);
+        if (isReported) this.charged.emit(identity, more);
       },
       end: () => isPressing && --account.calls === 0 && this.active.delete(account),
     });

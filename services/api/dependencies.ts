@@ -93,7 +93,7 @@ export interface ApiDependencies {
   readonly breaking: Breaking;
   readonly lockFeed: LockFeed;
   /** Records an incident for a broken lock. Resolves when the incident is recorded, or recording has failed. */
-  readonly onBroken: (broken: Broken, traceId: string) => Promise<void>;
+  readonly onBroken: (broken: Broken, identity: string, traceId: string) => Promise<void>;
 
   readonly history: History;
   readonly rebuild: IndexRebuild;

@@ -70,6 +70,7 @@ export const CAPTURES: jobs.JobKind<CaptureJobRequest, CaptureEntry> = {
   firstEntry: ({ creator, request }) => ({
     status: { ...begunBy(creator), progress: { ...NO_COUNTS, state: "RUNNING", counting: !request.isScheduled } },
   }),
+  unfinished: () => "What was captured stays. A new capture stores the rest.",
   incomplete({ status: { progress } }) {
     if (progress.state === "SUCCEEDED") return undefined;
     const entries = `${progress.entriesFailed} ${progress.entriesFailed === 1 ? "entry" : "entries"}`;

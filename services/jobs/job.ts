@@ -132,13 +132,13 @@ export interface JobKind<Request, Entry extends JobLogEntry> {
   readonly whereIds: string;
   /** Entry 0, which is not stored. */
   firstEntry(job: Job<Request>): Entry;
-  /** False if the job has done none of the work that `kept` speaks of. */
-  hasBegun?(view: JobView<Request, Entry>): boolean;
+  /** The sentences for a job that was cancelled or has failed: what stays, what is not done, and how to finish. */
+  unfinished(view: JobView<Request, Entry>): string;
   /** What a job has left undone although it was neither cancelled nor stopped by a failure. */
   incomplete?(view: JobView<Request, Entry>): Incomplete | undefined;
 }
 
-export type JobWords = Omit<JobKind<never, JobLogEntry>, "firstEntry" | "hasBegun" | "incomplete">;
+export type JobWords = Omit<JobKind<never, JobLogEntry>, "firstEntry" | "unfinished" | "incomplete">;
 
 export class JobError extends SafeOperationError {
   constructor(kind: JobWords, id: string, status: "NOT_FOUND" | "UNAVAILABLE" | "CANCELLED", sentence: string) {
@@ -161,8 +161,8 @@ export function incompleteOf<Request, Entry extends JobLogEntry>(
   view: JobView<Request, Entry>,
 ): Incomplete | undefined {
   const { state } = view.status.progress;
-  if (state === "CANCELLED") return { cause: "cancelled", sentence: `The ${kind.noun} was cancelled. ${kind.kept}.` };
-  const kept = kind.hasBegun?.(view) === false ? "" : ` ${kind.kept}.`;
-  if (state === "FAILED") return { cause: "failed", sentence: `The ${kind.noun} could not go on.${kept}` };
+  const stopped = (how: string) => `The ${kind.noun} ${how}. ${kind.unfinished(view)}`;
+  if (state === "CANCELLED") return { cause: "cancelled", sentence: stopped("was cancelled") };
+  if (state === "FAILED") return { cause: "failed", sentence: stopped("could not go on") };
   return state === "RUNNING" ? undefined : kind.incomplete?.(view);
 }

@@ -176,12 +176,12 @@ export class Notices {
     this.incidents.open("barrier", { kind: "VOLUME", message });
   }
 
-  /** Records that a lock was broken. Resolves once the incident is written, or cannot be. */
-  async lockBroken({ line, record, outcome, reason }: Broken, traceId: string): Promise<void> {
+  /** Records that `identity` has broken a lock. Resolves once the incident is written, or cannot be. */
+  async lockBroken({ line, record, outcome, reason }: Broken, identity: string, traceId: string): Promise<void> {
     const { id, targets, owner } = line.entry;
     const whose = owner.isClientLock ? owner.name || "a client" : `operation ${owner.operation}`;
     const [first] = targets;
-    const message = `The lock ${id} of ${whose} on ${first?.path || "/"}${andMore(targets.length)} was broken: ${reason}`;
+    const message = `The lock ${id} of ${whose} on ${first?.path || "/"}${andMore(targets.length)} was broken${identity && ` by ${identity}`}: ${reason}`;
     const about = { subject: owner.incarnation, operation: owner.operation, path: first?.path ?? "", traceId };
     const token = record?.tokens[0] ?? 0;
     await this.incidents.record({

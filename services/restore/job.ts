@@ -45,6 +45,9 @@ export type RestoreProgress = typeof NO_COUNTS &
     state: RestoreState;
     currentPath: string;
     counting: boolean;
+    /** The job has waited for the lease on its tree for some time. `currentPath` is what it waits for. */
+    isWaiting?: true | undefined;
+    filesReplaced?: number;
     contentsDropped?: number;
     bytesDropped?: number;
     ownersNotKept?: number;
@@ -101,9 +104,24 @@ export const RESTORES: jobs.JobKind<RestoreRequest, RestoreLogEntry> = {
   smaller: "restore smaller trees",
   whereIds: "use the id that StartRestore returned. Restores are kept for 30 days",
   firstEntry: (job) => ({ status: firstStatus(job), done: [], items: [] }),
-  hasBegun: ({ status }) => status.plan !== undefined,
+  unfinished,
   incomplete,
 };
+
+function unfinished({ job: { request }, status: { plan, progress } }: RestoreView): string {
+  if (request.dryRun) return "It was a dry run, so nothing was changed, and its plan cannot be applied.";
+  if (!plan) return "No file was restored.";
+  const { filesTotal, filesDone, filesFailed } = progress;
+  const rest = filesTotal - filesDone + filesFailed;
+  if (rest === 0) return "It had reached every path, and restored files stay restored.";
+  const counts = `${rest.toLocaleString("en")} of ${filesTotal.toLocaleString("en")} paths ${rest === 1 ? "was" : "were"}`;
+  const again = request.archive
+    ? "import the archive again"
+    : request.undo
+      ? "undo again"
+      : "restore the same point again";
+  return `${counts} not restored. Restored files stay restored. To finish, ${again}.`;
+}
 
 /**
  * Why the job counts as incomplete; undefined if it does not. Owners and directory mtimes that could not be restored
@@ -114,8 +132,9 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
   if (room && !fits(room)) return { cause: "no_room", sentence: noSpaceForRestore(job.request, room).message };
   const files = (count: number) => `${count} ${count === 1 ? "file" : "files"}`;
   if (filesFailed > 0) {
-    const advice = "Remove the causes, then run it again to do what is left.";
-    const sentence = `${files(filesFailed)} could not be restored and did not change. ${advice}`;
+    const sentence = job.request.dryRun
+      ? `${files(filesFailed)} would fail. Remove the causes, or apply the plan to restore the others.`
+      : `${files(filesFailed)} could not be restored and did not change. Remove the causes, then run it again to do what is left.`;
     return { cause: "paths_failed", sentence };
   }
   if (filesLeft > 0) {

@@ -1,12 +1,24 @@
 import { ignoreDamagedJob } from "../jobs/job-files.js";
 import { JobStore } from "../jobs/job-store.js";
+import { asHint } from "../model/async/hint.js";
 import { isFull, orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { Volume } from "../volume/volume.js";
-import { FAILURES_MAX, RESTORES, type RestoreJob, type RestoreLogEntry, type RestoreStatus } from "./job.js";
+import {
+  FAILURES_MAX,
+  hasEnded,
+  RESTORES,
+  type RestoreJob,
+  type RestoreLogEntry,
+  type RestoreStatus,
+  type RestoreView,
+} from "./job.js";
 import type { RestoreRequest } from "./request.js";
 import { noSpaceForRestore } from "./space/refusal.js";
 import type { Drop, RestoreItem, RestorePlan } from "./step.js";
 import { StoredPlan } from "./stored-plan.js";
+
+/** Begins the name of a mark in the directory of a dry run. The id of a job that applies its plan follows. */
+const APPLIED = "applied.";
 
 /**
  * Runs `write`, which stores one of the job's files. If the volume is full and the job has `makeRoom`, it may use the
@@ -34,8 +46,22 @@ export class RestoreStore extends JobStore<RestoreRequest, RestoreLogEntry> {
     super(volume, RESTORES);
   }
 
-  override create(job: RestoreJob): Promise<void> {
-    return beforeChanges(job, () => super.create(job));
+  override async create(job: RestoreJob): Promise<void> {
+    await beforeChanges(job, () => super.create(job));
+    // Without the mark, a second job can start with the plan. That job leaves alone what this one has changed.
+    if (job.request.planId) await asHint(this.files.mark(`jobs/${job.request.planId}/${APPLIED}${job.id}`));
+  }
+
+  /** The latest job that carries out the plan of the dry run `id`. A job that ended before its first step is ignored. */
+  async applierOf(id: string): Promise<RestoreView | undefined> {
+    const marks = (await this.files.list(`jobs/${id}`)).filter((name) => name.startsWith(APPLIED));
+    for (const mark of marks.sort().reverse()) {
+      const job = await this.find(mark.slice(APPLIED.length)).catch(ignoreDamagedJob);
+      if (!job) continue;
+      const status = await this.status(job);
+      if (status.plan || !hasEnded(status)) return { job, status };
+    }
+    return undefined;
   }
 
   override claimKey(job: RestoreJob): Promise<RestoreJob> {

@@ -9,6 +9,7 @@ import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreJob, RestoreLogEntry, RestoreStatus, RestoreView } from "./job.js";
 import type { RestoreRequest } from "./request.js";
 import { RestoreRunner } from "./run/runner.js";
+import { RestoreStateError } from "./state-error.js";
 import type { RestoreItem } from "./step.js";
 
 /** The jobs that restore, undo and import. */
@@ -41,6 +42,21 @@ export class Restores extends Jobs<RestoreRequest, RestoreLogEntry> {
 
   failures({ job, status }: RestoreView): Promise<RestoreItem[]> {
     return this.dependencies.jobs.failures(job, status);
+  }
+
+  /** For a dry run: the latest job that carries out its plan. */
+  async applierOf({ id, request }: RestoreJob): Promise<RestoreView | undefined> {
+    return request.dryRun ? await this.dependencies.jobs.applierOf(id) : undefined;
+  }
+
+  /** Refuses a plan with which a second job could do nothing. The job of `requestId` may be a retry at another replica. */
+  async assertUnapplied(planId: string, requestId: string): Promise<void> {
+    const { job, status } = (await this.dependencies.jobs.applierOf(planId)) ?? {};
+    const state = status?.progress.state;
+    if (!job || (requestId !== "" && job.requestId === requestId)) return;
+    if (state === "RUNNING") throw new RestoreStateError(planId, `is being applied by job ${job.id}`, "watch that job");
+    if (state === "SUCCEEDED")
+      throw new RestoreStateError(planId, `was applied already, by job ${job.id}`, "make a new dry run");
   }
 
   protected newRunner(view: RestoreView, isResumed: boolean): RestoreRunner {

@@ -19,6 +19,8 @@ export interface RestoreItem {
   readonly sizeBytes: number;
   readonly error?: StoredError | undefined;
   readonly note?: string | undefined;
+  /** The restored entry takes the place of a file, a link, or an entry of another type. */
+  readonly replaces?: true;
   /** The entry's owner or group could not be restored. */
   readonly isUnowned?: true;
   /** Some other attribute of the entry could not be restored. */

@@ -269,10 +269,10 @@ test("agents search and change trees", { timeout: 600_000 }, async (t) => {
         linesOf(plan.text).filter((line) => line.includes("changed by")),
         [
           "would delete w/built: changed by another program",
-          "would restore w/e/: changed by agent=two",
+          "would replace w/e/: changed by agent=two",
           "would restore w/gone: changed by another program",
           "would delete w/renamed: changed by agent=two",
-          "would restore w/shared: changed by agent=two",
+          "would replace w/shared: changed by agent=two",
         ],
       );
       const shell = { snapshot, alsoChangesOf: ["another program"] };

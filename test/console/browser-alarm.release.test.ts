@@ -196,6 +196,6 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await restore.getByRole("button", { name: "Undo" }).click();
     await tab.sees("Preview: Undo of a restore");
     await tab.sees("Previewed");
-    await tab.press("Restore: 40");
+    await tab.press("Replace: 10");
   });
 });

@@ -238,7 +238,7 @@ test("in the history of a tree, a person", { skip: whyNoBrowser, timeout: 600_00
     await tab.signIn(tokenOf("reader"));
     await tab.press("Undo: docs/faq.md");
     await tab.row(/faq.md.*do not let token:reader.*Would fail/).waitFor();
-    await tab.sees("Partially failed");
+    await tab.sees("Previewed, with conflicts");
     assert.equal(await page.getByRole("button", { name: "Apply" }).count(), 0);
     assert.doesNotMatch(await page.content(), /secret/);
     await open("docs", "sizes");

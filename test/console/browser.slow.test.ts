@@ -176,7 +176,7 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     const { acquireLock, releaseLock } = LockService.method;
     await open("web", "&view=operations");
     await tab.follow("Deleted files");
-    await tab.row("prices.csv").getByRole("link", { name: "to before this…" }).click();
+    await tab.row("prices.csv").getByRole("link", { name: "the tree before this…" }).click();
     await page.getByLabel("only deleted files").check();
     await tab.press("Preview");
     await tab.sees("Restore", tab.row("prices.csv"));

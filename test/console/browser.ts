@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { hash, X509Certificate } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import type { TestContext } from "node:test";
 import axe from "axe-core";
@@ -46,8 +47,13 @@ export class Tab {
     });
   }
 
-  static async open(cleanup: Cleanup, url: string, executablePath = CHROMIUM): Promise<Tab> {
+  /** With `trusted`, the file of a certificate, the browser accepts only servers with that key. Otherwise, any. */
+  static async open(cleanup: Cleanup, url: string, executablePath = CHROMIUM, trusted?: string): Promise<Tab> {
     const args = ["--disable-gpu", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
+    if (trusted) {
+      const key = new X509Certificate(readFileSync(trusted)).publicKey.export({ type: "spki", format: "der" });
+      args.push(`--ignore-certificate-errors-spki-list=${hash("sha256", key, "base64")}`);
+    }
     const browser = await chromium.launch({
       executablePath,
       args: [...args, "--font-render-hinting=none", "--disable-lcd-text"],
@@ -55,7 +61,7 @@ export class Tab {
     cleanup.defer(() => browser.close());
     // The signs in these names are the other way round.
     const timezoneId = `Etc/GMT${HOURS_AHEAD > 0 ? "-" : "+"}${Math.abs(HOURS_AHEAD)}`;
-    const page = await browser.newPage({ ...LOOKS.light, ignoreHTTPSErrors: true, timezoneId, locale: "en-GB" });
+    const page = await browser.newPage({ ...LOOKS.light, ignoreHTTPSErrors: !trusted, timezoneId, locale: "en-GB" });
     await page.addInitScript(
       'window.shownHash = location.hash; addEventListener("hashchange", () => { window.shownHash = location.hash; });',
     );

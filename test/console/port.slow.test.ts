@@ -73,6 +73,22 @@ test("the console's port", async (t) => {
     return createClient(service, createGrpcWebTransport({ baseUrl: url, fetch }));
   };
   const files = clientOf(FileOpsService);
+
+  await t.test("keeps the polls of a page out of the audit trail and of the busiest callers", async () => {
+    const admin = clientOf(AdminService);
+    await admin.getReport({}, bearer("deploy"));
+    await clientOf(LockService).listLocks({}, bearer("deploy"));
+    await assert.rejects(admin.getReport({}, bearer("reader")), { code: Code.PermissionDenied });
+    await files.listFiles({}, bearer("ci"));
+    const { busiestCallers } = await ops.call(AdminService.method.getReport, {});
+    const callers = busiestCallers.map(({ caller }) => caller);
+    assert.deepEqual([callers.includes("token:ci"), callers.includes("token:deploy")], [true, false]);
+    const { events } = await ops.call(AdminService.method.listAuditEvents, { method: "GetReport" });
+    assert.deepEqual(
+      events.map(({ identity }) => identity),
+      ["token:reader"],
+    );
+  });
   const recovery = clientOf(RecoveryService);
   for (const text of ["one", "two"]) await ops.write("docs/a", Buffer.from(text));
 

@@ -2,6 +2,7 @@ import { hash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { SafefileClient } from "@safefile/client";
+import { type CryptoKey, exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
 import { Authority, type Pair } from "../support/authority.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { type Replica, startReplica } from "../support/replica.js";
@@ -13,6 +14,7 @@ export type Name = (typeof NAMES)[number];
 export const tokenOf = (name: Name): string => hash("sha256", name);
 
 const POLICIES = `@id("team") permit (principal in Safefile::Group::"team", action, resource);
+@id("staff") permit (principal in Safefile::Group::"corp/staff", action, resource);
 @id("docs") permit (principal, action == Safefile::Action::"read", resource in Safefile::Path::"docs");`;
 
 export const consoleUrlOf = (replica: Replica): string | undefined =>
@@ -27,6 +29,7 @@ export class Site {
     private readonly cleanup: Cleanup,
     readonly volume: string,
     private readonly files: { readonly identityFile: string; readonly policyFile: string },
+    private readonly issuerKey: CryptoKey,
   ) {
     this.authority = new Authority(cleanup);
     this.certificate = this.authority.issue({
@@ -43,9 +46,19 @@ export class Site {
       sha256: hash("sha256", tokenOf(name)),
       groups: name === "reader" ? [] : ["team"],
     }));
-    await writeFile(files.identityFile, JSON.stringify({ tokens }));
+    const { publicKey, privateKey } = await generateKeyPair("ES256");
+    await writeFile(path.join(directory, "keys.json"), JSON.stringify({ keys: [await exportJWK(publicKey)] }));
+    const issuers = [{ name: "corp", issuer: "corp", audience: "safefile", keys: "keys.json", groupsClaim: "groups" }];
+    await writeFile(files.identityFile, JSON.stringify({ tokens, issuers }));
     await writeFile(files.policyFile, POLICIES);
-    return new Site(cleanup, await tempVolume(cleanup), files);
+    return new Site(cleanup, await tempVolume(cleanup), files, privateKey);
+  }
+
+  /** A JSON Web Token of the issuer `corp`. Its group `staff` may do everything. */
+  jwtOf(claims: JWTPayload): Promise<string> {
+    return new SignJWT({ iss: "corp", aud: "safefile", exp: Math.floor(Date.now() / 1_000) + 3_600, ...claims })
+      .setProtectedHeader({ alg: "ES256" })
+      .sign(this.issuerKey);
   }
 
   async start(redis: { readonly url: string }, settings: Record<string, unknown> = {}) {

@@ -64,8 +64,11 @@ test("a replica that is cut off, silent or dead is named until that ends, and a 
   assert.match(report, /^Recoveries +1 dead replica, 0 operations$/m);
   assert.match(JSON.stringify(jsonLines(await printed("status", "--json")).at(-1)), /"kind":"replica_dead"/);
 
+  await eventually(async () => assert.match(await printed("incidents", "--unresolved"), /open +replica_dead/));
+
   const three = await start();
   await shows(2);
+  assert.match(await printed("incidents"), /over +replica_dead/);
   await three.stop();
   await shows(1);
 

@@ -157,7 +157,7 @@ test("a tree can be put, put again after a change, and restored to its earlier s
   const args = ["restore", "t", "--tree", "--as-of", then.toISOString(), "--delete-extra"];
   const plan = await run(...args, "--dry-run");
   assert.equal(plan.code, 0, plan.stderr);
-  assert.match(plan.stdout, /^would restore t\/deep\/f1 to revision 1$/m);
+  assert.match(plan.stdout, /^would replace t\/deep\/f1 with revision 1$/m);
   assert.match(plan.stdout, /^would delete t\/extra$/m);
   assert.equal((await run("cat", "t/deep/f1")).stdout, "is now");
 

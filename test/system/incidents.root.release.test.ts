@@ -90,7 +90,7 @@ test("I7: a killed replica is one incident, however many replicas survive, and e
     killed.push(victim.incarnation);
     const isThis = ({ subjectIncarnation }: Incident) => subjectIncarnation === victim.incarnation;
     const incident = await incidentOf(clients[0], IncidentKind.REPLICA_DEAD, isThis);
-    assert.ok(isOver(incident));
+    assert.ok(!isOver(incident), "no replica has taken its place yet");
     assert.ok(survivors.some(({ incarnation }) => incarnation === incident.incarnation));
   }
   // A replica that starts later checks all dead ones again.

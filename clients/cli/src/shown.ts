@@ -160,6 +160,7 @@ export function progressDocument(progress: RestoreProgress) {
     filesTotal: Number(progress.filesTotal),
     filesDone: Number(progress.filesDone),
     filesRestored: Number(progress.filesRestored),
+    ...(progress.filesReplaced > 0n && { filesReplaced: Number(progress.filesReplaced) }),
     filesSkipped: Number(progress.filesSkipped),
     filesDeleted: Number(progress.filesDeleted),
     filesFailed: Number(progress.filesFailed),
@@ -173,6 +174,7 @@ export function progressDocument(progress: RestoreProgress) {
     bytesDone: Number(progress.bytesDone),
     currentPath: progress.currentPath,
     counting: progress.counting,
+    ...(progress.waitingForLock && { waitingForLock: true }),
   };
 }
 
@@ -210,6 +212,7 @@ export function itemDocument(item: RestoreItem) {
     revision: Number(item.revision),
     sourceRevision: Number(item.sourceRevision),
     sizeBytes: Number(item.sizeBytes),
+    ...(item.replaces && { replaces: true }),
     ...unsteadyDocument(item),
     ...(item.note === "" ? {} : { note: item.note }),
     ...(error === undefined ? {} : { error: { message: error.message, reason: error.reason, code: error.status } }),

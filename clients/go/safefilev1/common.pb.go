@@ -330,7 +330,8 @@ type IncidentKind int32
 const (
 	// Not used by the server.
 	IncidentKind_INCIDENT_KIND_UNSPECIFIED IncidentKind = 0
-	// A replica died, and another one finished or stopped its changes.
+	// A replica died, and another one finished or stopped its changes. ListIncidents shows it as unresolved until a new
+	// replica has taken its place, or CloseIncident has given it up.
 	IncidentKind_INCIDENT_KIND_REPLICA_DEAD IncidentKind = 1
 	// A slow or paused change was stopped by another one before it could be published.
 	IncidentKind_INCIDENT_KIND_OPERATION_FENCED IncidentKind = 2

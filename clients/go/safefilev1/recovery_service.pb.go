@@ -1909,6 +1909,8 @@ type RestoreProgress struct {
 	FilesDone int64 `protobuf:"varint,3,opt,name=files_done,json=filesDone,proto3" json:"files_done,omitempty"`
 	// How many files were written.
 	FilesRestored int64 `protobuf:"varint,4,opt,name=files_restored,json=filesRestored,proto3" json:"files_restored,omitempty"`
+	// How many of those took the place of an existing entry: see `RestoreItem.replaces`.
+	FilesReplaced int64 `protobuf:"varint,91,opt,name=files_replaced,json=filesReplaced,proto3" json:"files_replaced,omitempty"`
 	// How many files were right already, or were kept because of the policy.
 	FilesSkipped int64 `protobuf:"varint,5,opt,name=files_skipped,json=filesSkipped,proto3" json:"files_skipped,omitempty"`
 	// How many files were deleted.
@@ -1921,6 +1923,9 @@ type RestoreProgress struct {
 	BytesDone int64 `protobuf:"varint,9,opt,name=bytes_done,json=bytesDone,proto3" json:"bytes_done,omitempty"`
 	// The path of a file that is under way. Empty when none is.
 	CurrentPath string `protobuf:"bytes,10,opt,name=current_path,json=currentPath,proto3" json:"current_path,omitempty"`
+	// True once the job has waited a second for its tree, until it has it. `current_path` is then the path that another
+	// caller holds, or the tree. ListLocks names the holder.
+	WaitingForLock bool `protobuf:"varint,92,opt,name=waiting_for_lock,json=waitingForLock,proto3" json:"waiting_for_lock,omitempty"`
 	// True while the restore selects its files.
 	Counting bool `protobuf:"varint,11,opt,name=counting,proto3" json:"counting,omitempty"`
 	// How many files were left alone: see RESTORE_ACTION_LEFT.
@@ -2038,6 +2043,13 @@ func (x *RestoreProgress) GetFilesRestored() int64 {
 	return 0
 }
 
+func (x *RestoreProgress) GetFilesReplaced() int64 {
+	if x != nil {
+		return x.FilesReplaced
+	}
+	return 0
+}
+
 func (x *RestoreProgress) GetFilesSkipped() int64 {
 	if x != nil {
 		return x.FilesSkipped
@@ -2078,6 +2090,13 @@ func (x *RestoreProgress) GetCurrentPath() string {
 		return x.CurrentPath
 	}
 	return ""
+}
+
+func (x *RestoreProgress) GetWaitingForLock() bool {
+	if x != nil {
+		return x.WaitingForLock
+	}
+	return false
 }
 
 func (x *RestoreProgress) GetCounting() bool {
@@ -2419,6 +2438,8 @@ type RestoreItem struct {
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// What the restore did with it.
 	Action RestoreAction `protobuf:"varint,2,opt,name=action,proto3,enum=safefile.v1.RestoreAction" json:"action,omitempty"`
+	// With RESTORED: the path had a file or a link, or an entry of another type, which this one replaces.
+	Replaces bool `protobuf:"varint,91,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// The revision that the restore made. Zero when it made none.
 	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The revision of the original path that was restored. Zero for a delete, and for a source without a revision, such
@@ -2480,6 +2501,13 @@ func (x *RestoreItem) GetAction() RestoreAction {
 		return x.Action
 	}
 	return RestoreAction_RESTORE_ACTION_UNSPECIFIED
+}
+
+func (x *RestoreItem) GetReplaces() bool {
+	if x != nil {
+		return x.Replaces
+	}
+	return false
 }
 
 func (x *RestoreItem) GetRevision() int64 {
@@ -2554,6 +2582,9 @@ type Restore struct {
 	TraceId string `protobuf:"bytes,9,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	// The caller that started it. Empty for a caller without a name.
 	Identity string `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`
+	// For a dry run: the latest job that carries out its plan, or has done so at least in part. While that job runs, and
+	// after it has SUCCEEDED, StartRestore refuses the plan with RECOVERY_RESTORE.
+	AppliedRestoreId string `protobuf:"bytes,91,opt,name=applied_restore_id,json=appliedRestoreId,proto3" json:"applied_restore_id,omitempty"`
 	// How often it was interrupted and taken over.
 	Takeovers int32 `protobuf:"varint,11,opt,name=takeovers,proto3" json:"takeovers,omitempty"`
 	// For people: for example, the snapshot may hold damage or has only a link, or an exclude has a foreign syntax.
@@ -2658,6 +2689,13 @@ func (x *Restore) GetTraceId() string {
 func (x *Restore) GetIdentity() string {
 	if x != nil {
 		return x.Identity
+	}
+	return ""
+}
+
+func (x *Restore) GetAppliedRestoreId() string {
+	if x != nil {
+		return x.AppliedRestoreId
 	}
 	return ""
 }
@@ -6465,14 +6503,15 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xbb\v\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\x8c\f\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
 	"filesTotal\x12\x1d\n" +
 	"\n" +
 	"files_done\x18\x03 \x01(\x03R\tfilesDone\x12%\n" +
-	"\x0efiles_restored\x18\x04 \x01(\x03R\rfilesRestored\x12#\n" +
+	"\x0efiles_restored\x18\x04 \x01(\x03R\rfilesRestored\x12%\n" +
+	"\x0efiles_replaced\x18[ \x01(\x03R\rfilesReplaced\x12#\n" +
 	"\rfiles_skipped\x18\x05 \x01(\x03R\ffilesSkipped\x12#\n" +
 	"\rfiles_deleted\x18\x06 \x01(\x03R\ffilesDeleted\x12!\n" +
 	"\ffiles_failed\x18\a \x01(\x03R\vfilesFailed\x12\x1f\n" +
@@ -6481,7 +6520,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\n" +
 	"bytes_done\x18\t \x01(\x03R\tbytesDone\x12!\n" +
 	"\fcurrent_path\x18\n" +
-	" \x01(\tR\vcurrentPath\x12\x1a\n" +
+	" \x01(\tR\vcurrentPath\x12(\n" +
+	"\x10waiting_for_lock\x18\\ \x01(\bR\x0ewaitingForLock\x12\x1a\n" +
 	"\bcounting\x18\v \x01(\bR\bcounting\x12\x1d\n" +
 	"\n" +
 	"files_left\x18\f \x01(\x03R\tfilesLeft\x12%\n" +
@@ -6525,10 +6565,11 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x03R\tsizeBytes\x12\x18\n" +
 	"\adamaged\x18\x04 \x01(\bR\adamaged\x12\x12\n" +
-	"\x04etag\x18\x05 \x01(\tR\x04etag\"\xbe\x02\n" +
+	"\x04etag\x18\x05 \x01(\tR\x04etag\"\xda\x02\n" +
 	"\vRestoreItem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.safefile.v1.RestoreActionR\x06action\x12\x1a\n" +
+	"\breplaces\x18[ \x01(\bR\breplaces\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevision\x12'\n" +
 	"\x0fsource_revision\x18\x04 \x01(\x03R\x0esourceRevision\x12\x1d\n" +
 	"\n" +
@@ -6536,7 +6577,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\v2\x12.google.rpc.StatusR\x05error\x12)\n" +
 	"\x04type\x18\a \x01(\x0e2\x15.safefile.v1.FileTypeR\x04type\x12\x12\n" +
 	"\x04note\x18\b \x01(\tR\x04note\x12\x1a\n" +
-	"\bunsteady\x18( \x01(\bR\bunsteady\"\x85\x04\n" +
+	"\bunsteady\x18( \x01(\bR\bunsteady\"\xb3\x04\n" +
 	"\aRestore\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12:\n" +
@@ -6550,7 +6591,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\vincarnation\x18\b \x01(\tR\vincarnation\x12\x19\n" +
 	"\btrace_id\x18\t \x01(\tR\atraceId\x12\x1a\n" +
 	"\bidentity\x18\n" +
-	" \x01(\tR\bidentity\x12\x1c\n" +
+	" \x01(\tR\bidentity\x12,\n" +
+	"\x12applied_restore_id\x18[ \x01(\tR\x10appliedRestoreId\x12\x1c\n" +
 	"\ttakeovers\x18\v \x01(\x05R\ttakeovers\x12\x1a\n" +
 	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"2\n" +
 	"\x11GetRestoreRequest\x12\x1d\n" +

@@ -12,7 +12,7 @@ import { bytes, count, counted, duration, percent, rounded, words } from "../par
 import { Card, Figure, PageHead, Tabs } from "../parts/layout.js";
 import { Loaded, Notice } from "../parts/status.js";
 import { Table } from "../parts/table.js";
-import { Badge, Time, type Tone } from "../parts/text.js";
+import { Badge, Sentence, Time, type Tone } from "../parts/text.js";
 import { Callers } from "./callers.js";
 import { Charts } from "./charts.js";
 import { MirrorCard } from "./mirror.js";
@@ -56,7 +56,7 @@ export function Cluster({ args }: { args: Arguments }) {
             )}
             {report.warnings.map((warning) => (
               <Notice key={warning} tone="warn">
-                {warning}
+                <Sentence text={warning} />
               </Notice>
             ))}
             <Figures report={report} />

@@ -6,7 +6,7 @@ import { useSession } from "../data/session.js";
 import { bytes, duration, visible } from "../parts/format.js";
 import { Card } from "../parts/layout.js";
 import { Loaded, Notice } from "../parts/status.js";
-import { Badge, Time } from "../parts/text.js";
+import { Badge, Sentence, Time } from "../parts/text.js";
 
 const msIn = (span: Duration | undefined): number => (span ? durationMs(span) : 0);
 
@@ -61,8 +61,16 @@ function Facts({ mirror }: { mirror: Mirror }) {
   };
   return (
     <>
-      {problem && <Notice tone="bad">{visible(problem)}</Notice>}
-      {expiryProblem && <Notice tone="warn">Old states cannot be removed: {visible(expiryProblem)}</Notice>}
+      {problem && (
+        <Notice tone="bad">
+          <Sentence text={problem} />
+        </Notice>
+      )}
+      {expiryProblem && (
+        <Notice tone="warn">
+          Old states cannot be removed: <Sentence text={expiryProblem} />
+        </Notice>
+      )}
       <div class="padded">
         <dl class="facts">
           {Object.entries(facts).map(([name, value]) => (

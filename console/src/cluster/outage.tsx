@@ -1,10 +1,9 @@
 import type { Outage } from "#gen/admin_service_pb.js";
-import { visible } from "../parts/format.js";
-import { Time } from "../parts/text.js";
+import { Sentence, Time } from "../parts/text.js";
 
 export const OutageText = ({ outage: { message, lastSeenTime } }: { outage: Outage }) => (
   <span>
-    {visible(message)}
+    <Sentence text={message} />
     {lastSeenTime && (
       <>
         {" "}

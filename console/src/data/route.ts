@@ -14,6 +14,11 @@ export function go(link: string): void {
   location.hash = link;
 }
 
+/** Changes the link of the page that is shown, so that Back returns to it. */
+export function remember(link: string): void {
+  history.replaceState(null, "", link);
+}
+
 export function useRoute(): { readonly page: string; readonly args: Arguments } {
   const [hash, setHash] = useState(location.hash);
   useLayoutEffect(() => {

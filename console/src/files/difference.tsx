@@ -22,7 +22,8 @@ export function Difference({ answer, titles, isReversed = false }: DifferencePro
     return laidOut;
   }, [answer, isReversed]);
   const [left, right] = isReversed ? [answer.target, answer.base] : [answer.base, answer.target];
-  const areFiles = left && right && left.linkTarget.length + right.linkTarget.length === 0;
+  // A deletion, a directory and a link have no digest, and no mode or size to compare.
+  const areFiles = left && right && left.sha256.length > 0 && right.sha256.length > 0;
   const changed = (side: number) => count(rows.filter(({ kind, sides }) => kind === "changed" && sides[side]).length);
   return (
     <>

@@ -17,7 +17,7 @@ import { Directory } from "./directory.js";
 import { FileHistory } from "./file-history.js";
 import { Sizes } from "./sizes.js";
 
-/** A deleted file still has its page. For any other missing path, the history below it is shown. */
+/** A deleted file still has its page. Any other missing path is shown as it last was. */
 async function typeAt(path: string, signal: AbortSignal): Promise<"file" | "directory" | "missing"> {
   if (path === "") return "directory";
   const live = await files.statFile({ path }, { signal }).catch(unlessNotFound);
@@ -68,6 +68,7 @@ function Present({ path, args }: { path: string; args: Arguments }) {
           if (found === "file") return <FileHistory path={path} args={args} />;
           if (view === "protection") return <Protection path={path} />;
           if (view === "sizes") return <Sizes key={tab} path={path} hasFiles={tab !== "directories"} />;
+          if (found === "missing" && !view) return <Past path={path} args={args} />;
           if (found === "missing" || view === "operations")
             return <Operations path={path} tab={tab} isMissing={found === "missing"} />;
           return <Directory path={path} />;

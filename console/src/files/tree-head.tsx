@@ -18,21 +18,24 @@ interface TreeHeadProps {
   readonly path: string;
   readonly tab: keyof typeof VIEWS;
   readonly stream?: Stream;
-  /** The point that the page shows, to which a restore then goes. */
-  readonly point?: PointArguments;
+  /** The tree and the point that are chosen on the page, with which a restore then begins. */
+  readonly restored?: PointArguments & { readonly path: string };
   /** The past of a path may be a file, which has none of the other views. */
   readonly isFile?: boolean;
 }
 
 /** The name of a directory, and the ways to look at it. */
-export function TreeHead({ path, tab, stream, point, isFile = false }: TreeHeadProps) {
+export function TreeHead({ path, tab, stream, restored, isFile = false }: TreeHeadProps) {
   const links = Object.fromEntries(
     Object.entries(VIEWS).map(([text, view]) => [text, linkTo("files", { path, view })]),
   );
   const actions = (
     <>
       {stream && <Live stream={stream} />}
-      <a class="button" href={isFile ? linkTo("files", { path }) : linkTo("restores", { view: "new", path, ...point })}>
+      <a
+        class="button"
+        href={isFile ? linkTo("files", { path }) : linkTo("restores", { view: "new", path, ...restored })}
+      >
         <History /> {isFile ? "History of this file" : "Restore this tree…"}
       </a>
     </>

@@ -10,7 +10,7 @@ import { AlarmPage, findingOf, linkToAlarm } from "./alarm.js";
 
 const ADVICE: Partial<Record<IncidentKind, string>> = {
   [IncidentKind.REPLICA_DEAD]:
-    "Find out from its log and its host why the replica died. No acknowledged change is lost.",
+    "Find out from its log and its host why the replica died. No acknowledged change is lost. The incident is open until another replica takes its place, or `safefile close-incident` gives it up.",
   [IncidentKind.OPERATION_FENCED]:
     "Look for replicas that pause for longer than a lease. The caller can repeat its change.",
   [IncidentKind.EXTERNAL_CHANGE]: "Find the program that changed the file, and let it use Safefile.",

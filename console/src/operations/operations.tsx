@@ -16,7 +16,8 @@ import { callerName, count, counted, visible } from "../parts/format.js";
 import { Tabs } from "../parts/layout.js";
 import { folded, Name, searchKey } from "../parts/names.js";
 import { Loaded, More, Notice, Problem } from "../parts/status.js";
-import { Badge, Time } from "../parts/text.js";
+import { Badge, Sentence, Time } from "../parts/text.js";
+import { Gone } from "../past/gone.js";
 import { preview } from "../restores/plan.js";
 import { type Deed, deedsOf, kindsOf } from "./deed.js";
 import { Deleted } from "./deleted.js";
@@ -36,7 +37,7 @@ interface OperationsProps {
 export function Operations({ path, tab, isMissing }: OperationsProps) {
   const link = (to?: string) => linkTo("files", { path, view: "operations", tab: to });
   const current = tab === "deleted" ? "Deleted files" : "All";
-  const missing = isMissing && <Notice tone="warn">Nothing is at this path now.</Notice>;
+  const missing = isMissing && <Gone path={path} />;
   const tabs = <Tabs label="Show" current={current} links={{ All: link(), "Deleted files": link("deleted") }} />;
   if (tab !== "deleted") return <Log path={path} missing={missing} tabs={tabs} />;
   return (
@@ -94,7 +95,11 @@ function Log({ path, missing, tabs }: { path: string; missing: ComponentChildren
     <>
       <TreeHead path={path} tab="Operations" stream={stream} />
       {missing}
-      {warning && <Notice tone="warn">{warning}</Notice>}
+      {warning && (
+        <Notice tone="warn">
+          <Sentence text={warning} />
+        </Notice>
+      )}
       <section class="card" aria-label="Operations">
         <div class="card-head log-head">
           {tabs}

@@ -13,6 +13,7 @@ import {
 import { useAction } from "../data/action.js";
 import { locks } from "../data/api.js";
 import { usePages, useQuery } from "../data/query.js";
+import { useSession } from "../data/session.js";
 import { Dialog } from "../parts/dialog.js";
 import { callerName, count, duration, msOf, visible } from "../parts/format.js";
 import { Card, PageHead } from "../parts/layout.js";
@@ -29,6 +30,7 @@ const locksOf = (pages: readonly ListLocksResponse[]): Lock[] =>
 export function Locks() {
   const held = usePages("", (pageToken, signal) => locks.listLocks({ pageToken }, { signal }), { everyMs: EVERY_MS });
   const graph = useQuery("", (signal) => locks.getWaitGraph({}, { signal }), EVERY_MS);
+  const { mayAdminister } = useSession();
   const [breaking, setBreaking] = useState<Lock>();
   const close = (): void => {
     setBreaking(undefined);
@@ -53,11 +55,13 @@ export function Locks() {
                 Since: (lock) => <Time at={lock.acquireTime} />,
                 "Ends in": (lock) => lock.remaining && duration(durationMs(lock.remaining)),
                 Waiting: (lock) => count(lock.waiters),
-                Action: (lock) => (
-                  <button type="button" onClick={() => setBreaking(lock)}>
-                    Break…
-                  </button>
-                ),
+                ...(mayAdminister && {
+                  Action: (lock: Lock) => (
+                    <button type="button" onClick={() => setBreaking(lock)}>
+                      Break…
+                    </button>
+                  ),
+                }),
               }}
               right={["Ends in", "Waiting", "Action"]}
               empty="No path that you may see is locked."
@@ -150,7 +154,9 @@ function BreakDialog({ lock: { lockId, owner }, onClose }: { lock: Lock; onClose
   const title = `Break the lock of ${callerName(owner?.name || owner?.identity || "")}?`;
   return (
     <Dialog title={title} verb="Break the lock" action={action} onClose={onClose}>
-      <p class="muted">Its holder can change nothing more under it. Safefile records an incident with your reason.</p>
+      <p class="muted">
+        Its holder can change nothing more under it. Safefile records an incident with your name and reason.
+      </p>
       <label>
         Reason
         <input required maxLength={512} value={reason} onInput={(event) => setReason(event.currentTarget.value)} />

@@ -3,6 +3,7 @@ import type { ComponentChildren } from "preact";
 import { type LinkArguments, linkTo } from "../data/route.js";
 import { moment, msOf, visible } from "./format.js";
 import { Name, ReadsAs } from "./names.js";
+import { inConsoleTerms } from "./terms.js";
 
 export type Tone = "plain" | "good" | "warn" | "bad" | "info";
 
@@ -30,11 +31,11 @@ export const PathLink = ({ path, text = path, args }: { path: string; text?: str
   </span>
 );
 
-/** A sentence of the service. The commands that it has in backquotes are set as code. */
+/** A sentence of the service, in the terms of the console. What it has in backquotes is set as code. */
 export const Sentence = ({ text }: { text: string }) => (
   <>
     {visible(text)
-      .split(/`(safefile[ -][^`]*)`/)
-      .map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}
+      .split(/(?<=^|[ (])`([^`]+)`(?=$|[ .,;:)])/)
+      .map((part, at) => (at % 2 === 0 ? inConsoleTerms(part) : <code key={at}>{part}</code>))}
   </>
 );

@@ -10,23 +10,15 @@ import { Content, download } from "../files/content.js";
 import { Entries } from "../files/entries.js";
 import { targetOf, UNSTEADY } from "../files/revision.js";
 import { TreeHead } from "../files/tree-head.js";
-import { bytes, counted, msOf } from "../parts/format.js";
+import { bytes, counted } from "../parts/format.js";
 import { Card, Tabs } from "../parts/layout.js";
-import { isWithin } from "../parts/names.js";
 import { Loaded, Notice, Problem } from "../parts/status.js";
 import { Table } from "../parts/table.js";
 import { PathLink, Sentence } from "../parts/text.js";
 import { Differences } from "./differences.js";
-import {
-  anHourAgo,
-  type Offer,
-  type PointArguments,
-  PointFields,
-  pointIn,
-  pointText,
-  toPoint,
-  useOffers,
-} from "./point.js";
+import { DeletedDirectory } from "./gone.js";
+import { type LastState, lastStateOf } from "./last-state.js";
+import { type Offer, type PointArguments, PointFields, pointIn, pointText, toPoint, useOffers } from "./point.js";
 
 interface Place {
   readonly path: string;
@@ -39,20 +31,15 @@ type Offered = { readonly offered: Query<Offer[]> };
 export function Past({ path, args }: { path: string; args: Arguments }) {
   const offered = useOffers(path);
   const point = pointIn(args);
-  if (point) return <At path={path} point={point} args={args} offered={offered} />;
+  if (point) return <At key={JSON.stringify(point)} path={path} point={point} args={args} offered={offered} />;
   return <Latest path={path} args={args} offered={offered} />;
 }
 
-/** Without a point in the link: the newest capture or snapshot of the path, or else the time before its last change. */
 function Latest({ path, args, offered }: { path: string; args: Arguments } & Offered) {
-  const query = useQuery(String(offered.data !== undefined), async (signal): Promise<PointArguments | undefined> => {
-    if (!offered.data) return undefined;
-    const newest = offered.data.find(({ tree }) => isWithin(path, tree));
-    if (newest) return newest.point;
-    const earlier = (await past.listOperations({ path, pageSize: 2 }, { signal })).operations.at(-1);
-    return earlier ? { at: String(msOf(earlier.createTime)) } : anHourAgo();
-  });
-  if (query.data) return <At path={path} point={query.data} args={args} offered={offered} />;
+  const query = useQuery(String(offered.data !== undefined), async (signal) =>
+    offered.data ? await lastStateOf(path, offered.data, signal) : undefined,
+  );
+  if (query.data) return <At path={path} {...query.data} args={args} offered={offered} />;
   return (
     <>
       <TreeHead path={path} tab="Past" />
@@ -61,9 +48,18 @@ function Latest({ path, args, offered }: { path: string; args: Arguments } & Off
   );
 }
 
-function At({ path, point, args, offered }: Place & Offered & { args: Arguments }) {
-  const key = JSON.stringify(point);
-  const query = useQuery(key, (signal) => past.statPast({ path, point: toPoint(point) }, { signal }));
+function At({ path, point, deletion, args, offered }: Place & LastState & Offered & { args: Arguments }) {
+  // What the form holds, even before Show is pressed.
+  const [chosen, setChosen] = useState<PointArguments>();
+  const wanted = chosen ?? point;
+  // A snapshot of a tree further down has nothing of this directory.
+  const tree = offered.data?.find((each) => wanted.snapshot && each.point.snapshot === wanted.snapshot)?.tree ?? "";
+  const place = { path: tree.length > path.length ? tree : path, ...wanted };
+  const show = (event: Event): void => {
+    event.preventDefault();
+    go(linkTo("files", { ...place, view: "past", tab: args.tab }));
+  };
+  const query = useQuery("", (signal) => past.statPast({ path, point: toPoint(point) }, { signal }));
   const isFile = query.data !== undefined && query.data.file?.type !== FileType.DIRECTORY;
   const link = (tab?: string) => linkTo("files", { path, view: "past", ...point, tab });
   const isSince = args.tab === "since";
@@ -76,8 +72,14 @@ function At({ path, point, args, offered }: Place & Offered & { args: Arguments 
   );
   return (
     <>
-      <TreeHead path={path} tab="Past" point={point} isFile={isFile} />
-      <PointForm key={key} path={path} point={point} tab={args.tab} offered={offered} />
+      <TreeHead path={path} tab="Past" restored={deletion && !chosen ? { path } : place} isFile={isFile} />
+      {deletion?.restoreTime && <DeletedDirectory path={path} deletion={deletion} />}
+      <form class="point" onSubmit={show}>
+        <PointFields point={wanted} offered={offered} onChange={setChosen} />
+        <button type="submit" class="primary">
+          Show
+        </button>
+      </form>
       <Loaded query={query}>
         {({ file, note, pointNote }) => (
           <>
@@ -92,9 +94,9 @@ function At({ path, point, args, offered }: Place & Offered & { args: Arguments 
               </Notice>
             )}
             {isFile ? (
-              <PastFile key={key} file={file!} point={point} />
+              <PastFile file={file!} point={point} />
             ) : (
-              <Card key={key} title={pointText(point)} actions={tabs}>
+              <Card title={pointText(point)} actions={tabs}>
                 {isSince ? <Differences path={path} base={toPoint(point)} /> : <Listing path={path} point={point} />}
               </Card>
             )}
@@ -102,24 +104,6 @@ function At({ path, point, args, offered }: Place & Offered & { args: Arguments 
         )}
       </Loaded>
     </>
-  );
-}
-
-function PointForm({ path, point, tab, offered }: Place & Offered & { tab: string | undefined }) {
-  const [wanted, setWanted] = useState(point);
-  const show = (event: Event): void => {
-    event.preventDefault();
-    // A snapshot of a tree further down has nothing of this directory.
-    const tree = offered.data?.find((each) => wanted.snapshot && each.point.snapshot === wanted.snapshot)?.tree ?? "";
-    go(linkTo("files", { path: tree.length > path.length ? tree : path, view: "past", ...wanted, tab }));
-  };
-  return (
-    <form class="point" onSubmit={show}>
-      <PointFields point={wanted} offered={offered} onChange={setWanted} />
-      <button type="submit" class="primary">
-        Show
-      </button>
-    </form>
   );
 }
 

@@ -6,6 +6,7 @@ import { useStream } from "../data/stream.js";
 import { Dialog } from "../parts/dialog.js";
 import { bytes, count, visible } from "../parts/format.js";
 import { Notice, Problem } from "../parts/status.js";
+import { Sentence } from "../parts/text.js";
 
 interface CaptureDialogProps {
   readonly path: string;
@@ -73,7 +74,7 @@ function Result({ capture: { captureId, progress, error } }: { capture: Capture 
     progress!;
   return (
     <Notice tone={complete ? "good" : error ? "bad" : "warn"}>
-      {incompleteError && `${visible(incompleteError.message)} `}
+      {incompleteError && <Sentence text={`${incompleteError.message} `} />}
       Captured: {count(entriesNew)} new, {count(entriesChanged)} changed, {count(entriesDeleted)} deleted.
       {entriesUnsteady > 0 && ` ${count(entriesUnsteady)} kept changing, and got unsteady revisions.`}
       {entriesFailed > 0 && (

@@ -1,14 +1,18 @@
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { overlaps } from "#coverage";
 import { OverwritePolicy, type StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { useAction } from "../data/action.js";
-import { type Arguments, typedPath } from "../data/route.js";
+import { useQuery } from "../data/query.js";
+import { type Arguments, linkTo, remember, typedPath } from "../data/route.js";
 import { useSession } from "../data/session.js";
 import { PageHead } from "../parts/layout.js";
-import { Problem } from "../parts/status.js";
+import { Loading, Notice, Problem } from "../parts/status.js";
+import { DeletedEarlier } from "../past/gone.js";
+import { type LastState, lastStateOf } from "../past/last-state.js";
 import { anHourAgo, type PointArguments, PointFields, pointIn, toPoint, useOffers } from "../past/point.js";
 import { KeepTimes } from "./keep-times.js";
 import { preview } from "./plan.js";
+import { restOf } from "./rest.js";
 
 const WAYS = {
   replace: ["Bring back changed and deleted files", "Files that were created since then stay."],
@@ -25,27 +29,49 @@ function asOf(point: PointArguments): StartRestoreRequest["point"] {
 
 export function RestoreForm({ args }: { args: Arguments }) {
   const [path, setPath] = useState(args.path ?? "");
-  const [point, setPoint] = useState(pointIn(args) ?? anHourAgo());
+  // A path that is half typed is not looked up.
+  const [settled, setSettled] = useState(typedPath(path));
+  const [chosen, setChosen] = useState(pointIn(args));
   const all = useOffers("");
   const offered = { ...all, data: all.data?.filter(({ tree }) => overlaps(tree, typedPath(path))) };
-  const [keepTimes, setKeepTimes] = useState(true);
-  const [makeRoom, setMakeRoom] = useState(false);
-  const [way, setWay] = useState("replace");
-  const [target, setTarget] = useState("");
+  const proposal = useQuery(
+    JSON.stringify([settled, all.data !== undefined || all.error !== undefined]),
+    async (signal) => (all.data || all.error ? await lastStateOf(settled, all.data ?? [], signal) : undefined),
+  );
+  // The fields stay while the next proposal loads, so that nothing moves under the pointer.
+  const shown = useRef<PointArguments | undefined>(undefined);
+  if (!chosen) shown.current = proposal.data?.point ?? shown.current ?? (proposal.error ? anHourAgo() : undefined);
+  const point = chosen ?? shown.current;
+  const deletion = proposal.data?.deletion;
+  const [keepTimes, setKeepTimes] = useState(args.times !== "new");
+  const [makeRoom, setMakeRoom] = useState(args.room === "make");
+  const [way, setWay] = useState(args.way && Object.hasOwn(WAYS, args.way) ? args.way : "replace");
+  const [target, setTarget] = useState(args.target ?? "");
   const mayMakeRoom = useSession().mayAdminister && way !== "copy";
   const action = useAction(async () => {
     const targetPath = way === "copy" ? typedPath(target) : "";
     // To the service, an empty target means "in place".
     if (way === "copy" && targetPath === "") throw new Error("Name a directory below the root as the target.");
-    await preview({
-      path: typedPath(path),
-      point: asOf(point),
-      overwritePolicy: way === "missing" ? OverwritePolicy.NEVER : OverwritePolicy.ALWAYS,
-      deleteExtra: way === "exact",
-      targetPath,
-      keepTimes,
-      makeRoom: makeRoom && mayMakeRoom,
-    });
+    const isSettled = settled === typedPath(path) && (proposal.data || proposal.error);
+    const last: LastState = chosen
+      ? { point: chosen }
+      : isSettled
+        ? { point: point!, deletion }
+        : await lastStateOf(typedPath(path), all.data ?? []);
+    const options = { way, target, times: keepTimes ? "" : "new", room: makeRoom ? "make" : "" };
+    remember(linkTo("restores", { view: "new", path, ...chosen, ...options }));
+    await preview(
+      {
+        path: typedPath(path),
+        point: asOf(last.point),
+        overwritePolicy: way === "missing" ? OverwritePolicy.NEVER : OverwritePolicy.ALWAYS,
+        deleteExtra: way === "exact",
+        targetPath,
+        keepTimes,
+        makeRoom: makeRoom && mayMakeRoom,
+      },
+      restOf(last.deletion),
+    );
   });
   return (
     <>
@@ -58,9 +84,20 @@ export function RestoreForm({ args }: { args: Arguments }) {
             autoCapitalize="off"
             value={path}
             onInput={(event) => setPath(event.currentTarget.value)}
+            onChange={(event) => setSettled(typedPath(event.currentTarget.value))}
           />
         </label>
-        <PointFields point={point} offered={offered} onChange={setPoint} />
+        {point ? (
+          <PointFields key={JSON.stringify(shown.current)} point={point} offered={offered} onChange={setChosen} />
+        ) : (
+          <Loading />
+        )}
+        {!chosen && deletion?.restoreTime && (
+          <Notice tone="info">
+            <p>This directory is gone. The point above is its last state.</p>
+            <DeletedEarlier path={settled} deletion={deletion} />
+          </Notice>
+        )}
         <fieldset>
           <legend>What to do</legend>
           {Object.entries(WAYS).map(([name, [title, detail]]) => (

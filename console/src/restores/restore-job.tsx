@@ -1,5 +1,5 @@
-import { durationMs } from "@bufbuild/protobuf/wkt";
 import { useState } from "preact/hooks";
+import { FileType } from "#gen/common_pb.js";
 import {
   type Restore,
   RestoreAction,
@@ -16,22 +16,29 @@ import { Unsteady } from "../files/revision.js";
 import { linkToAlarm } from "../incidents/alarm.js";
 import { readOpenIncidents } from "../incidents/open-incidents.js";
 import { addTo, Filtered, type Group, groupOf, type Searchable } from "../parts/filtered.js";
-import { bytes, callerName, count, counted, duration, visible } from "../parts/format.js";
-import { Card, Figure, PageHead } from "../parts/layout.js";
+import { bytes, callerName, counted } from "../parts/format.js";
+import { Card, PageHead } from "../parts/layout.js";
 import { searchKey } from "../parts/names.js";
 import { useRedraw } from "../parts/redraw.js";
 import { ActionProblem, Loaded, Notice, Problem } from "../parts/status.js";
 import { Badge, PathLink, Sentence, type Tone } from "../parts/text.js";
 import { Caveats } from "./caveats.js";
 import { preview, start, withPoint } from "./plan.js";
+import { Progress } from "./progress.js";
+import { Rest } from "./rest.js";
 import { ConfirmDrops, Dropped, type Drops, DropWarning, noDrops, noteDrops, Room } from "./room.js";
-import { hasEnded, Point, State, titleOf } from "./summary.js";
+import { hasEnded, isThrough, Point, State, titleOf } from "./summary.js";
+import { Unfinished } from "./unfinished.js";
+
+const REPLACED = "replaced";
+const actionOf = ({ action, replaces }: RestoreItem) => (replaces ? REPLACED : action);
 
 /** The actions that are listed, in their order. */
-const ACTIONS = new Map<RestoreAction, { done: string; planned: string; tone: Tone }>([
+const ACTIONS = new Map<ReturnType<typeof actionOf>, { done: string; planned: string; tone: Tone }>([
   [RestoreAction.FAILED, { done: "Failed", planned: "Would fail", tone: "bad" }],
   [RestoreAction.LEFT, { done: "Left alone", planned: "Leave alone", tone: "warn" }],
   [RestoreAction.DELETED, { done: "Deleted", planned: "Delete", tone: "bad" }],
+  [REPLACED, { done: "Replaced", planned: "Replace", tone: "info" }],
   [RestoreAction.RESTORED, { done: "Restored", planned: "Restore", tone: "good" }],
 ]);
 
@@ -40,24 +47,24 @@ interface Seen {
   cursor: string;
   progress?: RestoreProgress;
   readonly drops: Drops;
-  readonly items: ReadonlyMap<RestoreAction, Group<RestoreItem & Searchable>>;
+  readonly items: ReadonlyMap<ReturnType<typeof actionOf>, Group<RestoreItem & Searchable>>;
 }
 
 /** A restore or its preview, while it runs and afterwards. */
-export function RestoreJob({ restoreId }: { restoreId: string }) {
+export function RestoreJob({ restoreId, rest }: { restoreId: string; rest: string }) {
   const query = useQuery(restoreId, async (signal) =>
     withPoint((await recovery.getRestore({ restoreId }, { signal })).restore!, [], signal),
   );
   return (
     <>
       {!query.data && <PageHead title="Restore" />}
-      <Loaded query={query}>{(restore) => <Job started={restore} onEnd={query.reload} />}</Loaded>
+      <Loaded query={query}>{(restore) => <Job started={restore} rest={rest} onEnd={query.reload} />}</Loaded>
     </>
   );
 }
 
-function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
-  const { restoreId, request, identity, error } = started;
+function Job({ started, rest, onEnd }: { started: Restore; rest: string; onEnd(): void }) {
+  const { restoreId, request, identity, appliedRestoreId, takeovers } = started;
   const isPreview = request?.dryRun ?? false;
   const [seen] = useState<Seen>(() => ({
     cursor: "",
@@ -75,26 +82,39 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
       if (event.case === "progress") noteDrops(seen.drops, event.value);
       if (event.case === "progress" && hasEnded(event.value.state)) onEnd();
       if (event.case === "item")
-        addTo(seen.items.get(event.value.action), { ...event.value, key: searchKey(event.value.path) });
+        addTo(seen.items.get(actionOf(event.value)), { ...event.value, key: searchKey(event.value.path) });
       redraw();
     },
   );
   const restore = { ...started, progress: seen.progress ?? started.progress };
   const isComplete = stream.state === "ended";
-  const step = nextStep(restore);
-  const action = useAction(async (requestId) => step?.run(requestId));
+  const step = nextStep(restore, rest);
+  const isRunning = !hasEnded(restore.progress?.state);
+  // Each has its own error: that of Cancel means nothing once the job has ended.
+  const cancel = useAction(async () => void (await recovery.cancelRestore({ restoreId })));
+  const next = useAction(async (requestId) => {
+    try {
+      await step?.run(requestId);
+    } catch (failure) {
+      // Another tab may have applied the preview.
+      onEnd();
+      throw failure;
+    }
+  });
+  const action = isRunning ? cancel : next;
   const [isAsking, setIsAsking] = useState(false);
   const asks = step?.isChange && Boolean(restore.progress?.contentsDropped);
-  const button = step && (
+  const text = isRunning ? "Cancel" : step?.text;
+  const button = text && (
     <button
-      key={step.text}
+      key={text}
       type="button"
-      class={step.isChange ? "primary" : undefined}
-      disabled={step.isChange && !isComplete}
+      class={step?.isChange ? "primary" : undefined}
+      disabled={step?.isChange && !isComplete}
       aria-busy={action.isBusy}
       onClick={asks ? () => setIsAsking(true) : action.run}
     >
-      {step.text}
+      {text}
     </button>
   );
   return (
@@ -104,22 +124,31 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
           <State restore={restore} />
         </span>{" "}
         Back to: <Point restore={restore} />
-        {request?.targetPath && ` · into ${visible(request.targetPath)}`} · by {callerName(identity)}
+        {` · by ${callerName(identity)}`}
+        {takeovers > 0 && ` · taken over by another replica${takeovers > 1 ? ` ${takeovers} times` : ""}`}
       </PageHead>
       <ActionProblem action={action} />
-      <Problem error={stream.error ?? error?.message} />
-      {!error && restore.progress?.incompleteError && (
-        <Notice tone="warn">{restore.progress.incompleteError.message}</Notice>
+      <Problem error={stream.error} />
+      <Unfinished restore={restore} rest={rest} />
+      {request && !appliedRestoreId && (
+        <Rest request={request} rest={rest} isDue={isThrough(restore) && !step?.isChange} />
       )}
       {asks && restore.progress && <DropWarning planId={restoreId} progress={restore.progress} />}
       {started.warnings.map((warning) => (
         <Notice key={warning} tone="warn">
-          {warning}
+          <Sentence text={warning} />
         </Notice>
       ))}
-      {isPreview && (
+      {appliedRestoreId && (
+        <Notice tone="info">
+          This preview was applied.{" "}
+          <a href={linkTo("restores", { id: appliedRestoreId, rest })}>See what that job did</a>.
+        </Notice>
+      )}
+      {isPreview && step && (
         <Notice tone="info">
           A preview changes nothing. When you apply it, a file that has changed since the preview is left alone.
+          {Boolean(restore.progress?.filesReplaced) && !asks && " What it replaces stays in the history."}
         </Notice>
       )}
       {!isPreview && isComplete && request?.point.case === "asOfSnapshot" && (
@@ -144,6 +173,7 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
             Path: (item) => (
               <div>
                 <PathLink path={item.path} />
+                {item.type === FileType.DIRECTORY && <span class="muted"> (directory)</span>}
                 {item.unsteady && (
                   <>
                     {" "}
@@ -156,7 +186,7 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
               </div>
             ),
             Action: (item) => {
-              const { tone, planned, done } = ACTIONS.get(item.action)!;
+              const { tone, planned, done } = ACTIONS.get(actionOf(item))!;
               return <Badge tone={tone}>{isPreview ? planned : done}</Badge>;
             },
             From: ({ path, sourceRevision: to, sizeBytes }) => {
@@ -168,7 +198,8 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
                 <a href={linkTo("files", { path, to, tab: "content" })}>{text}</a>
               );
             },
-            Size: (item) => item.action === RestoreAction.RESTORED && bytes(item.sizeBytes),
+            Size: (item) =>
+              item.action === RestoreAction.RESTORED && item.type === FileType.FILE && bytes(item.sizeBytes),
           }}
           right={["Size"]}
           empty={isComplete ? "Nothing." : "Nothing so far."}
@@ -189,10 +220,9 @@ function AlarmLeft({ snapshot }: { snapshot: string }) {
   );
 }
 
-/** A running job can be cancelled, a preview applied, and a restore undone, again by a preview. */
-function nextStep({ restoreId, request, progress }: Restore) {
-  if (!progress || !hasEnded(progress.state))
-    return { text: "Cancel", run: async () => void (await recovery.cancelRestore({ restoreId })) };
+/** A preview can be applied once, and a restore undone, again by a preview. */
+function nextStep({ restoreId, request, progress, appliedRestoreId }: Restore, rest: string) {
+  if (!progress || !hasEnded(progress.state) || appliedRestoreId) return undefined;
   const changes = progress.filesRestored + progress.filesDeleted;
   if (changes === 0n || progress.room?.fits === false) return undefined;
   if (!request?.dryRun) {
@@ -203,32 +233,6 @@ function nextStep({ restoreId, request, progress }: Restore) {
   return {
     text: `Apply ${counted(changes, "change")}`,
     isChange: true,
-    run: (requestId: string) => start({ requestId, point: { case: "planId", value: restoreId } }),
+    run: (requestId: string) => start({ requestId, point: { case: "planId", value: restoreId } }, rest),
   };
-}
-
-function Progress({ progress, isPreview }: { progress: RestoreProgress; isPreview: boolean }) {
-  const { counting, filesProcessed, filesTotal, bytesProcessed, bytesTotal, remainingDuration } = progress;
-  return (
-    <>
-      {!hasEnded(progress.state) && (
-        <div class="card padded">
-          <progress aria-label="Progress" max={Number(filesTotal)} value={Number(filesProcessed)} />
-          {counting
-            ? `Selecting files: ${count(progress.filesExamined)} examined`
-            : `${count(filesProcessed)} of ${counted(filesTotal, "file")} · ` +
-              `${bytes(bytesProcessed)} of ${bytes(bytesTotal)}`}
-          {remainingDuration && ` · about ${duration(durationMs(remainingDuration))} left`}
-          <small>{visible(progress.currentPath)}</small>
-        </div>
-      )}
-      <dl class="figures">
-        <Figure title={isPreview ? "To restore" : "Restored"} value={count(progress.filesRestored)} />
-        <Figure title={isPreview ? "To delete" : "Deleted"} value={count(progress.filesDeleted)} />
-        <Figure title="Unchanged" value={count(progress.filesSkipped)} />
-        <Figure title="Left alone" value={count(progress.filesLeft)} />
-        <Figure title="Failed" value={count(progress.filesFailed)} />
-      </dl>
-    </>
-  );
 }

@@ -12,7 +12,7 @@ import { RestoreJob } from "./restore-job.js";
 import { Point, State, titleOf } from "./summary.js";
 
 export function Restores({ args }: { args: Arguments }) {
-  if (args.id) return <RestoreJob restoreId={args.id} />;
+  if (args.id) return <RestoreJob restoreId={args.id} rest={args.rest ?? ""} />;
   return args.view === "new" ? <RestoreForm args={args} /> : <List />;
 }
 
@@ -49,9 +49,11 @@ function List() {
                 "Back to": (restore) => <Point restore={restore} />,
                 By: (restore) => callerName(restore.identity),
                 Started: (restore) => <Time at={restore.createTime} />,
-                Files: ({ progress }) => progress && `${count(progress.filesDone)} of ${count(progress.filesTotal)}`,
+                Changes: ({ request, progress }) =>
+                  progress &&
+                  `${count(progress.filesRestored + progress.filesDeleted)} ${request?.dryRun ? "planned" : "made"}`,
               }}
-              right={["Files"]}
+              right={["Changes"]}
               empty="There is no restore that you may see."
               more={query.more}
             />

@@ -11,12 +11,18 @@ const TONES: Partial<Record<RestoreState, Tone>> = {
 
 export const hasEnded = (state = RestoreState.PENDING): boolean => state > RestoreState.RUNNING;
 
-export function State({ restore: { request, progress } }: { restore: Restore }) {
+/** Whether the job has gone through all its paths. */
+export const isThrough = ({ progress }: Restore): boolean =>
+  progress?.state === RestoreState.SUCCEEDED || progress?.state === RestoreState.PARTIALLY_FAILED;
+
+export function State({ restore }: { restore: Restore }) {
+  const { request, progress, appliedRestoreId } = restore;
   const state = progress?.state ?? RestoreState.PENDING;
-  const hasNoFailure =
-    (state === RestoreState.SUCCEEDED || state === RestoreState.PARTIALLY_FAILED) && !progress?.filesFailed;
-  if (hasNoFailure && request?.dryRun) return <Badge>Previewed</Badge>;
-  if (hasNoFailure && !progress?.complete) return <Badge tone="warn">Incomplete</Badge>;
+  if (progress?.waitingForLock) return <Badge tone="warn">Waits for a lock</Badge>;
+  if (appliedRestoreId) return <Badge>Applied</Badge>;
+  if (isThrough(restore) && request?.dryRun)
+    return progress?.filesFailed ? <Badge tone="warn">Previewed, with conflicts</Badge> : <Badge>Previewed</Badge>;
+  if (isThrough(restore) && !progress?.filesFailed && !progress?.complete) return <Badge tone="warn">Incomplete</Badge>;
   return <Badge tone={TONES[state]}>{words(RestoreState[state])}</Badge>;
 }
 
@@ -26,8 +32,9 @@ export function titleOf({ request }: Restore): string {
     return `${preview}Undo of an operation`;
   if (request?.point.case === "undo" && request.point.value.restoreId && !request.path)
     return `${preview}Undo of a restore`;
+  const target = request?.targetPath ? ` into ${visible(request.targetPath)}` : "";
   const verb = request?.point.case === "undo" ? "Undo in" : "Restore of";
-  return `${preview}${verb} ${visible(request?.path ?? "") || "the whole volume"}`;
+  return `${preview}${verb} ${visible(request?.path ?? "") || "the whole volume"}${target}`;
 }
 
 /** The point that a restore goes back to. */

@@ -13,6 +13,7 @@ export const ADMIN_RPCS = {
     task: undefined,
     deployed: "none",
     isUnreported: true,
+    isPolled: true,
   },
   WatchEvents: {
     needs: administer,
@@ -68,5 +69,6 @@ export const ADMIN_RPCS = {
     servedWhile: "hanging",
     task: undefined,
     deployed: "none",
+    isPolled: true,
   },
 } as const satisfies Record<string, RpcRow>;

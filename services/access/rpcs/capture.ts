@@ -105,6 +105,7 @@ export const CAPTURE_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "release",
+    isPolled: true,
   },
   CheckExcludes: {
     needs: ({ path }: At) => [need("read", path, "path", "tree")],

@@ -74,6 +74,7 @@ export const LOCK_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "name",
+    isPolled: true,
   },
   GetWaitGraph: {
     needs: nothing,
@@ -85,6 +86,7 @@ export const LOCK_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "none",
+    isPolled: true,
   },
   BreakLock: {
     needs: administer,

@@ -120,6 +120,7 @@ export const RECOVERY_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "none",
+    isPolled: true,
   },
   WatchRestore: {
     needs: nothing,
@@ -192,6 +193,7 @@ export const RECOVERY_RPCS = {
     servedWhile: "recovering",
     task: undefined,
     deployed: "none",
+    isPolled: true,
   },
   WaitForMirror: {
     needs: administer,
@@ -295,6 +297,7 @@ export const RECOVERY_RPCS = {
     servedWhile: "recovering",
     task: undefined,
     deployed: "none",
+    isPolled: true,
   },
   CloseIncident: {
     needs: administer,

@@ -110,6 +110,12 @@ export interface RpcRow<Request = never, Quota = string, Task = string> {
   readonly outlastsExpiry?: true;
   /** Set to take the direct path, which does not check the size of a response. It changes only the speed. */
   readonly isDirect?: true;
+  /**
+   * Set if an open page of the console repeats it, to show the state of the service. Such a call tells nothing of a
+   * file's content, so even an administrator's is audited as a plain read. The console's calls count for no caller in
+   * the report, where they would bury those of programs.
+   */
+  readonly isPolled?: true;
   /** Set if its calls stay out of the report, so that reading the report does not change it. */
   readonly isUnreported?: true;
 }

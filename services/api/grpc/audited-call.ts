@@ -141,7 +141,7 @@ export class AuditedCall {
   }
 
   private get isRecorded(): boolean {
-    return this.auditing.auditReads || this.isAdministration || !this.isRead;
+    return this.auditing.auditReads || (this.isAdministration && !rowOf(this.method).isPolled) || !this.isRead;
   }
 
   /**

@@ -15,7 +15,8 @@ const BYTES_PER_UNIT = 256;
 /** Runs a call's handler. Only a read gives way to other callers, because a change holds locks that they may need. */
 export async function countingWork(call: OpenCall, handler: () => Promise<void>): Promise<void> {
   const { method, caller, wire } = call;
-  using open = work.begin(caller.identity, sessionOf(wire) ?? call, !isWatch(method));
+  const isReported = !(wire.isOfConsole && rowOf(method).isPolled);
+  using open = work.begin(caller.identity, sessionOf(wire) ?? call, !isWatch(method), isReported);
   call.work = open;
   open.charge(CALL_UNITS + unitsOf(wire.request));
   await (rowOf(method).audit === "read" && !isWatch(method) ? loopOwners.run(open, handler) : handler());

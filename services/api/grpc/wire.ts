@@ -22,6 +22,8 @@ export interface Wire {
   readonly metadata: { get(name: string): readonly (string | Buffer)[] };
   /** The call's connection. Undefined for a grpc-js call, which keeps its session in a private field. */
   readonly session?: Session;
+  /** Set for a call at the console's port. */
+  readonly isOfConsole?: true;
   /** When the caller stops waiting, in milliseconds since 1970. Infinite if it has set no deadline. */
   getDeadline?(): Date | number;
   /** Sends the headers of the answer. Only a grpc-js call has it; the others send their own with the first message. */

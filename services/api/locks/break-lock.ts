@@ -10,7 +10,7 @@ const REASON_LENGTH_MAX = 512;
 
 export const breakLock =
   ({ volumeName, breaking, onBroken }: ApiDependencies): Handler<"breakLock"> =>
-  async (request, { traceId, facts, audit }) => {
+  async (request, { caller, traceId, facts, audit }) => {
     const lockId = checkLockId(request.lockId);
     const reason = checkName(request.reason, REASON_LENGTH_MAX, "reason");
     if (reason === "") refuse("reason", `must have 1 to ${REASON_LENGTH_MAX} characters`);
@@ -20,7 +20,7 @@ export const breakLock =
       throw toClientError(error);
     });
     if (broken.isRepeated) audit?.repeats();
-    else await onBroken(broken, traceId);
+    else await onBroken(broken, caller.identity, traceId);
     const { line, record, outcome } = broken;
     const lock = toLock(volumeName, line, record);
     audit?.concerns(lock.targets.map(({ target }) => target?.path ?? ""));

@@ -12,8 +12,8 @@ import type { Handler } from "../grpc/services.js";
 const PAGE = /^[01] \d{16}\.[0-9A-Z]{26}$/;
 
 export const listIncidents =
-  ({ volumeName, incidents }: ApiDependencies): Handler<"listIncidents"> =>
-  async (request, { rights }) => {
+  ({ volumeName, incidents, reports }: ApiDependencies): Handler<"listIncidents"> =>
+  async (request, { rights, signal }) => {
     checkVolume(request.volume, volumeName);
     const size = checkPageSize(request.pageSize);
     const filter = request.unresolvedOnly ? "1" : "0";
@@ -25,7 +25,21 @@ export const listIncidents =
     // callers that may read that whole tree.
     const maySee = (incident: Incident): boolean =>
       incident.alarm ? rights.mayReadAll(incident.path) : isOfOnePath(incident) && rights.mayRead(incident.path);
-    const all = (await incidents.all()).filter(
+    const recorded = await incidents.all();
+    // A death is recorded as over, since no replica knows then whether another will follow. It is open until one has.
+    const missing = isAdministrator
+      ? await reports.missingReplicas(
+          recorded.map(({ incident }) => incident),
+          signal,
+        )
+      : [];
+    const judged = recorded.map((entry) => {
+      const { resolveTimeMs: _, ...open } = entry.incident;
+      return open.kind === "REPLICA_DEAD" && missing.includes(open.subject)
+        ? { ...entry, incident: open as Incident }
+        : entry;
+    });
+    const all = judged.filter(
       (entry) =>
         (isAdministrator || maySee(entry.incident)) &&
         (!request.unresolvedOnly || entry.incident.resolveTimeMs === undefined) &&

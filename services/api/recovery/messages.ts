@@ -29,6 +29,7 @@ export async function toRestore(view: RestoreView, restores: Restores, rights: R
     restoreId: job.id,
     request: { ...askedOf(job), requestId: job.requestId || job.id },
     progress: toProgress(view, rights),
+    appliedRestoreId: (await restores.applierOf(job))?.job.id ?? "",
     warnings: [...(job.request.warnings ?? [])],
     failures: (await restores.failures(view))
       .filter(({ path }) => rights.mayRead(path))
@@ -49,6 +50,7 @@ export function toProgress(view: RestoreView, rights: Rights, drops: readonly Dr
     filesTotal: BigInt(progress.filesTotal),
     filesDone: BigInt(progress.filesDone),
     filesRestored: BigInt(progress.filesRestored),
+    filesReplaced: BigInt(progress.filesReplaced ?? 0),
     filesSkipped: BigInt(progress.filesSkipped),
     filesDeleted: BigInt(progress.filesDeleted),
     filesFailed: BigInt(progress.filesFailed),
@@ -67,6 +69,7 @@ export function toProgress(view: RestoreView, rights: Rights, drops: readonly Dr
     bytesDone: BigInt(progress.bytesDone),
     currentPath: rights.mayRead(progress.currentPath) ? progress.currentPath : "",
     counting: progress.counting,
+    waitingForLock: progress.isWaiting === true && !hasEnded(view.status),
     room: room && {
       neededBytes: BigInt(room.neededBytes),
       freeBytes: BigInt(room.freeBytes),
@@ -96,6 +99,7 @@ export const toItem = (item: RestoreItem, rights: Rights): v1.RestoreItem =>
   create(RestoreItemSchema, {
     path: item.path,
     action: RestoreAction[item.action],
+    replaces: item.action === "RESTORED" && item.replaces === true,
     revision: BigInt(item.revision),
     sourceRevision: BigInt(item.sourceRevision),
     sizeBytes: BigInt(item.sizeBytes),

@@ -77,7 +77,10 @@ export const startRestore =
     const view = await restores.start(
       { request, asked, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
-      () => mutations.assertLocks({ fencingLocks }, context),
+      async () => {
+        if (request.planId) await restores.assertUnapplied(request.planId, requestId);
+        await mutations.assertLocks({ fencingLocks }, context);
+      },
     );
     context.audit?.starts(view);
     const { job } = view;

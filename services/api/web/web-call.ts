@@ -43,6 +43,7 @@ export class WebCall extends EventEmitter implements Wire {
   request: object;
   readonly metadata: Wire["metadata"];
   readonly session: Session;
+  readonly isOfConsole = true;
   private readonly encode: (message: object) => EncodedMessage;
 
   constructor(

@@ -24,8 +24,8 @@ export interface PassingRequest {
   prepare(lease: PassingLease): Promise<void> | void;
   /** A sentence for the error, if the caller has another way than to wait for the lock or to break it. */
   readonly advice?: string;
-  /** Wraps each wait, to trace it apart from `prepare`. */
-  traced?<T>(wait: () => Promise<T>): Promise<T>;
+  /** Wraps each wait, to trace it apart from `prepare`. `locked` is the path whose lock was last in the way. */
+  traced?<T>(wait: () => Promise<T>, locked: string | undefined): Promise<T>;
 }
 
 /**
@@ -55,7 +55,7 @@ export async function leasePassingLocks(
       if (locked) await waitForPath(leases, request, locked, round <= ROUNDS_MAX, wanted.advice);
       if (round > 2) await drain(leases, request, DRAIN_MS_MIN * 2 ** (round - 3));
       return await leases.acquire({ ...request, owner: { ...request.owner, atLocks: "pass" } });
-    });
+    }, locked?.path);
     const grantedMs = performance.now();
     try {
       const lease = { ...treeLeaseOf(held), passed: await clientLocks.passed(held.passedLocks ?? [], request.signal) };

@@ -84,6 +84,13 @@ export class Reports {
     return (await this.survey(recorded?.value ?? [], signal)).availability;
   }
 
+  /** The incarnations that have died, and that no replica has replaced and no administrator has given up. */
+  async missingReplicas(incidents: readonly Incident[], signal: AbortSignal): Promise<string[]> {
+    if (!incidents.some((each) => each.kind === "REPLICA_DEAD" && !isRetirement(each))) return [];
+    const { outages } = (await this.survey(incidents, signal)).availability;
+    return outages.flatMap(({ kind, incarnation }) => (kind === "REPLICA_DEAD" && incarnation ? incarnation : []));
+  }
+
   /** Names a replica by its address. Undefined if it has left no status. */
   async nameOf(incarnation: string): Promise<string | undefined> {
     const { recorder } = this.sources;

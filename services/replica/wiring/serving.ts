@@ -116,11 +116,11 @@ export function serve(
   const treeLogs = new TreeLogs();
   feed.heard.subscribe((after, page) => treeLogs.hear(after, page));
   const watches = new Watches(feed, index.changes, chains, config, onWatchError, caughtUp);
-  const onBroken = (broken: Broken, traceId: string): Promise<void> => {
+  const onBroken = (broken: Broken, identity: string, traceId: string): Promise<void> => {
     const { line, outcome, reason, requestId } = broken;
     const { id: lock, targets } = line.entry;
-    log.warn({ lock, targets, reason, outcome, requestId, traceId }, "a lock was broken");
-    return notices.lockBroken(broken, traceId);
+    log.warn({ lock, targets, identity, reason, outcome, requestId, traceId }, "a lock was broken");
+    return notices.lockBroken(broken, identity, traceId);
   };
   const { incidents } = notices;
   const capturing = buildCapturing(engine, config, { ...around, incidents });

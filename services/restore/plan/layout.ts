@@ -114,7 +114,7 @@ export class TreeLayout {
     }
     if (seen === "")
       return (await this.types.get(parentOf(path) as FilePath)) === "directory" ? [step] : await this.withParents(step);
-    return step.type !== "directory" && isFileState(seen) ? [step] : await this.replacing(step);
+    return step.type !== "directory" && isFileState(seen) ? [{ ...step, replaces: true }] : await this.replacing(step);
   }
 
   /** The steps for a path that holds an entry of another type. */
@@ -123,7 +123,7 @@ export class TreeLayout {
     const { mayReplace } = this.rules;
     if (isFileState(seen)) {
       if (!mayReplace) throw new AlreadyExistsError({ path }, OTHER_TYPE);
-      return [await this.clearing(path, seen, path), { ...step, seen: "" }];
+      return [await this.clearing(path, seen, path), { ...step, seen: "", replaces: true }];
     }
     if (seen !== "directory" || !mayReplace)
       throw new PathNotPlainError({ path, what: seen }, seen === "directory" ? OTHER_TYPE : undefined);
@@ -131,7 +131,7 @@ export class TreeLayout {
     if (await this.findEmpty(path, inner)) {
       const clearing = await this.clearing(path, seen, path);
       for await (const each of inner) await this.add(each);
-      return [clearing, { ...step, seen: "" }];
+      return [clearing, { ...step, seen: "", replaces: true }];
     }
     if (step.change?.undoTo !== undefined) return [left(step, NOT_EMPTY)];
     throw new PathNotPlainError({ path, what: "directory with entries that stay" });

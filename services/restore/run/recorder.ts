@@ -20,6 +20,9 @@ const FILE_BYTES = 128 * 1024;
 /** The estimated cost of a step, in equivalent bytes written. */
 export const workOf = ({ change, sizeBytes }: RestoreStep): number => (change ? FILE_BYTES + sizeBytes : 0);
 
+/** A change of these is worth a log entry even if no step was completed. */
+const WATCHED = ["filesExamined", "filesProcessed", "isWaiting"] as const;
+
 const COUNTS = {
   RESTORED: "filesRestored",
   UNCHANGED: "filesSkipped",
@@ -61,6 +64,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
       progress.filesDone += 1;
       progress[COUNTS[result.action]] += 1;
       progress.bytesDone += step.sizeBytes;
+      if (result.replaces && result.action === "RESTORED") progress.filesReplaced = (progress.filesReplaced ?? 0) + 1;
     }
   }
 
@@ -97,7 +101,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
 
   protected override hasNews(): boolean {
     const hasMoved = (count: keyof RestoreProgress) => this.progress[count] !== this.status.progress[count];
-    return this.done.length + this.drops.length > 0 || hasMoved("filesExamined") || hasMoved("filesProcessed");
+    return this.done.length + this.drops.length > 0 || WATCHED.some(hasMoved);
   }
 
   /**

@@ -36,6 +36,8 @@ import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 /** Small files are restored with this many times the concurrency that the setting `restoreParallel` gives. */
 const SMALL_FILES = 32;
 const PARALLEL_MAX = 512;
+/** A shorter wait for the tree is usual while others write, and is not worth a log entry. */
+const WAIT_SHOWN_MS_MIN = 1_000;
 
 /**
  * Runs a restore, an undo or an import. It stores the plan, or reads it after a takeover from another replica. It then
@@ -180,9 +182,21 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     if (!tree || dryRun || undo || allowWriters) return void (await this.prepare(undefined));
     return await this.dependencies.claim(this.job, target, this.stop, {
       prepare: (lease) => this.prepare(lease),
-      traced: (wait) => tracedStage("restore.lock", wait),
+      traced: (wait, locked) => tracedStage("restore.lock", () => this.waitingFor(locked ?? target, wait)),
       ...(!archive && { advice: "To restore the other files first, leave this path out with --exclude." }),
     });
+  }
+
+  /** Shows a long wait for a lock in the progress. */
+  private async waitingFor<T>(path: string, wait: () => Promise<T>): Promise<T> {
+    const { progress } = this.recorder;
+    const timer = setTimeout(() => Object.assign(progress, { isWaiting: true, currentPath: path }), WAIT_SHOWN_MS_MIN);
+    try {
+      return await wait();
+    } finally {
+      clearTimeout(timer);
+      if (progress.isWaiting) Object.assign(progress, { isWaiting: undefined, currentPath: "" });
+    }
   }
 
   private async prepare(lease: TreeLease | undefined): Promise<void> {

@@ -76,4 +76,9 @@ export const TREE_JOBS: jobs.JobKind<TreeJobRequest, TreeJobEntry> = {
       progress: { state: "RUNNING", counting: true, entriesTotal: 0, entriesDone: 0, batchesDone: 0 },
     },
   }),
+  unfinished({ status: { progress } }) {
+    const rest = progress.entriesTotal - progress.entriesDone;
+    const counts = rest > 0 ? ` ${rest} of ${progress.entriesTotal} entries were not reached.` : "";
+    return `Its committed batches stay.${counts} Start a new job for the rest.`;
+  },
 };

@@ -92,7 +92,8 @@ export class Job {
     };
   }
 
-  private verbOf({ action }: RestoreItem): string {
+  private verbOf({ action, replaces }: RestoreItem): string {
+    if (replaces && this.isPlan) return "would replace";
     if (action === RestoreAction.RESTORED) return this.isPlan ? "would restore" : "restored";
     if (action === RestoreAction.DELETED) return this.isPlan ? "would delete" : "deleted";
     if (action === RestoreAction.LEFT) return this.isPlan ? "would leave" : "left";

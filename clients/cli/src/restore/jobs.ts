@@ -4,8 +4,9 @@ import type { CommandContext } from "../command-context.js";
 import { shownName } from "../names.js";
 import { paceText } from "../progress.js";
 import { itemDocument, nameOf, progressDocument, timeText } from "../shown.js";
+import { finishLines, isStopped } from "./finish.js";
 import { failureLine, remarksOn, summary } from "./restore.js";
-import { countsOf } from "./watch.js";
+import { countsOf, waitLine } from "./watch.js";
 
 const KINDS = {
   asOfTime: "restore",
@@ -31,16 +32,20 @@ export async function cancelRestore(context: CommandContext, restoreId: string):
   await show(context, restore);
 }
 
-async function show({ output }: CommandContext, restore: Restore): Promise<void> {
+async function show(context: CommandContext, restore: Restore): Promise<void> {
   if (!restore.progress) return;
-  const { progress, request, error, failures } = restore;
+  const { output } = context;
+  const { restoreId, progress, request, appliedRestoreId, failures } = restore;
   const sums = `${summary(progress, request?.dryRun ?? false)}${paceText(countsOf(progress))}`;
   await output.result(
     restoreDocument(restore),
     lineOf(restore),
     sums,
     ...remarksOn(progress, request?.dryRun ?? false),
-    ...(error ? [error.message] : []),
+    ...(progress.waitingForLock ? [waitLine(output, progress)] : []),
+    ...(appliedRestoreId ? [`Its plan was applied by job ${appliedRestoreId}.`] : []),
+    ...(progress.incompleteError ? [progress.incompleteError.message] : []),
+    ...(isStopped(progress) ? await finishLines(context, restoreId) : []),
     ...failures.map(failureLine),
   );
 }
@@ -53,7 +58,9 @@ export function restoreDocument(restore: Restore) {
     restoreId,
     kind: kindOf(restore),
     path: request?.path,
+    ...(request?.targetPath && { target: request.targetPath }),
     dryRun: request?.dryRun,
+    ...(restore.appliedRestoreId && { appliedRestoreId: restore.appliedRestoreId }),
     ...(progress && { ...progressDocument(progress), ...countsOf(progress) }),
     createTime: timeText(restore.createTime),
     endTime: timeText(restore.endTime),
@@ -67,8 +74,13 @@ export function restoreDocument(restore: Restore) {
 
 function lineOf(restore: Restore): string {
   const { restoreId, request, progress, createTime } = restore;
-  const isShort = progress?.state === RestoreState.SUCCEEDED && progress.incompleteError;
+  // Nothing fails in a dry run.
+  const isShort =
+    progress?.incompleteError &&
+    (progress.state === RestoreState.SUCCEEDED || (request?.dryRun && !isStopped(progress)));
   const state = (isShort ? "incomplete" : nameOf(RestoreState, progress?.state ?? 0)).padEnd(16);
-  const files = `${progress?.filesDone}/${progress?.filesTotal}`.padStart(13);
-  return `${restoreId}  ${timeText(createTime)}  ${state}${files}  ${kindOf(restore)}${request?.dryRun ? " (dry run)" : ""} ${shownName(request?.path || ".")}`;
+  const changed = progress ? progress.filesRestored + progress.filesDeleted : 0n;
+  const files = `${changed}/${progress?.filesTotal}`.padStart(13);
+  const target = request?.targetPath ? ` to ${shownName(request.targetPath)}` : "";
+  return `${restoreId}  ${timeText(createTime)}  ${state}${files}  ${kindOf(restore)}${request?.dryRun ? " (dry run)" : ""} ${shownName(request?.path || ".")}${target}`;
 }

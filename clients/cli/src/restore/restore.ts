@@ -15,6 +15,7 @@ import { shownName } from "../names.js";
 import { Reasons } from "../reasons.js";
 import { itemDocument, nameOf, progressDocument } from "../shown.js";
 import { treeExcludes, withoutRepeats } from "../tree-excludes.js";
+import { finishLines, isStopped } from "./finish.js";
 import { checkSaveTo, saveDrops } from "./save-drops.js";
 import { confirmDrops, proposeMakeRoom, savingLine, spaceLines } from "./space.js";
 import { checkComplete, checkFinished, followJob } from "./watch.js";
@@ -221,6 +222,7 @@ export async function watchRestore(
         ? `${output.proposal`undo PATH --restore ${restoreId}`} brings back what the history has kept of the replaced and deleted files at PATH`
         : `${output.proposal`undo --restore ${restoreId}`} takes this back`,
     );
+  if (!dryRun && isStopped(last)) for (const line of await finishLines(context, restoreId)) output.note(line);
   checkFinished(restoreId, last);
   if (isPlan && hasDrops) output.note(savingLine(context, restoreId, last, saveTo));
   if (hasChanges && isPlan && last.room?.fits !== false && !(hasDrops && saveTo))
@@ -234,6 +236,8 @@ export async function watchRestore(
 export const HIDDEN = "Paths that you may not read are not named; the audit trail has those that were refused.";
 
 function itemLine(item: RestoreItem, dryRun: boolean): string {
+  if (dryRun && item.replaces)
+    return `would replace ${item.path}${item.sourceRevision > 0n ? ` with revision ${item.sourceRevision}` : ""}`;
   const [done, planned] = VERBS[item.action] ?? [
     nameOf(RestoreAction, item.action),
     nameOf(RestoreAction, item.action),
@@ -278,6 +282,8 @@ export function summary(progress: RestoreProgress, dryRun: boolean): string {
   ];
   if (progress.filesDeleted > 0n) parts.push(`${progress.filesDeleted} ${would}deleted`);
   if (progress.filesLeft > 0n) parts.push(`${progress.filesLeft} ${would}left alone`);
-  if (progress.filesFailed > 0n) parts.push(`${progress.filesFailed} failed`);
+  if (progress.filesFailed > 0n) parts.push(`${progress.filesFailed} ${dryRun ? "would fail" : "failed"}`);
+  if (progress.incompleteError && progress.filesTotal > progress.filesDone)
+    parts.push(`${progress.filesTotal - progress.filesDone} not reached`);
   return `${parts.join(", ")}; ${sizeText(Number(progress.bytesDone))}`;
 }

@@ -1,6 +1,7 @@
 import { type RestoreItem, type RestoreProgress, RestoreState, restoreError, SafefileError } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
+import { shownName } from "../names.js";
 import { type Counts, Progress } from "../progress.js";
 import { msOf } from "../shown.js";
 import { DropReport } from "./space.js";
@@ -31,6 +32,7 @@ export async function followJob(
     for await (const { event, cursor: seen } of client.watchRestore(restoreId, { ...options, signal })) {
       if (event.case === "item") await onItem(event.value, seen);
       if (event.case !== "progress") continue;
+      if (event.value.waitingForLock && !last?.waitingForLock) output.note(waitLine(output, event.value));
       last = event.value;
       await drops.add(last);
       await bar.update({
@@ -52,6 +54,9 @@ export async function followJob(
     throw new CliError(`The server reported nothing about restore ${restoreId}; its state is not known.`);
   return last;
 }
+
+export const waitLine = (output: CommandContext["output"], { currentPath }: RestoreProgress): string =>
+  `waiting for a lock on ${shownName(currentPath || "its tree")}; ${output.proposal`locks`} names the holder`;
 
 /** Throws, with the cause, unless the job has processed all its files. */
 export function checkFinished(restoreId: string, last: RestoreProgress): void {

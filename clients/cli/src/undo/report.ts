@@ -21,7 +21,7 @@ export class Report {
 
   async item(item: RestoreItem): Promise<void> {
     const { path, action, note, error } = item;
-    if (action === RestoreAction.RESTORED) await this.#done(item, "restored", "restore");
+    if (action === RestoreAction.RESTORED) await this.#done(item, "restored", item.replaces ? "replace" : "restore");
     else if (action === RestoreAction.LEFT) this.#open.push({ path, action: "left", reason: note });
     else if (action === RestoreAction.FAILED) this.#open.push({ path, action: "failed", reason: error?.message ?? "" });
     else if (action === RestoreAction.DELETED) await this.#done(item, "deleted", "delete");
@@ -36,7 +36,7 @@ export class Report {
     const name = `${shownName(path)}${type === "directory" ? "/" : ""}`;
     return this.output.item(
       { event: "item", path, action, type, sourceRevision },
-      `${this.isDryRun ? `would ${verb}` : action} ${name}${sourceRevision > 0 ? ` to revision ${sourceRevision}` : ""}`,
+      `${this.isDryRun ? `would ${verb}` : action} ${name}${sourceRevision > 0 ? ` ${this.isDryRun && item.replaces ? "with" : "to"} revision ${sourceRevision}` : ""}`,
     );
   }
 

@@ -718,7 +718,8 @@ impl RevisionKind {
 pub enum IncidentKind {
     /// Not used by the server.
     Unspecified = 0,
-    /// A replica died, and another one finished or stopped its changes.
+    /// A replica died, and another one finished or stopped its changes. ListIncidents shows it as unresolved until a new
+    /// replica has taken its place, or CloseIncident has given it up.
     ReplicaDead = 1,
     /// A slow or paused change was stopped by another one before it could be published.
     OperationFenced = 2,
@@ -4818,6 +4819,9 @@ pub struct RestoreProgress {
     /// How many files were written.
     #[prost(int64, tag="4")]
     pub files_restored: i64,
+    /// How many of those took the place of an existing entry: see `RestoreItem.replaces`.
+    #[prost(int64, tag="91")]
+    pub files_replaced: i64,
     /// How many files were right already, or were kept because of the policy.
     #[prost(int64, tag="5")]
     pub files_skipped: i64,
@@ -4836,6 +4840,10 @@ pub struct RestoreProgress {
     /// The path of a file that is under way. Empty when none is.
     #[prost(string, tag="10")]
     pub current_path: ::prost::alloc::string::String,
+    /// True once the job has waited a second for its tree, until it has it. `current_path` is then the path that another
+    /// caller holds, or the tree. ListLocks names the holder.
+    #[prost(bool, tag="92")]
+    pub waiting_for_lock: bool,
     /// True while the restore selects its files.
     #[prost(bool, tag="11")]
     pub counting: bool,
@@ -4963,6 +4971,9 @@ pub struct RestoreItem {
     /// What the restore did with it.
     #[prost(enumeration="RestoreAction", tag="2")]
     pub action: i32,
+    /// With RESTORED: the path had a file or a link, or an entry of another type, which this one replaces.
+    #[prost(bool, tag="91")]
+    pub replaces: bool,
     /// The revision that the restore made. Zero when it made none.
     #[prost(int64, tag="3")]
     pub revision: i64,
@@ -5019,6 +5030,10 @@ pub struct Restore {
     /// The caller that started it. Empty for a caller without a name.
     #[prost(string, tag="10")]
     pub identity: ::prost::alloc::string::String,
+    /// For a dry run: the latest job that carries out its plan, or has done so at least in part. While that job runs, and
+    /// after it has SUCCEEDED, StartRestore refuses the plan with RECOVERY_RESTORE.
+    #[prost(string, tag="91")]
+    pub applied_restore_id: ::prost::alloc::string::String,
     /// How often it was interrupted and taken over.
     #[prost(int32, tag="11")]
     pub takeovers: i32,

@@ -1464,7 +1464,8 @@ export enum IncidentKind {
   UNSPECIFIED = 0,
 
   /**
-   * A replica died, and another one finished or stopped its changes.
+   * A replica died, and another one finished or stopped its changes. ListIncidents shows it as unresolved until a new
+   * replica has taken its place, or CloseIncident has given it up.
    *
    * @generated from enum value: INCIDENT_KIND_REPLICA_DEAD = 1;
    */
