@@ -2,8 +2,9 @@
  * Consistent reads of an entry that another program may be writing. A *capture* is a scan that backs up such entries.
  *
  * A read is consistent if inode, size, mtime and ctime are the same before and after it. A capture also accepts a file
- * that has grown, if a second read up to the original size finds the same bytes. Otherwise the read is retried, up to
- * READS_MAX attempts. If none is consistent:
+ * that grows, up to the size in a stat between two reads, if the second read begins with all bytes of the first. A stat
+ * before both would not do: a longer text may have replaced the content since, and both would find only its first part.
+ * Otherwise the read is retried, up to READS_MAX attempts. If none is consistent:
  *
  *     readConsistently   for captures: returns "changing", or with `allowsFuzzyRead` the last read
  *     readAnyway         for changes, which must back up what they replace (I4): returns the last read
@@ -154,6 +155,7 @@ export async function readConsistently(
       if (!found.stat) return await missing(volume, path);
       const probed = await readFound(volume, live, found.stat, {
         ...reading,
+        settledNs: read > 0 ? 0n : reading.settledNs,
         allowsFuzzyRead: reading.allowsFuzzyRead && read === READS_MAX - 1,
       });
       if (probed) return probed;
@@ -206,36 +208,43 @@ async function readFound(
 async function readFile(
   volume: Volume,
   live: LiveName,
-  stat: Stat,
+  found: Stat,
   reading: ConsistentReadOptions,
 ): Promise<ProbeResult | undefined> {
   const { sink, signal, allowsFuzzyRead } = reading;
-  const extended = await attributesOf(volume, live);
-  const entry: ScannedEntry = { is: "entry", stat, extended };
-  const isYoung = stat.ctimeNs >= reading.settledNs;
+  const entryOf = async (stat: Stat) => ({ is: "entry" as const, stat, extended: await attributesOf(volume, live) });
+  let entry = await entryOf(found);
+  const isYoung = found.ctimeNs >= reading.settledNs;
   await using file = await openLive(volume, live, isYoung);
   const opened = await file.stat();
-  if (opened.type !== "file" || opened.inode !== stat.inode) return undefined;
-  if (!reading.reads(stat.sizeBytes)) return entry;
-  if (reading.leavesSparse && (await isNearlyAllHoles(file, stat.sizeBytes))) return { is: "sparse" };
+  if (opened.type !== "file" || opened.inode !== found.inode) return undefined;
+  if (!reading.reads(found.sizeBytes)) return entry;
+  if (reading.leavesSparse && (await isNearlyAllHoles(file, found.sizeBytes))) return { is: "sparse" };
   // Prefer a stat by descriptor: on a network volume, a stat by path costs a round trip per component. It still detects
   // that the file was renamed or replaced, because both change the ctime of the open file.
   const statNow = async () => (await volume.statOpen?.(live, file)) ?? (await statAnew(volume, live));
-  const mayCount = async () => isUnchangedOrGrown(stat, await statNow());
+  const mayCount = async () => (isYoung ? isUnchangedOrGrown : isUnchanged)(entry.stat, await statNow());
   // A write(2) sets the timestamps before it copies the bytes, so equal stats do not rule out a write in progress.
   // `awaitWrites` waits for such a write. On a network volume that costs a round trip, so it is skipped for a small
   // file with an old ctime, whose last write must have finished.
-  const awaits = volume.kind === "local" || isYoung || stat.sizeBytes > CHUNK_BYTES;
-  const digest = async (sizeBytes: number, to: Sink | undefined, goesOn: typeof mayCount | undefined) => {
+  const awaits = volume.kind === "local" || isYoung || found.sizeBytes > CHUNK_BYTES;
+  const digest = async (to: Sink | undefined, goesOn: typeof mayCount | undefined) => {
     if (awaits && file instanceof PosixHandle) await awaitWrites(file.fd);
-    return await digestOf(sparseReader(volume, file), sizeBytes, { sink: to, signal }, goesOn);
+    const range = { sizeBytes: entry.stat.sizeBytes, prefixBytes: found.sizeBytes };
+    return await digestOf(sparseReader(volume, file), range, { sink: to, signal }, goesOn);
   };
-  const { sha256, sizeBytes } = await digest(stat.sizeBytes, sink, allowsFuzzyRead ? undefined : mayCount);
-  const after = await statNow();
-  let isConsistent = sizeBytes === stat.sizeBytes && isUnchangedOrGrown(stat, after);
-  if (isConsistent && (isYoung || hasGrown(stat, after)))
-    isConsistent = (await digest(sizeBytes, undefined, mayCount)).sha256.equals(sha256) && (await mayCount());
-  if (isConsistent) return { ...entry, sha256 };
+  const first = isYoung ? await digest(undefined, mayCount) : undefined;
+  const between = first ? await statNow() : found;
+  const isPromising = isUnchangedOrGrown(found, between);
+  if (!isPromising && !allowsFuzzyRead) return undefined;
+  if (between && hasGrown(found, between)) {
+    entry = await entryOf(between);
+    if (!reading.reads(between.sizeBytes)) return entry;
+  }
+  const { stat, extended } = entry;
+  const { sha256, sizeBytes, prefixSha256 } = await digest(sink, allowsFuzzyRead ? undefined : mayCount);
+  const isRepeated = !first || prefixSha256?.equals(first.sha256);
+  if (isPromising && sizeBytes === stat.sizeBytes && isRepeated && (await mayCount())) return { ...entry, sha256 };
   return allowsFuzzyRead
     ? {
         ...entry,
@@ -254,19 +263,28 @@ export async function openLive(volume: Volume, live: LiveName, isYoung: boolean)
   return await (isYoung ? volume.openFollowed(live) : volume.openRead(live));
 }
 
-/** Reads up to `sizeBytes`. It reads less if the file ends early, or once `goesOn` says no. */
+/**
+ * Reads up to `sizeBytes`, and also digests the first `prefixBytes`. It reads less if the file ends early, or once
+ * `goesOn` says no.
+ */
 async function digestOf(
   file: Pick<Handle, "read">,
-  sizeBytes: number,
+  { sizeBytes, prefixBytes }: { readonly sizeBytes: number; readonly prefixBytes: number },
   { sink, signal }: Pick<ConsistentReadOptions, "sink" | "signal">,
   goesOn: (() => Promise<boolean>) | undefined,
 ) {
   const digest = createHash("sha256");
   const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, sizeBytes));
+  let prefixSha256: Buffer | undefined;
   for (let position = 0; ; ) {
     signal?.throwIfAborted();
     const wanted = buffer.subarray(0, Math.min(buffer.length, sizeBytes - position));
     const chunk = wanted.length > 0 ? wanted.subarray(0, await file.read(wanted, position)) : wanted;
+    if (!prefixSha256 && prefixBytes < sizeBytes && prefixBytes <= position + chunk.length)
+      prefixSha256 = digest
+        .copy()
+        .update(chunk.subarray(0, prefixBytes - position))
+        .digest();
     digest.update(chunk);
     try {
       await sink?.(chunk, position);
@@ -275,7 +293,9 @@ async function digestOf(
     }
     position += chunk.length;
     const isOver = position === sizeBytes || chunk.length < wanted.length;
-    if (isOver || (goesOn && position % PART_BYTES === 0 && !(await goesOn())))
-      return { sha256: digest.digest(), sizeBytes: position };
+    if (isOver || (goesOn && position % PART_BYTES === 0 && !(await goesOn()))) {
+      const sha256 = digest.digest();
+      return { sha256, sizeBytes: position, prefixSha256: prefixBytes < sizeBytes ? prefixSha256 : sha256 };
+    }
   }
 }

@@ -158,8 +158,9 @@ function probeOne(directory: number, wanted: ProbeRequest, settledNs: bigint, ar
       if (!stat) return missingIn(directory);
       if (isMount() || isSnapshots(directory, name, stat)) return { is: "mount" };
       if (stat.type === "other") return { is: "special" };
+      const isYoung = read > 0 || stat.ctimeNs >= settledNs;
       const entry =
-        stat.type === "symlink" ? readLink(directory, name, stat) : readOpen(directory, wanted, stat, settledNs, arena);
+        stat.type === "symlink" ? readLink(directory, name, stat) : readOpen(directory, wanted, stat, isYoung, arena);
       if (entry) return entry;
     } catch (error) {
       if (!REPLACED.includes(codeOf(error) ?? "")) return unreadable(error);
@@ -187,12 +188,13 @@ function readOpen(
   directory: number,
   wanted: ProbeRequest,
   stat: Stat,
-  settledNs: bigint,
+  isYoung: boolean,
   arena: Arena,
 ): ScannedEntry | undefined {
   const fd = openUntouchedSync(directory, baseNameOf(wanted.path));
   try {
-    const found = hasXattrsSync(fd) ? xattrsOfSync(fd) : NONE_FOUND;
+    const attributes = () => (hasXattrsSync(fd) ? xattrsOfSync(fd) : NONE_FOUND);
+    const found = attributes();
     if (stat.type === "directory") {
       // Compare only inode, type and mode. A directory's times change whenever an entry is added or removed, and that
       // does not count as a change of the directory itself.
@@ -202,16 +204,18 @@ function readOpen(
         statSync(fd, "")?.inode === stat.inode && now.isDirectory() && (trueMode(now.mode) & 0o777) === stat.mode;
       return isSame ? { is: "entry", stat, extended: NO_ATTRIBUTES, rights } : undefined;
     }
-    const entry: ScannedEntry = { is: "entry", stat, extended: found.extended };
+    let entry: ScannedEntry = { is: "entry", stat, extended: found.extended };
     if (!needsRead(wanted, stat.sizeBytes)) return entry;
-    const isKept = stat.sizeBytes <= wanted.bytesMax;
-    const into = isKept ? arena.take(stat.sizeBytes) : undefined;
-    const digest = digestOf(fd, stat.sizeBytes, into);
-    const after = statSync(fd, "");
-    if (!digest || !isUnchangedOrGrown(stat, after)) return undefined;
-    if (stat.ctimeNs >= settledNs || hasGrown(stat, after))
-      if (digestOf(fd, stat.sizeBytes, into) !== digest || !isUnchangedOrGrown(stat, statSync(fd, "")))
-        return undefined;
+    const first = isYoung ? digestOf(fd, stat.sizeBytes) : undefined;
+    const between = isYoung ? statSync(fd, "") : stat;
+    if (!between || !isUnchangedOrGrown(stat, between)) return undefined;
+    const isGrown = hasGrown(stat, between);
+    if (isGrown) entry = { is: "entry", stat: between, extended: attributes().extended };
+    if (!needsRead(wanted, between.sizeBytes)) return entry;
+    const into = between.sizeBytes <= wanted.bytesMax ? arena.take(between.sizeBytes) : undefined;
+    const digest = digestOf(fd, between.sizeBytes, into);
+    if (!digest || (isYoung && first !== (isGrown ? digestOf(fd, stat.sizeBytes) : digest))) return undefined;
+    if (!(isYoung ? isUnchangedOrGrown : isUnchanged)(between, statSync(fd, ""))) return undefined;
     const sha256 = arena.take(digest.length);
     sha256.write(digest, "latin1");
     return { ...entry, sha256, bytes: into };

@@ -35,7 +35,7 @@ async function marksOf(core: Core, name: string): Promise<string[]> {
 }
 
 for (const sizeBytes of [100, 1_500_000])
-  test(`a file of ${sizeBytes} bytes that grows during each read is stored up to the size first seen`, async (t) => {
+  test(`a file of ${sizeBytes} bytes that grows during each read is stored as it was at one moment`, async (t) => {
     const world = await World.start(t);
     const log = path.join(world.root, "log");
     plant(world.root, { log: randomBytes(sizeBytes) });
@@ -49,6 +49,33 @@ for (const sizeBytes of [100, 1_500_000])
     }
     assert.deepEqual(await marksOf(core, "log"), ["1", "2", "3"]);
     assert((await core.history.sizes()).storedBytes < 1.5 * sizeBytes + 500_000, "the same bytes are stored again");
+  });
+
+for (const baseSettleMs of [0, 60_000])
+  test(`a longer text that replaces the content before a read is stored whole, settling in ${baseSettleMs} ms`, async (t) => {
+    const world = await World.start(t);
+    plant(world.root, { state: "{}" });
+    const longer = '{ "is": "longer" }';
+    let isDone = false;
+    const rewrite = (): void => {
+      if (!isDone) fs.writeFileSync(path.join(world.root, "state"), longer);
+      isDone = true;
+    };
+    const core = await world.core({
+      config: { volumeKind: "network", baseSettleMs },
+      tamper: {
+        openRead(real, name) {
+          if (name.at.endsWith("/state")) rewrite();
+          return real.openRead(name);
+        },
+        openFollowed(real, live) {
+          rewrite();
+          return real.openFollowed(live);
+        },
+      },
+    });
+    assert.deepEqual([await capture(core), isDone], [["new state"], true]);
+    assert.deepEqual([String(await bytesOf(core, "state")), await marksOf(core, "state")], [longer, ["1"]]);
   });
 
 const APPENDING = `
