@@ -81,6 +81,7 @@ export function Shell({ onSignIn, onSignOut }: { onSignIn(): void; onSignOut(): 
         </div>
       </header>
       <main ref={main} tabIndex={-1}>
+        <Problem error={session.error}>What this page shows may be out of date.</Problem>
         <Page key={place} {...route} />
       </main>
     </div>

@@ -31,6 +31,7 @@ import type { Imports } from "../restore/tar/imports.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { TreeJobs } from "../trees/jobs/tree-jobs.js";
 import type { LargeTransactions } from "../trees/large-transactions.js";
+import type { Reserve } from "../volume/reserve/reserve.js";
 import type { StoreMark } from "../volume/store/store-mark.js";
 import type { ContentSender } from "./content-sender.js";
 import type { CopySources } from "./file-ops/copies.js";
@@ -101,6 +102,9 @@ export interface ApiDependencies {
   readonly mirror: Mirror | undefined;
   /** Undefined without a history root. */
   readonly rootLag: { readonly isBehind: boolean } | undefined;
+  readonly reserve: Reserve;
+  /** What the health check says about changes. */
+  readonly takesChanges: () => boolean;
   readonly incidents: Incidents;
   readonly reports: Reports;
   readonly audit: Audit;

@@ -60,6 +60,8 @@ exceptions:
   - why: These clients have no function for the two questions. Programs ask them through the generated stubs.
     clients: [go, python, java, rust]
     fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
+  - why: Only the console asks for a verdict without a comparison. Programs get theirs from `status`.
+    fields: [ListCaptureSchedulesRequest.include_verdict, ListCaptureSchedulesRequest.comparison_tokens]
   - why: Only the command compares each file of an archive with its digest.
     clients: [python]
     fields: [ExportTreeRequest.skip_digests]

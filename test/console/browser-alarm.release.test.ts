@@ -64,7 +64,6 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await tab.sees(/\d+ without history/, finding("Unprotected"));
     await tab.sees("None is recorded", finding("Last capture"));
     await answer("Not everything is safe");
-    await answer("The service works");
     await tab.sees(/held, 0 waiting/, finding("Locks"));
 
     await capture("docs");
@@ -76,9 +75,9 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await page.reload();
     await answer("Your files are safe");
     assert.equal(await finding("Locks").count(), 0);
-    await tab.sees(/share: .*, every 10 min/, finding("Last capture"));
+    await tab.sees(/share: .*, every 10min/, finding("Last capture"));
     await tab.sees(/share: 1, made/, finding("Restore points"));
-    await tab.sees("In time", finding("Mirror"));
+    await tab.sees("Last complete", finding("Mirror"));
     const { stdout } = await status("ops", "share");
     assert.match(
       stdout,
@@ -96,7 +95,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await answer("An alarm is open");
     // One deleted file has a hard link that keeps its bytes.
     await tab.sees("Other programs have deleted 32 and rewritten 10 of the 125 files in share.");
-    await tab.sees("Nothing.", finding("Unprotected"));
+    await tab.sees(/^None of \d+ paths/, finding("Unprotected"));
     await tab.inspect("overview", "light", "phone");
 
     const reported = await status("ops", "--check");
@@ -105,7 +104,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
       reported.stdout,
       /^ALARM +Other programs have deleted 32 .*\n.*`safefile restore share --tree --snapshot/m,
     );
-    assert.match(reported.stdout, /has an open alarm: .*, none differs from its history$/m);
+    assert.match(reported.stdout, /^the volume: .*, none differs from its history\nverdict +An alarm is open, as of /m);
     const end = jsonLines((await status("ops", "--json")).stdout).at(-1)!;
     const paths = (list: unknown) => (list as { path: string }[]).map((each) => each.path);
     assert.deepEqual(
@@ -166,6 +165,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
   await step("with the right to one tree is led there, and learns nothing of the others", async () => {
     const alarm = page.url();
     await tab.press("Sign out");
+    await page.goto(alarm);
     await tab.signIn(tokenOf("reader"));
     await tab.sees("you may not see it");
     await tab.follow("Overview");

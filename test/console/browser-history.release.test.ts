@@ -244,6 +244,6 @@ test("in the history of a tree, a person", { skip: whyNoBrowser, timeout: 600_00
     await open("docs", "sizes");
     await tab.sees("before compression");
     await tab.follow("Protection");
-    await tab.sees("Everything here is protected");
+    await tab.sees("Nothing differs from the history");
   });
 });

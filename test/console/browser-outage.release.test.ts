@@ -38,7 +38,7 @@ test("the console names lock owners and outages", { skip: whyNoBrowser }, async 
     await tab.sees(`${failed} failed`, tab.page.locator(".figure", { hasText: /^Calls/ }));
     await tab.inspect("outage-cluster");
     await tab.follow("Overview");
-    await tab.sees("Something is wrong");
+    await tab.sees("This replica takes no changes now");
     await tab.sees(new RegExp(`Replica ${victim.address} on .* is dead`));
     await tab.sees(`Redis 127.0.0.1:${redis.port} does not answer any replica`);
     await tab.inspect("outage-overview");

@@ -295,8 +295,8 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
   });
 
   await step("with few rights sees and does only what the policies allow", async () => {
-    await open(GATEWAY);
     await tab.press("Sign out");
+    await open(GATEWAY);
     await tab.signIn(tokenOf("reader"));
     await tab.sees("You do not have this right");
     await tab.sees("You may read: docs");

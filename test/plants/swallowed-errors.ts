@@ -12,7 +12,7 @@ export const SWALLOWED_ERROR_PLANTS: readonly Plant[] = [
   },
   {
     name: "a read error makes a tree unsafe",
-    file: "services/api/capture/get-status.js",
+    file: "services/api/verdict/verdict.js",
     text: ".catch(unlessVolumeFails)",
     planted: ".catch(() => undefined)",
     suite: "sweep",

@@ -58,6 +58,8 @@ async function list(context: CommandContext, flags: AuditFlags, volume: string):
     const request = { ...filter, pageSize: Math.min(left, PAGE_SIZE), pageToken };
     const page = await client.call(AdminService.method.listAuditEvents, request, { signal });
     if (!page.recording && pageToken === "") output.note("This replica records no calls: see its setting `audit`.");
+    if (page.recording && !page.recordingReads && filter.path && pageToken === "")
+      output.note("Reads that were allowed are not recorded: see the setting `auditReads`.");
     for (const event of page.events) await output.item(documentOf(event), lineOf(event));
     for (const file of page.damagedFiles) damaged.add(file);
     left -= page.events.length;

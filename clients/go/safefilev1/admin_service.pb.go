@@ -2290,7 +2290,8 @@ type ListAuditEventsRequest struct {
 	// Lists only events of this path and the paths below it, and calls that read it as part of a tree, of a long list
 	// or of a deploy. See `AuditEvent.possible_read`. Empty means all.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// Lists only events of this caller. Empty means all.
+	// Lists only events of this caller. A name without its kind, as "ron" for "token:ron", matches each kind. Empty means
+	// all.
 	Identity string `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
 	// Lists only calls of this RPC, for example "FileOpsService/WriteFile" or "WriteFile". Empty means all.
 	// INVALID_ARGUMENT for an RPC that the server does not know.
@@ -2653,9 +2654,11 @@ type ListAuditEventsResponse struct {
 	// Files of the trail with entries that could not be read, so that events may be missing from this page.
 	DamagedFiles []string `protobuf:"bytes,3,rep,name=damaged_files,json=damagedFiles,proto3" json:"damaged_files,omitempty"`
 	// True when the replica that answers records calls. Otherwise the events are those of other or earlier replicas.
-	Recording     bool `protobuf:"varint,4,opt,name=recording,proto3" json:"recording,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Recording bool `protobuf:"varint,4,opt,name=recording,proto3" json:"recording,omitempty"`
+	// True when that replica also records reads that were allowed.
+	RecordingReads bool `protobuf:"varint,5,opt,name=recording_reads,json=recordingReads,proto3" json:"recording_reads,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListAuditEventsResponse) Reset() {
@@ -2712,6 +2715,13 @@ func (x *ListAuditEventsResponse) GetDamagedFiles() []string {
 func (x *ListAuditEventsResponse) GetRecording() bool {
 	if x != nil {
 		return x.Recording
+	}
+	return false
+}
+
+func (x *ListAuditEventsResponse) GetRecordingReads() bool {
+	if x != nil {
+		return x.RecordingReads
 	}
 	return false
 }
@@ -3258,12 +3268,13 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\breplayed\x18\x14 \x01(\bR\breplayed\x12\x17\n" +
 	"\alock_id\x18\x15 \x01(\tR\x06lockId\x12\x17\n" +
 	"\adry_run\x18\x16 \x01(\bR\x06dryRun\x12#\n" +
-	"\rpossible_read\x18\x17 \x01(\bR\fpossibleRead\"\xb5\x01\n" +
+	"\rpossible_read\x18\x17 \x01(\bR\fpossibleRead\"\xde\x01\n" +
 	"\x17ListAuditEventsResponse\x12/\n" +
 	"\x06events\x18\x01 \x03(\v2\x17.safefile.v1.AuditEventR\x06events\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12#\n" +
 	"\rdamaged_files\x18\x03 \x03(\tR\fdamagedFiles\x12\x1c\n" +
-	"\trecording\x18\x04 \x01(\bR\trecording\"F\n" +
+	"\trecording\x18\x04 \x01(\bR\trecording\x12'\n" +
+	"\x0frecording_reads\x18\x05 \x01(\bR\x0erecordingReads\"F\n" +
 	"\x12VerifyAuditRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x18\n" +
 	"\aanchors\x18\x02 \x03(\tR\aanchors\"\xaa\x02\n" +

@@ -213,6 +213,160 @@ func (Protection) EnumDescriptor() ([]byte, []int) {
 	return file_safefile_v1_capture_service_proto_rawDescGZIP(), []int{2}
 }
 
+// How serious a finding or a verdict is, in ascending order.
+type VerdictLevel int32
+
+const (
+	// Not used by the server.
+	VerdictLevel_VERDICT_LEVEL_UNSPECIFIED VerdictLevel = 0
+	// Nothing is wrong.
+	VerdictLevel_VERDICT_LEVEL_SAFE VerdictLevel = 1
+	// Good to know, such as that a tree has no restore point. Only findings have it.
+	VerdictLevel_VERDICT_LEVEL_NOTE VerdictLevel = 2
+	// Some changes wait for the next scheduled capture.
+	VerdictLevel_VERDICT_LEVEL_PENDING VerdictLevel = 3
+	// Somebody should act, although no file is at risk yet: an outage, an open incident, a mirror that is missing or lags.
+	VerdictLevel_VERDICT_LEVEL_ATTENTION VerdictLevel = 4
+	// A comparison is missing or old, or the caller may not read all of a tree.
+	VerdictLevel_VERDICT_LEVEL_UNKNOWN VerdictLevel = 5
+	// Files lack a history, get no further revisions, or could not be restored. A full volume has this level.
+	VerdictLevel_VERDICT_LEVEL_AT_RISK VerdictLevel = 6
+	// An alarm is open.
+	VerdictLevel_VERDICT_LEVEL_ALARM VerdictLevel = 7
+)
+
+// Enum value maps for VerdictLevel.
+var (
+	VerdictLevel_name = map[int32]string{
+		0: "VERDICT_LEVEL_UNSPECIFIED",
+		1: "VERDICT_LEVEL_SAFE",
+		2: "VERDICT_LEVEL_NOTE",
+		3: "VERDICT_LEVEL_PENDING",
+		4: "VERDICT_LEVEL_ATTENTION",
+		5: "VERDICT_LEVEL_UNKNOWN",
+		6: "VERDICT_LEVEL_AT_RISK",
+		7: "VERDICT_LEVEL_ALARM",
+	}
+	VerdictLevel_value = map[string]int32{
+		"VERDICT_LEVEL_UNSPECIFIED": 0,
+		"VERDICT_LEVEL_SAFE":        1,
+		"VERDICT_LEVEL_NOTE":        2,
+		"VERDICT_LEVEL_PENDING":     3,
+		"VERDICT_LEVEL_ATTENTION":   4,
+		"VERDICT_LEVEL_UNKNOWN":     5,
+		"VERDICT_LEVEL_AT_RISK":     6,
+		"VERDICT_LEVEL_ALARM":       7,
+	}
+)
+
+func (x VerdictLevel) Enum() *VerdictLevel {
+	p := new(VerdictLevel)
+	*p = x
+	return p
+}
+
+func (x VerdictLevel) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (VerdictLevel) Descriptor() protoreflect.EnumDescriptor {
+	return file_safefile_v1_capture_service_proto_enumTypes[3].Descriptor()
+}
+
+func (VerdictLevel) Type() protoreflect.EnumType {
+	return &file_safefile_v1_capture_service_proto_enumTypes[3]
+}
+
+func (x VerdictLevel) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use VerdictLevel.Descriptor instead.
+func (VerdictLevel) EnumDescriptor() ([]byte, []int) {
+	return file_safefile_v1_capture_service_proto_rawDescGZIP(), []int{3}
+}
+
+// What a finding is about.
+type VerdictTopic int32
+
+const (
+	// Not used by the server.
+	VerdictTopic_VERDICT_TOPIC_UNSPECIFIED VerdictTopic = 0
+	// Whether the volume has space, and the service takes changes.
+	VerdictTopic_VERDICT_TOPIC_VOLUME VerdictTopic = 1
+	// How the live files differ from their history.
+	VerdictTopic_VERDICT_TOPIC_FILES VerdictTopic = 2
+	// What would stop a restore.
+	VerdictTopic_VERDICT_TOPIC_RESTORE VerdictTopic = 3
+	// Replicas and Redis servers. Only for administrators.
+	VerdictTopic_VERDICT_TOPIC_CLUSTER VerdictTopic = 4
+	// The last capture and its schedule.
+	VerdictTopic_VERDICT_TOPIC_CAPTURES VerdictTopic = 5
+	// The snapshots of schedules and callers.
+	VerdictTopic_VERDICT_TOPIC_RESTORE_POINTS VerdictTopic = 6
+	// The mirror. Only for administrators.
+	VerdictTopic_VERDICT_TOPIC_MIRROR VerdictTopic = 7
+	// Open incidents that no other finding has.
+	VerdictTopic_VERDICT_TOPIC_INCIDENTS VerdictTopic = 8
+	// Open alarms.
+	VerdictTopic_VERDICT_TOPIC_ALARMS VerdictTopic = 9
+)
+
+// Enum value maps for VerdictTopic.
+var (
+	VerdictTopic_name = map[int32]string{
+		0: "VERDICT_TOPIC_UNSPECIFIED",
+		1: "VERDICT_TOPIC_VOLUME",
+		2: "VERDICT_TOPIC_FILES",
+		3: "VERDICT_TOPIC_RESTORE",
+		4: "VERDICT_TOPIC_CLUSTER",
+		5: "VERDICT_TOPIC_CAPTURES",
+		6: "VERDICT_TOPIC_RESTORE_POINTS",
+		7: "VERDICT_TOPIC_MIRROR",
+		8: "VERDICT_TOPIC_INCIDENTS",
+		9: "VERDICT_TOPIC_ALARMS",
+	}
+	VerdictTopic_value = map[string]int32{
+		"VERDICT_TOPIC_UNSPECIFIED":    0,
+		"VERDICT_TOPIC_VOLUME":         1,
+		"VERDICT_TOPIC_FILES":          2,
+		"VERDICT_TOPIC_RESTORE":        3,
+		"VERDICT_TOPIC_CLUSTER":        4,
+		"VERDICT_TOPIC_CAPTURES":       5,
+		"VERDICT_TOPIC_RESTORE_POINTS": 6,
+		"VERDICT_TOPIC_MIRROR":         7,
+		"VERDICT_TOPIC_INCIDENTS":      8,
+		"VERDICT_TOPIC_ALARMS":         9,
+	}
+)
+
+func (x VerdictTopic) Enum() *VerdictTopic {
+	p := new(VerdictTopic)
+	*p = x
+	return p
+}
+
+func (x VerdictTopic) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (VerdictTopic) Descriptor() protoreflect.EnumDescriptor {
+	return file_safefile_v1_capture_service_proto_enumTypes[4].Descriptor()
+}
+
+func (VerdictTopic) Type() protoreflect.EnumType {
+	return &file_safefile_v1_capture_service_proto_enumTypes[4]
+}
+
+func (x VerdictTopic) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use VerdictTopic.Descriptor instead.
+func (VerdictTopic) EnumDescriptor() ([]byte, []int) {
+	return file_safefile_v1_capture_service_proto_rawDescGZIP(), []int{4}
+}
+
 // What to capture.
 type StartCaptureRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1424,8 +1578,7 @@ type StatusSummary struct {
 	Protection Protection `protobuf:"varint,30,opt,name=protection,proto3,enum=safefile.v1.Protection" json:"protection,omitempty"`
 	// True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
 	AlarmOpen bool `protobuf:"varint,31,opt,name=alarm_open,json=alarmOpen,proto3" json:"alarm_open,omitempty"`
-	// True if `protection` is COMPLETE or FILES, no alarm is open, no damage is known, and no tree of the path's coverage
-	// has a problem.
+	// True if each finding of `verdict` has the level SAFE, NOTE or ATTENTION.
 	Safe bool `protobuf:"varint,32,opt,name=safe,proto3" json:"safe,omitempty"`
 	// True while the store has damage that is not repaired, and that concerns the path or may concern any path. It ends
 	// when VerifyStore no longer finds that damage.
@@ -1436,6 +1589,10 @@ type StatusSummary struct {
 	RestoreWarnings []string `protobuf:"bytes,61,rep,name=restore_warnings,json=restoreWarnings,proto3" json:"restore_warnings,omitempty"`
 	// As in Capture. Only in the summary.
 	ExcludeWarnings []string `protobuf:"bytes,70,rep,name=exclude_warnings,json=excludeWarnings,proto3" json:"exclude_warnings,omitempty"`
+	// Whether the tree is safe, and why. Only in the summary.
+	Verdict *Verdict `protobuf:"bytes,80,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// Stands for this comparison in ListCaptureSchedulesRequest, at any replica. Only in the summary.
+	ComparisonToken string `protobuf:"bytes,81,opt,name=comparison_token,json=comparisonToken,proto3" json:"comparison_token,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1594,6 +1751,20 @@ func (x *StatusSummary) GetExcludeWarnings() []string {
 		return x.ExcludeWarnings
 	}
 	return nil
+}
+
+func (x *StatusSummary) GetVerdict() *Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return nil
+}
+
+func (x *StatusSummary) GetComparisonToken() string {
+	if x != nil {
+		return x.ComparisonToken
+	}
+	return ""
 }
 
 // One event of a comparison.
@@ -2146,9 +2317,14 @@ type ListCaptureSchedulesRequest struct {
 	// The volume. Empty means the replica's only volume.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// Also asks for the `coverage` of this path. Empty is the whole volume.
-	CoveragePath  *string `protobuf:"bytes,30,opt,name=coverage_path,json=coveragePath,proto3,oneof" json:"coverage_path,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CoveragePath *string `protobuf:"bytes,30,opt,name=coverage_path,json=coveragePath,proto3,oneof" json:"coverage_path,omitempty"`
+	// Also asks for the `verdict` on all that the caller may read, or on the whole volume for an administrator. That reads
+	// no tree, so a dashboard may ask often.
+	IncludeVerdict bool `protobuf:"varint,80,opt,name=include_verdict,json=includeVerdict,proto3" json:"include_verdict,omitempty"`
+	// For `verdict`: the newest `comparison_token` of each tree, at most 20. A tree without a recent one is UNKNOWN.
+	ComparisonTokens []string `protobuf:"bytes,81,rep,name=comparison_tokens,json=comparisonTokens,proto3" json:"comparison_tokens,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ListCaptureSchedulesRequest) Reset() {
@@ -2195,15 +2371,33 @@ func (x *ListCaptureSchedulesRequest) GetCoveragePath() string {
 	return ""
 }
 
+func (x *ListCaptureSchedulesRequest) GetIncludeVerdict() bool {
+	if x != nil {
+		return x.IncludeVerdict
+	}
+	return false
+}
+
+func (x *ListCaptureSchedulesRequest) GetComparisonTokens() []string {
+	if x != nil {
+		return x.ComparisonTokens
+	}
+	return nil
+}
+
 // The schedules of a volume.
 type ListCaptureSchedulesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The schedules, sorted by path.
 	Schedules []*CaptureSchedule `protobuf:"bytes,1,rep,name=schedules,proto3" json:"schedules,omitempty"`
 	// Set with `coverage_path`.
-	Coverage      *PathCoverage `protobuf:"bytes,30,opt,name=coverage,proto3" json:"coverage,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Coverage *PathCoverage `protobuf:"bytes,30,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	// Set with `include_verdict`.
+	Verdict *Verdict `protobuf:"bytes,80,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// With `include_verdict`: the trees for which it is time to call GetStatus, and to send its token from then on.
+	PathsToCompare []string `protobuf:"bytes,81,rep,name=paths_to_compare,json=pathsToCompare,proto3" json:"paths_to_compare,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListCaptureSchedulesResponse) Reset() {
@@ -2246,6 +2440,20 @@ func (x *ListCaptureSchedulesResponse) GetSchedules() []*CaptureSchedule {
 func (x *ListCaptureSchedulesResponse) GetCoverage() *PathCoverage {
 	if x != nil {
 		return x.Coverage
+	}
+	return nil
+}
+
+func (x *ListCaptureSchedulesResponse) GetVerdict() *Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return nil
+}
+
+func (x *ListCaptureSchedulesResponse) GetPathsToCompare() []string {
+	if x != nil {
+		return x.PathsToCompare
 	}
 	return nil
 }
@@ -2507,6 +2715,171 @@ func (x *TreeCoverage) GetNewestRestorePointTime() *timestamppb.Timestamp {
 	return nil
 }
 
+// Whether files are safe. It names nothing that the caller may not see. An alarm or a failing schedule of a tree above
+// the caller's own counts, without its details.
+type Verdict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The highest level of the findings, and SAFE in place of NOTE.
+	Level VerdictLevel `protobuf:"varint,1,opt,name=level,proto3,enum=safefile.v1.VerdictLevel" json:"level,omitempty"`
+	// The answer in a few words, for people.
+	Answer string `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
+	// When the oldest comparison behind it began. Without any, when it was given.
+	AsOfTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=as_of_time,json=asOfTime,proto3" json:"as_of_time,omitempty"`
+	// The reasons, sorted by topic.
+	Findings      []*VerdictFinding `protobuf:"bytes,4,rep,name=findings,proto3" json:"findings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Verdict) Reset() {
+	*x = Verdict{}
+	mi := &file_safefile_v1_capture_service_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Verdict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Verdict) ProtoMessage() {}
+
+func (x *Verdict) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_capture_service_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
+func (*Verdict) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_capture_service_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Verdict) GetLevel() VerdictLevel {
+	if x != nil {
+		return x.Level
+	}
+	return VerdictLevel_VERDICT_LEVEL_UNSPECIFIED
+}
+
+func (x *Verdict) GetAnswer() string {
+	if x != nil {
+		return x.Answer
+	}
+	return ""
+}
+
+func (x *Verdict) GetAsOfTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AsOfTime
+	}
+	return nil
+}
+
+func (x *Verdict) GetFindings() []*VerdictFinding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+// One reason of a verdict.
+type VerdictFinding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What it is about.
+	Topic VerdictTopic `protobuf:"varint,1,opt,name=topic,proto3,enum=safefile.v1.VerdictTopic" json:"topic,omitempty"`
+	// How serious it is.
+	Level VerdictLevel `protobuf:"varint,2,opt,name=level,proto3,enum=safefile.v1.VerdictLevel" json:"level,omitempty"`
+	// The tree that `text` is about, if it is about one. Empty is the whole volume.
+	Path *string `protobuf:"bytes,3,opt,name=path,proto3,oneof" json:"path,omitempty"`
+	// For people. It follows the name of the topic and the path.
+	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	// The open alarm, if the caller may see it.
+	Alarm *Incident `protobuf:"bytes,5,opt,name=alarm,proto3" json:"alarm,omitempty"`
+	// True if the caller should store a schedule.
+	NeedsSchedule bool `protobuf:"varint,6,opt,name=needs_schedule,json=needsSchedule,proto3" json:"needs_schedule,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VerdictFinding) Reset() {
+	*x = VerdictFinding{}
+	mi := &file_safefile_v1_capture_service_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VerdictFinding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VerdictFinding) ProtoMessage() {}
+
+func (x *VerdictFinding) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_capture_service_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VerdictFinding.ProtoReflect.Descriptor instead.
+func (*VerdictFinding) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_capture_service_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *VerdictFinding) GetTopic() VerdictTopic {
+	if x != nil {
+		return x.Topic
+	}
+	return VerdictTopic_VERDICT_TOPIC_UNSPECIFIED
+}
+
+func (x *VerdictFinding) GetLevel() VerdictLevel {
+	if x != nil {
+		return x.Level
+	}
+	return VerdictLevel_VERDICT_LEVEL_UNSPECIFIED
+}
+
+func (x *VerdictFinding) GetPath() string {
+	if x != nil && x.Path != nil {
+		return *x.Path
+	}
+	return ""
+}
+
+func (x *VerdictFinding) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *VerdictFinding) GetAlarm() *Incident {
+	if x != nil {
+		return x.Alarm
+	}
+	return nil
+}
+
+func (x *VerdictFinding) GetNeedsSchedule() bool {
+	if x != nil {
+		return x.NeedsSchedule
+	}
+	return false
+}
+
 var File_safefile_v1_capture_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_capture_service_proto_rawDesc = "" +
@@ -2611,7 +2984,7 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\x12#\n" +
 	"\rentries_below\x18\x05 \x01(\x03R\fentriesBelow\x12\x1a\n" +
-	"\bunsteady\x18( \x01(\bR\bunsteady\"\xe0\x05\n" +
+	"\bunsteady\x18( \x01(\bR\bunsteady\"\xbb\x06\n" +
 	"\rStatusSummary\x12)\n" +
 	"\x10entries_examined\x18\x01 \x01(\x03R\x0fentriesExamined\x12/\n" +
 	"\x13entries_unprotected\x18\x02 \x01(\x03R\x12entriesUnprotected\x12'\n" +
@@ -2634,7 +3007,9 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\fdamage_known\x18! \x01(\bR\vdamageKnown\x129\n" +
 	"\x18directories_unrestorable\x18< \x01(\x03R\x17directoriesUnrestorable\x12)\n" +
 	"\x10restore_warnings\x18= \x03(\tR\x0frestoreWarnings\x12)\n" +
-	"\x10exclude_warnings\x18F \x03(\tR\x0fexcludeWarnings\"\xf9\x01\n" +
+	"\x10exclude_warnings\x18F \x03(\tR\x0fexcludeWarnings\x12.\n" +
+	"\averdict\x18P \x01(\v2\x14.safefile.v1.VerdictR\averdict\x12)\n" +
+	"\x10comparison_token\x18Q \x01(\tR\x0fcomparisonToken\"\xf9\x01\n" +
 	"\x11GetStatusResponse\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x18.safefile.v1.StatusEntryH\x00R\x05entry\x127\n" +
 	"\aproblem\x18\x02 \x01(\v2\x1b.safefile.v1.CaptureProblemH\x00R\aproblem\x128\n" +
@@ -2669,14 +3044,18 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\"9\n" +
 	"\x1dDeleteCaptureScheduleResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x01(\bR\adeleted\"q\n" +
+	"\adeleted\x18\x01 \x01(\bR\adeleted\"\xc7\x01\n" +
 	"\x1bListCaptureSchedulesRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12(\n" +
-	"\rcoverage_path\x18\x1e \x01(\tH\x00R\fcoveragePath\x88\x01\x01B\x10\n" +
-	"\x0e_coverage_path\"\x91\x01\n" +
+	"\rcoverage_path\x18\x1e \x01(\tH\x00R\fcoveragePath\x88\x01\x01\x12'\n" +
+	"\x0finclude_verdict\x18P \x01(\bR\x0eincludeVerdict\x12+\n" +
+	"\x11comparison_tokens\x18Q \x03(\tR\x10comparisonTokensB\x10\n" +
+	"\x0e_coverage_path\"\xeb\x01\n" +
 	"\x1cListCaptureSchedulesResponse\x12:\n" +
 	"\tschedules\x18\x01 \x03(\v2\x1c.safefile.v1.CaptureScheduleR\tschedules\x125\n" +
-	"\bcoverage\x18\x1e \x01(\v2\x19.safefile.v1.PathCoverageR\bcoverage\"\\\n" +
+	"\bcoverage\x18\x1e \x01(\v2\x19.safefile.v1.PathCoverageR\bcoverage\x12.\n" +
+	"\averdict\x18P \x01(\v2\x14.safefile.v1.VerdictR\averdict\x12(\n" +
+	"\x10paths_to_compare\x18Q \x03(\tR\x0epathsToCompare\"\\\n" +
 	"\x14CheckExcludesRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
@@ -2692,7 +3071,21 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\aproblem\x18\x04 \x01(\tR\aproblem\x12.\n" +
 	"\x13restore_point_count\x18\x05 \x01(\x05R\x11restorePointCount\x12U\n" +
 	"\x19oldest_restore_point_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x16oldestRestorePointTime\x12U\n" +
-	"\x19newest_restore_point_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x16newestRestorePointTime*\xc0\x01\n" +
+	"\x19newest_restore_point_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x16newestRestorePointTime\"\xc5\x01\n" +
+	"\aVerdict\x12/\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x19.safefile.v1.VerdictLevelR\x05level\x12\x16\n" +
+	"\x06answer\x18\x02 \x01(\tR\x06answer\x128\n" +
+	"\n" +
+	"as_of_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\basOfTime\x127\n" +
+	"\bfindings\x18\x04 \x03(\v2\x1b.safefile.v1.VerdictFindingR\bfindings\"\xfc\x01\n" +
+	"\x0eVerdictFinding\x12/\n" +
+	"\x05topic\x18\x01 \x01(\x0e2\x19.safefile.v1.VerdictTopicR\x05topic\x12/\n" +
+	"\x05level\x18\x02 \x01(\x0e2\x19.safefile.v1.VerdictLevelR\x05level\x12\x17\n" +
+	"\x04path\x18\x03 \x01(\tH\x00R\x04path\x88\x01\x01\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12+\n" +
+	"\x05alarm\x18\x05 \x01(\v2\x15.safefile.v1.IncidentR\x05alarm\x12%\n" +
+	"\x0eneeds_schedule\x18\x06 \x01(\bR\rneedsScheduleB\a\n" +
+	"\x05_path*\xc0\x01\n" +
 	"\fCaptureState\x12\x1d\n" +
 	"\x19CAPTURE_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15CAPTURE_STATE_RUNNING\x10\x01\x12\x1b\n" +
@@ -2713,7 +3106,27 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x10PROTECTION_FILES\x10\x02\x12\x16\n" +
 	"\x12PROTECTION_PENDING\x10\x03\x12\x19\n" +
 	"\x15PROTECTION_INCOMPLETE\x10\x04\x12\x13\n" +
-	"\x0fPROTECTION_GONE\x10\x052\xa2\a\n" +
+	"\x0fPROTECTION_GONE\x10\x05*\xe4\x01\n" +
+	"\fVerdictLevel\x12\x1d\n" +
+	"\x19VERDICT_LEVEL_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12VERDICT_LEVEL_SAFE\x10\x01\x12\x16\n" +
+	"\x12VERDICT_LEVEL_NOTE\x10\x02\x12\x19\n" +
+	"\x15VERDICT_LEVEL_PENDING\x10\x03\x12\x1b\n" +
+	"\x17VERDICT_LEVEL_ATTENTION\x10\x04\x12\x19\n" +
+	"\x15VERDICT_LEVEL_UNKNOWN\x10\x05\x12\x19\n" +
+	"\x15VERDICT_LEVEL_AT_RISK\x10\x06\x12\x17\n" +
+	"\x13VERDICT_LEVEL_ALARM\x10\a*\xa5\x02\n" +
+	"\fVerdictTopic\x12\x1d\n" +
+	"\x19VERDICT_TOPIC_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14VERDICT_TOPIC_VOLUME\x10\x01\x12\x17\n" +
+	"\x13VERDICT_TOPIC_FILES\x10\x02\x12\x19\n" +
+	"\x15VERDICT_TOPIC_RESTORE\x10\x03\x12\x19\n" +
+	"\x15VERDICT_TOPIC_CLUSTER\x10\x04\x12\x1a\n" +
+	"\x16VERDICT_TOPIC_CAPTURES\x10\x05\x12 \n" +
+	"\x1cVERDICT_TOPIC_RESTORE_POINTS\x10\x06\x12\x18\n" +
+	"\x14VERDICT_TOPIC_MIRROR\x10\a\x12\x1b\n" +
+	"\x17VERDICT_TOPIC_INCIDENTS\x10\b\x12\x18\n" +
+	"\x14VERDICT_TOPIC_ALARMS\x10\t2\xa2\a\n" +
 	"\x0eCaptureService\x12S\n" +
 	"\fStartCapture\x12 .safefile.v1.StartCaptureRequest\x1a!.safefile.v1.StartCaptureResponse\x12M\n" +
 	"\n" +
@@ -2740,111 +3153,124 @@ func file_safefile_v1_capture_service_proto_rawDescGZIP() []byte {
 	return file_safefile_v1_capture_service_proto_rawDescData
 }
 
-var file_safefile_v1_capture_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_safefile_v1_capture_service_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_safefile_v1_capture_service_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_safefile_v1_capture_service_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_safefile_v1_capture_service_proto_goTypes = []any{
 	(CaptureState)(0),                     // 0: safefile.v1.CaptureState
 	(EntryState)(0),                       // 1: safefile.v1.EntryState
 	(Protection)(0),                       // 2: safefile.v1.Protection
-	(*StartCaptureRequest)(nil),           // 3: safefile.v1.StartCaptureRequest
-	(*StartCaptureResponse)(nil),          // 4: safefile.v1.StartCaptureResponse
-	(*CaptureProgress)(nil),               // 5: safefile.v1.CaptureProgress
-	(*CaptureRoom)(nil),                   // 6: safefile.v1.CaptureRoom
-	(*CaptureProblem)(nil),                // 7: safefile.v1.CaptureProblem
-	(*Capture)(nil),                       // 8: safefile.v1.Capture
-	(*GetCaptureRequest)(nil),             // 9: safefile.v1.GetCaptureRequest
-	(*GetCaptureResponse)(nil),            // 10: safefile.v1.GetCaptureResponse
-	(*ListCapturesRequest)(nil),           // 11: safefile.v1.ListCapturesRequest
-	(*ListCapturesResponse)(nil),          // 12: safefile.v1.ListCapturesResponse
-	(*WatchCaptureRequest)(nil),           // 13: safefile.v1.WatchCaptureRequest
-	(*WatchCaptureResponse)(nil),          // 14: safefile.v1.WatchCaptureResponse
-	(*CancelCaptureRequest)(nil),          // 15: safefile.v1.CancelCaptureRequest
-	(*CancelCaptureResponse)(nil),         // 16: safefile.v1.CancelCaptureResponse
-	(*GetStatusRequest)(nil),              // 17: safefile.v1.GetStatusRequest
-	(*StatusEntry)(nil),                   // 18: safefile.v1.StatusEntry
-	(*StatusSummary)(nil),                 // 19: safefile.v1.StatusSummary
-	(*GetStatusResponse)(nil),             // 20: safefile.v1.GetStatusResponse
-	(*CaptureSchedule)(nil),               // 21: safefile.v1.CaptureSchedule
-	(*RestorePoints)(nil),                 // 22: safefile.v1.RestorePoints
-	(*SetCaptureScheduleRequest)(nil),     // 23: safefile.v1.SetCaptureScheduleRequest
-	(*SetCaptureScheduleResponse)(nil),    // 24: safefile.v1.SetCaptureScheduleResponse
-	(*DeleteCaptureScheduleRequest)(nil),  // 25: safefile.v1.DeleteCaptureScheduleRequest
-	(*DeleteCaptureScheduleResponse)(nil), // 26: safefile.v1.DeleteCaptureScheduleResponse
-	(*ListCaptureSchedulesRequest)(nil),   // 27: safefile.v1.ListCaptureSchedulesRequest
-	(*ListCaptureSchedulesResponse)(nil),  // 28: safefile.v1.ListCaptureSchedulesResponse
-	(*CheckExcludesRequest)(nil),          // 29: safefile.v1.CheckExcludesRequest
-	(*CheckExcludesResponse)(nil),         // 30: safefile.v1.CheckExcludesResponse
-	(*PathCoverage)(nil),                  // 31: safefile.v1.PathCoverage
-	(*TreeCoverage)(nil),                  // 32: safefile.v1.TreeCoverage
-	nil,                                   // 33: safefile.v1.StartCaptureRequest.LabelsEntry
-	(*status.Status)(nil),                 // 34: google.rpc.Status
-	(*timestamppb.Timestamp)(nil),         // 35: google.protobuf.Timestamp
-	(FileType)(0),                         // 36: safefile.v1.FileType
-	(*durationpb.Duration)(nil),           // 37: google.protobuf.Duration
+	(VerdictLevel)(0),                     // 3: safefile.v1.VerdictLevel
+	(VerdictTopic)(0),                     // 4: safefile.v1.VerdictTopic
+	(*StartCaptureRequest)(nil),           // 5: safefile.v1.StartCaptureRequest
+	(*StartCaptureResponse)(nil),          // 6: safefile.v1.StartCaptureResponse
+	(*CaptureProgress)(nil),               // 7: safefile.v1.CaptureProgress
+	(*CaptureRoom)(nil),                   // 8: safefile.v1.CaptureRoom
+	(*CaptureProblem)(nil),                // 9: safefile.v1.CaptureProblem
+	(*Capture)(nil),                       // 10: safefile.v1.Capture
+	(*GetCaptureRequest)(nil),             // 11: safefile.v1.GetCaptureRequest
+	(*GetCaptureResponse)(nil),            // 12: safefile.v1.GetCaptureResponse
+	(*ListCapturesRequest)(nil),           // 13: safefile.v1.ListCapturesRequest
+	(*ListCapturesResponse)(nil),          // 14: safefile.v1.ListCapturesResponse
+	(*WatchCaptureRequest)(nil),           // 15: safefile.v1.WatchCaptureRequest
+	(*WatchCaptureResponse)(nil),          // 16: safefile.v1.WatchCaptureResponse
+	(*CancelCaptureRequest)(nil),          // 17: safefile.v1.CancelCaptureRequest
+	(*CancelCaptureResponse)(nil),         // 18: safefile.v1.CancelCaptureResponse
+	(*GetStatusRequest)(nil),              // 19: safefile.v1.GetStatusRequest
+	(*StatusEntry)(nil),                   // 20: safefile.v1.StatusEntry
+	(*StatusSummary)(nil),                 // 21: safefile.v1.StatusSummary
+	(*GetStatusResponse)(nil),             // 22: safefile.v1.GetStatusResponse
+	(*CaptureSchedule)(nil),               // 23: safefile.v1.CaptureSchedule
+	(*RestorePoints)(nil),                 // 24: safefile.v1.RestorePoints
+	(*SetCaptureScheduleRequest)(nil),     // 25: safefile.v1.SetCaptureScheduleRequest
+	(*SetCaptureScheduleResponse)(nil),    // 26: safefile.v1.SetCaptureScheduleResponse
+	(*DeleteCaptureScheduleRequest)(nil),  // 27: safefile.v1.DeleteCaptureScheduleRequest
+	(*DeleteCaptureScheduleResponse)(nil), // 28: safefile.v1.DeleteCaptureScheduleResponse
+	(*ListCaptureSchedulesRequest)(nil),   // 29: safefile.v1.ListCaptureSchedulesRequest
+	(*ListCaptureSchedulesResponse)(nil),  // 30: safefile.v1.ListCaptureSchedulesResponse
+	(*CheckExcludesRequest)(nil),          // 31: safefile.v1.CheckExcludesRequest
+	(*CheckExcludesResponse)(nil),         // 32: safefile.v1.CheckExcludesResponse
+	(*PathCoverage)(nil),                  // 33: safefile.v1.PathCoverage
+	(*TreeCoverage)(nil),                  // 34: safefile.v1.TreeCoverage
+	(*Verdict)(nil),                       // 35: safefile.v1.Verdict
+	(*VerdictFinding)(nil),                // 36: safefile.v1.VerdictFinding
+	nil,                                   // 37: safefile.v1.StartCaptureRequest.LabelsEntry
+	(*status.Status)(nil),                 // 38: google.rpc.Status
+	(*timestamppb.Timestamp)(nil),         // 39: google.protobuf.Timestamp
+	(FileType)(0),                         // 40: safefile.v1.FileType
+	(*durationpb.Duration)(nil),           // 41: google.protobuf.Duration
+	(*Incident)(nil),                      // 42: safefile.v1.Incident
 }
 var file_safefile_v1_capture_service_proto_depIdxs = []int32{
-	33, // 0: safefile.v1.StartCaptureRequest.labels:type_name -> safefile.v1.StartCaptureRequest.LabelsEntry
-	8,  // 1: safefile.v1.StartCaptureResponse.capture:type_name -> safefile.v1.Capture
+	37, // 0: safefile.v1.StartCaptureRequest.labels:type_name -> safefile.v1.StartCaptureRequest.LabelsEntry
+	10, // 1: safefile.v1.StartCaptureResponse.capture:type_name -> safefile.v1.Capture
 	0,  // 2: safefile.v1.CaptureProgress.state:type_name -> safefile.v1.CaptureState
-	6,  // 3: safefile.v1.CaptureProgress.room:type_name -> safefile.v1.CaptureRoom
-	34, // 4: safefile.v1.CaptureProgress.incomplete_error:type_name -> google.rpc.Status
-	3,  // 5: safefile.v1.Capture.request:type_name -> safefile.v1.StartCaptureRequest
-	5,  // 6: safefile.v1.Capture.progress:type_name -> safefile.v1.CaptureProgress
-	7,  // 7: safefile.v1.Capture.problems:type_name -> safefile.v1.CaptureProblem
-	34, // 8: safefile.v1.Capture.error:type_name -> google.rpc.Status
-	35, // 9: safefile.v1.Capture.create_time:type_name -> google.protobuf.Timestamp
-	35, // 10: safefile.v1.Capture.end_time:type_name -> google.protobuf.Timestamp
-	8,  // 11: safefile.v1.GetCaptureResponse.capture:type_name -> safefile.v1.Capture
-	8,  // 12: safefile.v1.ListCapturesResponse.captures:type_name -> safefile.v1.Capture
-	8,  // 13: safefile.v1.WatchCaptureResponse.capture:type_name -> safefile.v1.Capture
-	8,  // 14: safefile.v1.CancelCaptureResponse.capture:type_name -> safefile.v1.Capture
+	8,  // 3: safefile.v1.CaptureProgress.room:type_name -> safefile.v1.CaptureRoom
+	38, // 4: safefile.v1.CaptureProgress.incomplete_error:type_name -> google.rpc.Status
+	5,  // 5: safefile.v1.Capture.request:type_name -> safefile.v1.StartCaptureRequest
+	7,  // 6: safefile.v1.Capture.progress:type_name -> safefile.v1.CaptureProgress
+	9,  // 7: safefile.v1.Capture.problems:type_name -> safefile.v1.CaptureProblem
+	38, // 8: safefile.v1.Capture.error:type_name -> google.rpc.Status
+	39, // 9: safefile.v1.Capture.create_time:type_name -> google.protobuf.Timestamp
+	39, // 10: safefile.v1.Capture.end_time:type_name -> google.protobuf.Timestamp
+	10, // 11: safefile.v1.GetCaptureResponse.capture:type_name -> safefile.v1.Capture
+	10, // 12: safefile.v1.ListCapturesResponse.captures:type_name -> safefile.v1.Capture
+	10, // 13: safefile.v1.WatchCaptureResponse.capture:type_name -> safefile.v1.Capture
+	10, // 14: safefile.v1.CancelCaptureResponse.capture:type_name -> safefile.v1.Capture
 	1,  // 15: safefile.v1.StatusEntry.state:type_name -> safefile.v1.EntryState
-	36, // 16: safefile.v1.StatusEntry.type:type_name -> safefile.v1.FileType
-	6,  // 17: safefile.v1.StatusSummary.room:type_name -> safefile.v1.CaptureRoom
+	40, // 16: safefile.v1.StatusEntry.type:type_name -> safefile.v1.FileType
+	8,  // 17: safefile.v1.StatusSummary.room:type_name -> safefile.v1.CaptureRoom
 	2,  // 18: safefile.v1.StatusSummary.protection:type_name -> safefile.v1.Protection
-	18, // 19: safefile.v1.GetStatusResponse.entry:type_name -> safefile.v1.StatusEntry
-	7,  // 20: safefile.v1.GetStatusResponse.problem:type_name -> safefile.v1.CaptureProblem
-	19, // 21: safefile.v1.GetStatusResponse.progress:type_name -> safefile.v1.StatusSummary
-	19, // 22: safefile.v1.GetStatusResponse.summary:type_name -> safefile.v1.StatusSummary
-	37, // 23: safefile.v1.CaptureSchedule.interval:type_name -> google.protobuf.Duration
-	35, // 24: safefile.v1.CaptureSchedule.update_time:type_name -> google.protobuf.Timestamp
-	8,  // 25: safefile.v1.CaptureSchedule.last_capture:type_name -> safefile.v1.Capture
-	22, // 26: safefile.v1.CaptureSchedule.keep:type_name -> safefile.v1.RestorePoints
-	37, // 27: safefile.v1.SetCaptureScheduleRequest.interval:type_name -> google.protobuf.Duration
-	22, // 28: safefile.v1.SetCaptureScheduleRequest.keep:type_name -> safefile.v1.RestorePoints
-	21, // 29: safefile.v1.SetCaptureScheduleResponse.schedule:type_name -> safefile.v1.CaptureSchedule
-	21, // 30: safefile.v1.ListCaptureSchedulesResponse.schedules:type_name -> safefile.v1.CaptureSchedule
-	31, // 31: safefile.v1.ListCaptureSchedulesResponse.coverage:type_name -> safefile.v1.PathCoverage
-	32, // 32: safefile.v1.PathCoverage.trees:type_name -> safefile.v1.TreeCoverage
-	21, // 33: safefile.v1.TreeCoverage.schedule:type_name -> safefile.v1.CaptureSchedule
-	35, // 34: safefile.v1.TreeCoverage.capture_time:type_name -> google.protobuf.Timestamp
-	35, // 35: safefile.v1.TreeCoverage.oldest_restore_point_time:type_name -> google.protobuf.Timestamp
-	35, // 36: safefile.v1.TreeCoverage.newest_restore_point_time:type_name -> google.protobuf.Timestamp
-	3,  // 37: safefile.v1.CaptureService.StartCapture:input_type -> safefile.v1.StartCaptureRequest
-	9,  // 38: safefile.v1.CaptureService.GetCapture:input_type -> safefile.v1.GetCaptureRequest
-	11, // 39: safefile.v1.CaptureService.ListCaptures:input_type -> safefile.v1.ListCapturesRequest
-	13, // 40: safefile.v1.CaptureService.WatchCapture:input_type -> safefile.v1.WatchCaptureRequest
-	15, // 41: safefile.v1.CaptureService.CancelCapture:input_type -> safefile.v1.CancelCaptureRequest
-	17, // 42: safefile.v1.CaptureService.GetStatus:input_type -> safefile.v1.GetStatusRequest
-	23, // 43: safefile.v1.CaptureService.SetCaptureSchedule:input_type -> safefile.v1.SetCaptureScheduleRequest
-	25, // 44: safefile.v1.CaptureService.DeleteCaptureSchedule:input_type -> safefile.v1.DeleteCaptureScheduleRequest
-	27, // 45: safefile.v1.CaptureService.ListCaptureSchedules:input_type -> safefile.v1.ListCaptureSchedulesRequest
-	29, // 46: safefile.v1.CaptureService.CheckExcludes:input_type -> safefile.v1.CheckExcludesRequest
-	4,  // 47: safefile.v1.CaptureService.StartCapture:output_type -> safefile.v1.StartCaptureResponse
-	10, // 48: safefile.v1.CaptureService.GetCapture:output_type -> safefile.v1.GetCaptureResponse
-	12, // 49: safefile.v1.CaptureService.ListCaptures:output_type -> safefile.v1.ListCapturesResponse
-	14, // 50: safefile.v1.CaptureService.WatchCapture:output_type -> safefile.v1.WatchCaptureResponse
-	16, // 51: safefile.v1.CaptureService.CancelCapture:output_type -> safefile.v1.CancelCaptureResponse
-	20, // 52: safefile.v1.CaptureService.GetStatus:output_type -> safefile.v1.GetStatusResponse
-	24, // 53: safefile.v1.CaptureService.SetCaptureSchedule:output_type -> safefile.v1.SetCaptureScheduleResponse
-	26, // 54: safefile.v1.CaptureService.DeleteCaptureSchedule:output_type -> safefile.v1.DeleteCaptureScheduleResponse
-	28, // 55: safefile.v1.CaptureService.ListCaptureSchedules:output_type -> safefile.v1.ListCaptureSchedulesResponse
-	30, // 56: safefile.v1.CaptureService.CheckExcludes:output_type -> safefile.v1.CheckExcludesResponse
-	47, // [47:57] is the sub-list for method output_type
-	37, // [37:47] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	35, // 19: safefile.v1.StatusSummary.verdict:type_name -> safefile.v1.Verdict
+	20, // 20: safefile.v1.GetStatusResponse.entry:type_name -> safefile.v1.StatusEntry
+	9,  // 21: safefile.v1.GetStatusResponse.problem:type_name -> safefile.v1.CaptureProblem
+	21, // 22: safefile.v1.GetStatusResponse.progress:type_name -> safefile.v1.StatusSummary
+	21, // 23: safefile.v1.GetStatusResponse.summary:type_name -> safefile.v1.StatusSummary
+	41, // 24: safefile.v1.CaptureSchedule.interval:type_name -> google.protobuf.Duration
+	39, // 25: safefile.v1.CaptureSchedule.update_time:type_name -> google.protobuf.Timestamp
+	10, // 26: safefile.v1.CaptureSchedule.last_capture:type_name -> safefile.v1.Capture
+	24, // 27: safefile.v1.CaptureSchedule.keep:type_name -> safefile.v1.RestorePoints
+	41, // 28: safefile.v1.SetCaptureScheduleRequest.interval:type_name -> google.protobuf.Duration
+	24, // 29: safefile.v1.SetCaptureScheduleRequest.keep:type_name -> safefile.v1.RestorePoints
+	23, // 30: safefile.v1.SetCaptureScheduleResponse.schedule:type_name -> safefile.v1.CaptureSchedule
+	23, // 31: safefile.v1.ListCaptureSchedulesResponse.schedules:type_name -> safefile.v1.CaptureSchedule
+	33, // 32: safefile.v1.ListCaptureSchedulesResponse.coverage:type_name -> safefile.v1.PathCoverage
+	35, // 33: safefile.v1.ListCaptureSchedulesResponse.verdict:type_name -> safefile.v1.Verdict
+	34, // 34: safefile.v1.PathCoverage.trees:type_name -> safefile.v1.TreeCoverage
+	23, // 35: safefile.v1.TreeCoverage.schedule:type_name -> safefile.v1.CaptureSchedule
+	39, // 36: safefile.v1.TreeCoverage.capture_time:type_name -> google.protobuf.Timestamp
+	39, // 37: safefile.v1.TreeCoverage.oldest_restore_point_time:type_name -> google.protobuf.Timestamp
+	39, // 38: safefile.v1.TreeCoverage.newest_restore_point_time:type_name -> google.protobuf.Timestamp
+	3,  // 39: safefile.v1.Verdict.level:type_name -> safefile.v1.VerdictLevel
+	39, // 40: safefile.v1.Verdict.as_of_time:type_name -> google.protobuf.Timestamp
+	36, // 41: safefile.v1.Verdict.findings:type_name -> safefile.v1.VerdictFinding
+	4,  // 42: safefile.v1.VerdictFinding.topic:type_name -> safefile.v1.VerdictTopic
+	3,  // 43: safefile.v1.VerdictFinding.level:type_name -> safefile.v1.VerdictLevel
+	42, // 44: safefile.v1.VerdictFinding.alarm:type_name -> safefile.v1.Incident
+	5,  // 45: safefile.v1.CaptureService.StartCapture:input_type -> safefile.v1.StartCaptureRequest
+	11, // 46: safefile.v1.CaptureService.GetCapture:input_type -> safefile.v1.GetCaptureRequest
+	13, // 47: safefile.v1.CaptureService.ListCaptures:input_type -> safefile.v1.ListCapturesRequest
+	15, // 48: safefile.v1.CaptureService.WatchCapture:input_type -> safefile.v1.WatchCaptureRequest
+	17, // 49: safefile.v1.CaptureService.CancelCapture:input_type -> safefile.v1.CancelCaptureRequest
+	19, // 50: safefile.v1.CaptureService.GetStatus:input_type -> safefile.v1.GetStatusRequest
+	25, // 51: safefile.v1.CaptureService.SetCaptureSchedule:input_type -> safefile.v1.SetCaptureScheduleRequest
+	27, // 52: safefile.v1.CaptureService.DeleteCaptureSchedule:input_type -> safefile.v1.DeleteCaptureScheduleRequest
+	29, // 53: safefile.v1.CaptureService.ListCaptureSchedules:input_type -> safefile.v1.ListCaptureSchedulesRequest
+	31, // 54: safefile.v1.CaptureService.CheckExcludes:input_type -> safefile.v1.CheckExcludesRequest
+	6,  // 55: safefile.v1.CaptureService.StartCapture:output_type -> safefile.v1.StartCaptureResponse
+	12, // 56: safefile.v1.CaptureService.GetCapture:output_type -> safefile.v1.GetCaptureResponse
+	14, // 57: safefile.v1.CaptureService.ListCaptures:output_type -> safefile.v1.ListCapturesResponse
+	16, // 58: safefile.v1.CaptureService.WatchCapture:output_type -> safefile.v1.WatchCaptureResponse
+	18, // 59: safefile.v1.CaptureService.CancelCapture:output_type -> safefile.v1.CancelCaptureResponse
+	22, // 60: safefile.v1.CaptureService.GetStatus:output_type -> safefile.v1.GetStatusResponse
+	26, // 61: safefile.v1.CaptureService.SetCaptureSchedule:output_type -> safefile.v1.SetCaptureScheduleResponse
+	28, // 62: safefile.v1.CaptureService.DeleteCaptureSchedule:output_type -> safefile.v1.DeleteCaptureScheduleResponse
+	30, // 63: safefile.v1.CaptureService.ListCaptureSchedules:output_type -> safefile.v1.ListCaptureSchedulesResponse
+	32, // 64: safefile.v1.CaptureService.CheckExcludes:output_type -> safefile.v1.CheckExcludesResponse
+	55, // [55:65] is the sub-list for method output_type
+	45, // [45:55] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_capture_service_proto_init() }
@@ -2860,13 +3286,14 @@ func file_safefile_v1_capture_service_proto_init() {
 		(*GetStatusResponse_Summary)(nil),
 	}
 	file_safefile_v1_capture_service_proto_msgTypes[24].OneofWrappers = []any{}
+	file_safefile_v1_capture_service_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_capture_service_proto_rawDesc), len(file_safefile_v1_capture_service_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   31,
+			NumEnums:      5,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,6 +27,8 @@ export interface Coverage {
   readonly captureMs: number | undefined;
   /** What is wrong with its captures, for people. Empty when nothing is. */
   readonly problem: string;
+  /** Whether its schedule fails or is late. */
+  readonly isBehind: boolean;
   /**
    * The tree's scheduled and manual snapshots, oldest first. This omits the snapshots that the service takes by itself
    * when it suspects mass deletion or damage.
@@ -78,7 +80,8 @@ export function coverageOf(
     const problem = hasAlarmAbove
       ? "a tree above it has an open alarm"
       : problemOf(schedule, captureMs, Number(states.at(-1)?.leftOutCount ?? 0), nowMs);
-    return { path: tree, schedule, captureMs, problem, restorePoints };
+    const isBehind = problemOf(schedule, captureMs, 0, nowMs) !== "";
+    return { path: tree, schedule, captureMs, problem, isBehind, restorePoints };
   });
   return coverage.sort((left, right) => Number(left.problem === "") - Number(right.problem === ""));
 }

@@ -10,13 +10,7 @@ import { Badge, Sentence, Time } from "../parts/text.js";
 
 const msIn = (span: Duration | undefined): number => (span ? durationMs(span) : 0);
 
-export function stateOf({
-  refused,
-  problem,
-  lag,
-  lagMax,
-  completeTime,
-}: Mirror): readonly [string, "good" | "warn" | "bad"] {
+function stateOf({ refused, problem, lag, lagMax, completeTime }: Mirror): readonly [string, "good" | "warn" | "bad"] {
   if (refused) return ["Refuses this volume", "bad"];
   if (problem) return ["Failing", "bad"];
   if (msIn(lag) > msIn(lagMax)) return ["Lags", "bad"];
@@ -24,9 +18,13 @@ export function stateOf({
 }
 
 /** It does not ask a replica without a mirror: each question would count as a rejected call. */
-export function useMirror(everyMs: number): Query<{ mirror?: Mirror | undefined }> {
+function useMirror(everyMs: number): Query<{ mirror?: Mirror | undefined }> {
   const { hasMirror } = useSession();
-  return useQuery("", async (signal) => (hasMirror ? await recovery.getMirror({}, { signal }) : {}), everyMs);
+  return useQuery(
+    String(hasMirror),
+    async (signal) => (hasMirror ? await recovery.getMirror({}, { signal }) : {}),
+    everyMs,
+  );
 }
 
 /** The second copy of the history. */

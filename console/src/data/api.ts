@@ -19,14 +19,23 @@ export const SIGNED_OUT = "safefile-signed-out";
 
 const withToken: Interceptor = (next) => async (request) => {
   if (token.value) request.header.set("authorization", `Bearer ${token.value}`);
-  try {
-    return await next(request);
-  } catch (error) {
+  const passOn = (error: unknown): never => {
     if (hasCode(error, Code.Unauthenticated) && request.method !== AdminService.method.getVersion)
       dispatchEvent(new Event(SIGNED_OUT));
     throw error;
-  }
+  };
+  const response = await next(request).catch(passOn);
+  return response.stream ? { ...response, message: withErrorsTo(passOn, response.message) } : response;
 };
+
+/** The error of a stream comes after its response has begun. */
+async function* withErrorsTo<T>(take: (error: unknown) => never, messages: AsyncIterable<T>): AsyncGenerator<T> {
+  try {
+    yield* messages;
+  } catch (error) {
+    take(error);
+  }
+}
 
 // Relative to the page, so that a proxy may serve the console below a path.
 const transport = createGrpcWebTransport({ baseUrl: new URL(".", location.href).href, interceptors: [withToken] });

@@ -2,10 +2,7 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { admin } from "./api.js";
 
-/**
- * Who uses the console. Its rights are those at the sign-in, and only choose what is offered: the replica decides each
- * call.
- */
+/** Who uses the console. Its rights only choose what is offered: the replica decides each call. */
 export interface Session {
   /** Empty for a caller without a name. */
   readonly identity: string;
@@ -15,6 +12,8 @@ export interface Session {
   readonly readablePaths: readonly string[];
   readonly mayAdminister: boolean;
   readonly hasMirror: boolean;
+  /** Why the replica has not answered the last question about the session. Nothing on a page is live then. */
+  readonly error?: unknown;
 }
 
 export async function readSession(signal: AbortSignal): Promise<Session> {

@@ -18,7 +18,7 @@ export function Directory({ path }: { path: string }) {
   const leftOut = query.data?.flatMap((page) => page.leftOut) ?? [];
   return (
     <>
-      <TreeHead path={path} tab="Contents" stream={stream} />
+      <TreeHead path={path} tab="Contents" live={{ stream, query }} />
       <div class="card">
         <Loaded query={query}>
           {() => (

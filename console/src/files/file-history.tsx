@@ -14,12 +14,14 @@ import { shownIn, Viewer } from "./viewer.js";
 
 /** A file: its revisions, and beside them one's content or the difference between two. */
 export function FileHistory({ path, args }: { path: string; args: Arguments }) {
-  const query = usePages(path, async (pageToken, signal) => {
+  const load = async (pageToken: string, signal: AbortSignal) => {
     const live = pageToken ? undefined : await files.statFile({ path }, { signal }).catch(unlessNotFound);
     const request = { path, pageToken, pageSize: 25, follow: true };
     const page = await recovery.listRevisions(request, { signal }).catch(unlessNotFound);
     return { file: live?.file, revisions: page?.revisions ?? [], nextPageToken: page?.nextPageToken ?? "" };
-  });
+  };
+  // A watch reports nothing of other programs, so this also polls.
+  const query = usePages(path, load, { everyMs: 5_000 });
   const stream = useChanges(path, false, query.reload);
   const [restoring, setRestoring] = useState<Revision>();
   const [news, setNews] = useState("");
@@ -36,7 +38,7 @@ export function FileHistory({ path, args }: { path: string; args: Arguments }) {
   };
   return (
     <>
-      <PageHead title={visible(nameOf(path))} actions={<Live stream={stream} />}>
+      <PageHead title={visible(nameOf(path))} actions={<Live stream={stream} query={query} />}>
         {file && (
           <>
             {targetOf(file)

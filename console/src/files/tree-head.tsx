@@ -1,4 +1,5 @@
 import { History } from "lucide-preact";
+import type { Query } from "../data/query.js";
 import { linkTo } from "../data/route.js";
 import type { Stream } from "../data/stream.js";
 import { nameOf, visible } from "../parts/format.js";
@@ -17,7 +18,8 @@ const VIEWS = {
 interface TreeHeadProps {
   readonly path: string;
   readonly tab: keyof typeof VIEWS;
-  readonly stream?: Stream;
+  /** What keeps the page up to date. */
+  readonly live?: { readonly stream: Stream; readonly query: Query<unknown> };
   /** The tree and the point that are chosen on the page, with which a restore then begins. */
   readonly restored?: PointArguments & { readonly path: string };
   /** The past of a path may be a file, which has none of the other views. */
@@ -25,13 +27,13 @@ interface TreeHeadProps {
 }
 
 /** The name of a directory, and the ways to look at it. */
-export function TreeHead({ path, tab, stream, restored, isFile = false }: TreeHeadProps) {
+export function TreeHead({ path, tab, live, restored, isFile = false }: TreeHeadProps) {
   const links = Object.fromEntries(
     Object.entries(VIEWS).map(([text, view]) => [text, linkTo("files", { path, view })]),
   );
   const actions = (
     <>
-      {stream && <Live stream={stream} />}
+      {live && <Live {...live} />}
       <a
         class="button"
         href={isFile ? linkTo("files", { path }) : linkTo("restores", { view: "new", path, ...restored })}

@@ -93,7 +93,7 @@ function Log({ path, missing, tabs }: { path: string; missing: ComponentChildren
   const warning = query.data?.find((page) => page.warning)?.warning;
   return (
     <>
-      <TreeHead path={path} tab="Operations" stream={stream} />
+      <TreeHead path={path} tab="Operations" live={{ stream, query }} />
       {missing}
       {warning && (
         <Notice tone="warn">

@@ -1,19 +1,18 @@
 import { ConnectError } from "@connectrpc/connect";
 import type { ComponentChildren } from "preact";
+import { VerdictLevel } from "#gen/capture_service_pb.js";
 import type { Query } from "../data/query.js";
 import { visible } from "../parts/format.js";
 
-/** One answer on the first page. `unknown` is for one that is awaited, or that the replica has not given. */
+/** One line of the first page. */
 export interface Finding {
-  readonly level: "good" | "info" | "unknown" | "warn" | "bad";
+  readonly level: VerdictLevel;
   readonly text: ComponentChildren;
 }
 
-/** An answer from before a failure may no longer be true, so it does not count. */
-export const findingsOf = <T>(query: Query<T>, found: (data: T) => Finding[]): Finding[] =>
-  query.error || query.data === undefined ? [awaited(query.error)] : found(query.data);
-
-export const awaited = (error: unknown, text = "Asking…"): Finding =>
-  error
-    ? { level: "warn", text: `Not known: ${visible(ConnectError.from(error).rawMessage)}` }
-    : { level: "unknown", text };
+/** An old answer, or one from before a failure, may no longer be true, so it does not count. */
+export function findingsOf<T>({ data, error, isStale }: Query<T>, found: (data: T) => Finding[]): Finding[] {
+  if (!error && !isStale && data !== undefined) return found(data);
+  const text = error ? `Not known: ${visible(ConnectError.from(error).rawMessage)}` : "Asking…";
+  return [{ level: VerdictLevel.UNKNOWN, text }];
+}

@@ -15,7 +15,7 @@ export function Audit({ args: { path = "", id: identity = "" } }: { args: Argume
   const [wanted, setWanted] = useState({ path, id: identity });
   const search = (event: Event): void => {
     event.preventDefault();
-    go(linkTo("audit", { path: typedPath(wanted.path), id: wanted.id.trim() }));
+    go(linkTo("audit", { path: typedPath(wanted.path.trim()), id: wanted.id.trim() }));
     query.reload();
   };
   const field = (name: keyof typeof wanted, label: string) => (
@@ -39,6 +39,11 @@ export function Audit({ args: { path = "", id: identity = "" } }: { args: Argume
       {query.data?.[0]?.recording === false && (
         <Notice tone="info">
           This replica records no calls. The setting <code>audit: on</code> turns that on.
+        </Notice>
+      )}
+      {query.data?.[0]?.recording && !query.data[0].recordingReads && (
+        <Notice tone="info">
+          Reads that were allowed are not recorded. The setting <code>auditReads: true</code> turns that on.
         </Notice>
       )}
       {query.data?.some((page) => page.damagedFiles.length > 0) && (
@@ -70,7 +75,7 @@ export function Audit({ args: { path = "", id: identity = "" } }: { args: Argume
                 Time: (event) => <Time at={event.eventTime} />,
                 Result: resultOf,
               }}
-              empty="No event matches."
+              empty={`No event matches.${pages[0]?.recordingReads ? "" : " That does not show that nobody has read a file."}`}
               more={query.more}
             />
           )}

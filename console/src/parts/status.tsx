@@ -5,6 +5,7 @@ import type { Action } from "../data/action.js";
 import { hasCode, isUnanswered, token } from "../data/api.js";
 import type { Query } from "../data/query.js";
 import type { Scan } from "../data/scan.js";
+import { useSession } from "../data/session.js";
 import type { Stream } from "../data/stream.js";
 import { Badge, Sentence, type Tone } from "./text.js";
 
@@ -80,15 +81,22 @@ const STATES = {
   connecting: "Connecting",
   live: "Live",
   interrupted: "Reconnecting",
+  behind: "Not live",
   refused: "Not live",
   ended: "Not live",
 };
 
-export const Live = ({ stream: { state } }: { stream: Stream }) => (
-  <span role="status" class="live">
-    <Badge tone={state === "live" ? "good" : state === "interrupted" ? "warn" : "plain"}>{STATES[state]}</Badge>
-  </span>
-);
+/** A stream stays open at a frozen replica, and does not tell whether the page could load what has changed. */
+export function Live({ stream, query }: { stream: Stream; query: Query<unknown> }) {
+  const isBehind = Boolean(useSession().error || query.error || query.isStale);
+  const state = stream.state === "live" && isBehind ? "behind" : stream.state;
+  const tone = state === "live" ? "good" : state === "interrupted" || state === "behind" ? "warn" : "plain";
+  return (
+    <span role="status" class="live">
+      <Badge tone={tone}>{STATES[state]}</Badge>
+    </span>
+  );
+}
 
 /** Says that a list is incomplete, unless `more` is missing. */
 export const More = ({ more, children }: { more: (() => void) | undefined; children?: ComponentChildren }) =>

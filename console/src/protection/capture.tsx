@@ -11,16 +11,20 @@ import { Sentence } from "../parts/text.js";
 interface CaptureDialogProps {
   readonly path: string;
   readonly room: CaptureRoom | undefined;
-  onStarted(captureId: string): void;
+  onStarted(captureId: string, warnings: readonly string[]): void;
   onClose(): void;
 }
 
 export function CaptureDialog({ path, room, onStarted, onClose }: CaptureDialogProps) {
   const [text, setText] = useState("");
   const action = useAction(async (requestId) => {
-    const globs = text.normalize("NFC").split("\n");
-    const { capture } = await captures.startCapture({ path, exclude: globs.filter((each) => each.trim()), requestId });
-    onStarted(capture!.captureId);
+    const exclude = text
+      .normalize("NFC")
+      .split("\n")
+      .filter((each) => each.trim());
+    const checked = exclude.length > 0 ? await captures.checkExcludes({ path, exclude }) : undefined;
+    const { capture } = await captures.startCapture({ path, exclude, requestId });
+    onStarted(capture!.captureId, checked?.warnings ?? []);
   });
   return (
     <Dialog title={`Capture ${visible(path) || "the whole volume"}?`} verb="Capture" action={action} onClose={onClose}>
@@ -73,7 +77,8 @@ function Result({ capture: { captureId, progress, error } }: { capture: Capture 
   const { complete, incompleteError, entriesNew, entriesChanged, entriesDeleted, entriesFailed, entriesUnsteady } =
     progress!;
   return (
-    <Notice tone={complete ? "good" : error ? "bad" : "warn"}>
+    // It is never green: a capture also stores damage, and only the verdict tells.
+    <Notice tone={complete ? "info" : error ? "bad" : "warn"}>
       {incompleteError && <Sentence text={`${incompleteError.message} `} />}
       Captured: {count(entriesNew)} new, {count(entriesChanged)} changed, {count(entriesDeleted)} deleted.
       {entriesUnsteady > 0 && ` ${count(entriesUnsteady)} kept changing, and got unsteady revisions.`}

@@ -8,6 +8,9 @@ import {
   CaptureState,
   EntryState,
   type StatusEntry,
+  type Verdict,
+  VerdictLevel,
+  VerdictTopic,
 } from "#gen/capture_service_pb.js";
 import { FileType } from "#gen/common_pb.js";
 import { captures } from "../data/api.js";
@@ -16,11 +19,12 @@ import { useScan } from "../data/scan.js";
 import { Entry } from "../files/entries.js";
 import { Unsteady } from "../files/revision.js";
 import { TreeHead } from "../files/tree-head.js";
+import { Rows, rowsOf } from "../overview/rows.js";
 import { bytes, count, duration, visible, words } from "../parts/format.js";
 import { Card, Figure } from "../parts/layout.js";
 import { Notice, Problem, Scanning } from "../parts/status.js";
 import { Table } from "../parts/table.js";
-import { Badge, PathLink, Time, type Tone } from "../parts/text.js";
+import { Badge, PathLink, Sentence, Time, type Tone } from "../parts/text.js";
 import { CaptureDialog, CaptureJob } from "./capture.js";
 import { ENTRIES_MAX, isBare, noStatus, readStatus, type TreeStatus } from "./tree-status.js";
 
@@ -55,6 +59,7 @@ export function Protection({ path }: { path: string }) {
   );
   const [isAsking, setIsAsking] = useState(false);
   const [captureId, setCaptureId] = useState("");
+  const [warnings, setWarnings] = useState<readonly string[]>([]);
   const { counts, problems } = scan.found;
   const groups = [...STATES.keys()].map((state) => scan.found.entries.filter((entry) => entry.state === state));
   // Each directory that a write has made as a parent is one of these, so they would bury the files.
@@ -69,7 +74,8 @@ export function Protection({ path }: { path: string }) {
       </button>
     </>
   );
-  const onStarted = (id: string): void => {
+  const onStarted = (id: string, ofExcludes: readonly string[]): void => {
+    setWarnings(ofExcludes);
     setIsAsking(false);
     setCaptureId(id);
   };
@@ -77,6 +83,12 @@ export function Protection({ path }: { path: string }) {
     <>
       <TreeHead path={path} tab="Protection" />
       {captureId && <CaptureJob key={captureId} captureId={captureId} onEnd={scan.restart} />}
+      {warnings.map((warning) => (
+        <Notice key={warning} tone="warn">
+          <Sentence text={warning} />
+        </Notice>
+      ))}
+      {counts?.verdict && <Risks verdict={counts.verdict} />}
       {counts?.gone && <Notice tone="bad">Nothing is at this path now.</Notice>}
       {scan.isDone && <Figures status={scan.found} />}
       {counts && counts.storedExclude.length > 0 && (
@@ -104,8 +116,8 @@ export function Protection({ path }: { path: string }) {
               counts?.gone
                 ? "History has its deletion."
                 : counts?.entriesFailed
-                  ? "All that a capture can store is protected."
-                  : "Everything here is protected."
+                  ? "Nothing that a capture can store differs from the history."
+                  : "Nothing differs from the history."
             }
           />
         )}
@@ -115,6 +127,24 @@ export function Protection({ path }: { path: string }) {
       {schedules.data && <Schedules schedules={schedules.data} />}
       {isAsking && (
         <CaptureDialog path={path} room={counts?.room} onStarted={onStarted} onClose={() => setIsAsking(false)} />
+      )}
+    </>
+  );
+}
+
+/** A tree that equals its history may still be ruined, or get no further revision. The page itself lists the files. */
+function Risks({ verdict: { answer, asOfTime, findings } }: { verdict: Verdict }) {
+  const risks = findings.filter(({ topic, level }) => topic !== VerdictTopic.FILES && level >= VerdictLevel.UNKNOWN);
+  return (
+    <>
+      <small>
+        As of <Time at={asOfTime} />.
+      </small>
+      {risks.length > 0 && (
+        <section class="card" aria-label="Safety">
+          <h2 class="answer bad">{answer}</h2>
+          <Rows rows={rowsOf(risks)} />
+        </section>
       )}
     </>
   );

@@ -97,7 +97,7 @@ export const CAPTURE_RPCS = {
   },
   ListCaptureSchedules: {
     needs: nothing,
-    uses: { coverage_path: "filter" },
+    uses: { coverage_path: "filter", comparison_tokens: "position" },
     quotas: ["calls"],
     traffic: "plain",
     audit: "read",
@@ -113,7 +113,7 @@ export const CAPTURE_RPCS = {
     quotas: ["calls", "comparisons"],
     traffic: "plain",
     audit: "read",
-    isInConsole: false,
+    isInConsole: true,
     servedWhile: "healthy",
     task: undefined,
     deployed: "release",

@@ -22,7 +22,7 @@ const DAMAGED_MAX = 100;
 const PAGE = new RegExp(`^([0-9a-f]{8}) (\\d{1,15}) (${CHAIN}) (\\d{1,15})$`);
 
 export const listAuditEvents =
-  ({ volumeName, audit: { catalog, trail } }: ApiDependencies): Handler<"listAuditEvents"> =>
+  ({ volumeName, limits, audit: { catalog, trail } }: ApiDependencies): Handler<"listAuditEvents"> =>
   async (request, { signal }) => {
     checkVolume(request.volume, volumeName);
     const { identity } = request;
@@ -46,7 +46,7 @@ export const listAuditEvents =
     for await (const recorded of callsBefore(catalog, last, startMs, damaged)) {
       signal.throwIfAborted();
       const { call } = recorded;
-      const isWanted = (identity === "" || call.identity === identity) && (method === "" || call.method === method);
+      const isWanted = isCaller(call.identity, identity) && (method === "" || call.method === method);
       const match = isWanted && (path === "" ? "named" : pathMatchOf(call, path));
       const event =
         match === "possible read"
@@ -60,8 +60,13 @@ export const listAuditEvents =
       last = recorded;
     }
     const damagedFiles = [...damaged].slice(0, DAMAGED_MAX).map((name) => shownName(catalog.volume, name));
-    return { events, nextPageToken, damagedFiles, recording: trail !== undefined };
+    const recording = trail !== undefined;
+    return { events, nextPageToken, damagedFiles, recording, recordingReads: recording && limits.auditReads };
   };
+
+/** "ron" also finds "token:ron", because an empty result would wrongly suggest that he has done nothing. */
+const isCaller = (identity: string, wanted: string): boolean =>
+  wanted === "" || identity === wanted || identity.slice(identity.indexOf(":") + 1) === wanted;
 
 /**
  * Validates the RPC name of the filter. A misspelled name is an error, because an empty result would wrongly suggest

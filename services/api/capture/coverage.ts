@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
-import { coverageOf, toTreeCoverage } from "@safefile/client/internal/coverage";
-import type { CaptureSchedule, TreeCoverage } from "#gen/capture_service_pb.js";
+import { type Coverage, coverageOf } from "@safefile/client/internal/coverage";
+import type { CaptureSchedule } from "#gen/capture_service_pb.js";
 import { ListSnapshotsResponseSchema } from "#gen/snapshot_service_pb.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -30,7 +30,7 @@ export async function coverageAt(
   path: string,
   schedules: readonly CaptureSchedule[],
   rights: Rights,
-): Promise<TreeCoverage[]> {
+): Promise<Coverage[]> {
   const deployment = async (named: string) => {
     const found = await deploymentOf(on.mutations.files, named);
     return found && rights.mayRead(found.link) && rights.mayRead(found.served) ? found : undefined;
@@ -46,7 +46,8 @@ export async function coverageAt(
   }
   const tree = (await deployment(path))?.served ?? path;
   const listed = create(ListSnapshotsResponseSchema, await listedAt(on, tree, rights));
-  return coverageOf(tree, [...storedOf.keys()], listed, Date.now()).map((each) =>
-    toTreeCoverage({ ...each, schedule: each.schedule && storedOf.get(each.schedule) }),
-  );
+  return coverageOf(tree, [...storedOf.keys()], listed, Date.now()).map((each) => ({
+    ...each,
+    schedule: each.schedule && storedOf.get(each.schedule),
+  }));
 }

@@ -1,29 +1,23 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { EntryState, type GetStatusResponseSchema } from "#gen/capture_service_pb.js";
+import { EntryState, type GetStatusResponseSchema, Protection, VerdictLevel } from "#gen/capture_service_pb.js";
 import { FileType } from "#gen/common_pb.js";
 import type { StatusCounts, StatusEvent } from "../../capture/status.js";
-import { meaningOf } from "../../errors/index.js";
-import { concerns, openDamageOf } from "../../integrity/verify/known-damage.js";
-import { codeOf } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
-import { coverageAt, schedulesFor } from "./coverage.js";
+import { coveredAt } from "../verdict/capture-findings.js";
+import { toComparisonToken } from "../verdict/comparison.js";
+import { fileFindings } from "../verdict/file-findings.js";
+import { unlessVolumeFails } from "../verdict/finding.js";
+import { DAMAGED } from "../verdict/incident-findings.js";
+import { ROOT_BEHIND } from "../verdict/service-findings.js";
+import { Tally } from "../verdict/tally.js";
+import { isSafe, verdictOn } from "../verdict/verdict.js";
 import { shownExcludes, toProblem, toRoom } from "./messages.js";
 import { readTree } from "./tree.js";
-import { SafetyVerdict } from "./verdict.js";
 
 const STATES = { new: EntryState.UNPROTECTED, changed: EntryState.CHANGED, deleted: EntryState.DELETED };
 const TYPES = { file: FileType.FILE, directory: FileType.DIRECTORY, symlink: FileType.SYMLINK };
-
-/** An error of the disk, its server or the host says nothing about the tree, so it must not become a verdict. */
-function unlessVolumeFails(error: unknown): undefined {
-  if (["damaged", "disconnected", "exhausted"].includes(meaningOf(codeOf(error) ?? "") ?? "")) throw error;
-  return undefined;
-}
-const ROOT_BEHIND = "the history root is behind, so the newest changes would be lost with the disk of the files";
-const DAMAGED =
-  "a revision or a file has damage that is not repaired; `safefile verify` lists it, and ends this warning once it is gone. `safefile close-incident` accepts a loss";
 
 /**
  * Handles GetStatus, which compares a live tree with its history. The RPC requires read access to the whole tree, and
@@ -37,29 +31,30 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
     const storedExclude = shownExcludes(exclude.slice(asked.length), rights);
     const excludeWarnings = await on.excludeCheck.warningsOfText(tree, asked);
     const entriesMax = request.entriesMax || Number.POSITIVE_INFINITY;
-    // The coverage says which schedules and captures protect the tree. If it cannot be read, for example because a job
-    // record is damaged, still compare the tree, but do not report it as safe.
-    const coverage = await schedulesFor(on, rights)
-      .then((schedules) => coverageAt(on, tree, schedules, rights))
-      .catch(unlessVolumeFails);
-    const verdict = new SafetyVerdict(tree, coverage);
-    const onEntry = verdict.add.bind(verdict);
+    // If the coverage cannot be read, for example because a job record is damaged, still compare the tree.
+    const { shown = [], hidden = [] } = (await coveredAt(on, [tree], rights).catch(unlessVolumeFails)) ?? {};
+    const tally = new Tally([...shown, ...hidden].filter(({ schedule }) => schedule).map(({ path }) => path));
+    const onEntry = tally.add.bind(tally);
+    const startMs = Date.now();
     for await (const event of on.status.of({ tree, exclude, fold: request.fold, entriesMax, signal, onEntry })) {
       if ("summary" in event) {
-        const { summary, isGone: gone, room, outlook } = event;
-        const judged = verdict.of(summary, gone, await on.history.snapshots());
-        const damageKnown = (await openDamageOf(on.incidents)).some((each) => concerns(each, tree));
-        const troubles = [...(damageKnown ? [DAMAGED] : []), ...(on.rootLag?.isBehind ? [ROOT_BEHIND] : [])];
-        const restorable = {
-          safe: judged.safe && outlook.directoriesUnrestorable === 0 && troubles.length === 0,
-          damageKnown,
+        const { summary: counts, isGone: gone, room, outlook } = event;
+        const protection = gone ? Protection.GONE : tally.protectionOf(counts);
+        const hasExcludes = exclude.length > 0;
+        const comparison = { tree, startMs, endMs: Date.now(), protection, counts, hasExcludes, outlook };
+        const judged = { trees: [tree], files: fileFindings(comparison), asOfMs: startMs };
+        const verdict = await verdictOn(on, judged, { rights, signal });
+        const troubles = [DAMAGED, ROOT_BEHIND].filter((each) => verdict.findings.some(({ text }) => text === each));
+        const value = {
+          ...toCounts(counts),
+          protection,
+          verdict,
+          comparisonToken: toComparisonToken(comparison),
+          safe: isSafe(verdict),
+          alarmOpen: verdict.level === VerdictLevel.ALARM,
+          damageKnown: troubles.includes(DAMAGED),
           directoriesUnrestorable: BigInt(outlook.directoriesUnrestorable),
           restoreWarnings: [...troubles, ...outlook.warnings],
-        };
-        const value = {
-          ...toCounts(summary),
-          ...judged,
-          ...restorable,
           room: toRoom(room),
           gone,
           storedExclude,

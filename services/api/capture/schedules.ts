@@ -1,4 +1,5 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
+import { toTreeCoverage } from "@safefile/client/internal/coverage";
 import { ulid } from "ulid";
 import type { RestorePoints } from "#gen/capture_service_pb.js";
 import { withoutLongLists } from "../../model/patterns/long-excludes.js";
@@ -7,6 +8,7 @@ import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
+import { overview } from "../verdict/overview.js";
 import { coverageAt, schedulesFor } from "./coverage.js";
 import { admitLongLists } from "./long-lists.js";
 import { toSchedule } from "./messages.js";
@@ -58,12 +60,14 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
     return { deleted };
   },
 
-  async listCaptureSchedules({ volume, coveragePath }, { rights }) {
+  async listCaptureSchedules({ volume, coveragePath, includeVerdict, comparisonTokens }, context) {
+    const { rights } = context;
     checkVolume(volume, on.volumeName);
     const schedules = await schedulesFor(on, rights);
-    if (coveragePath === undefined) return { schedules };
+    const answer = { schedules, ...(includeVerdict && (await overview(on, comparisonTokens, context))) };
+    if (coveragePath === undefined) return answer;
     const path = canonicalDirectory(coveragePath, "coverage_path");
-    return { schedules, coverage: { trees: await coverageAt(on, path, schedules, rights) } };
+    return { ...answer, coverage: { trees: (await coverageAt(on, path, schedules, rights)).map(toTreeCoverage) } };
   },
 });
 

@@ -15,12 +15,13 @@ export type DamageIncidents = Pick<Incidents, "report" | "all" | "keep" | "end" 
 
 /** Whether an incident is about stored data. A condition, such as a missing format file, has a check of its own. */
 const isOfDamage = ({ kind, condition }: Incident): boolean => kind === "CORRUPTION" && !condition;
-const isOpenDamage = (incident: Incident): boolean => isOfDamage(incident) && incident.resolveTimeMs === undefined;
+export const isOpenDamage = (incident: Incident): boolean =>
+  isOfDamage(incident) && incident.resolveTimeMs === undefined;
 
 const allOf = async (incidents: Pick<Incidents, "all">): Promise<Incident[]> =>
   (await incidents.all()).map(({ incident }) => incident);
 
-export const openDamageOf = async (incidents: Pick<Incidents, "all">): Promise<Incident[]> =>
+const openDamageOf = async (incidents: Pick<Incidents, "all">): Promise<Incident[]> =>
   (await allOf(incidents)).filter(isOpenDamage);
 
 /**

@@ -171,6 +171,7 @@ export function serve(
     verifier,
     mirror,
     rootLag,
+    takesChanges: (): boolean => server.health.facts.takesChanges === true,
     incidents,
     reports,
     audit,

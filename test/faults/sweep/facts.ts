@@ -5,7 +5,7 @@ export type Facts = readonly string[];
 const UNIQUE = /^(etag|\w*Token|cursor|\w+Id|\w+Time|store(Inode|Name))$/;
 /** These tell how the work went, or measure the whole volume. */
 const MEASURED =
-  /^(\$typeName|stages|takeovers|duration|waited|lag|remainingDuration|seconds|nanos|\w+PerSecond|room|bytes|bytesFreed|bytesPending|storedBytes)$/;
+  /^(\$typeName|stages|takeovers|duration|waited|lag|remainingDuration|seconds|nanos|\w+PerSecond|room|bytes|bytesFreed|bytesPending|storedBytes|verdict)$/;
 const ULID = /[0-9A-HJKMNP-TV-Z]{26}(\.\d+)*/g;
 const TIME = /\d{4}-?\d\d-?\d\d[T -][\d:.-]+Z?/g;
 const SCENE = /scene-\d+/g;

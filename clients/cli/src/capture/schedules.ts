@@ -63,7 +63,7 @@ export async function unschedule({ client, output, signal }: CommandContext, typ
   );
 }
 
-export const intervalText = ({ interval }: CaptureSchedule): string => durationText(interval ? msOf(interval) : 0);
+const intervalText = ({ interval }: CaptureSchedule): string => durationText(interval ? msOf(interval) : 0);
 
 const keepWords = ({ keep }: CaptureSchedule): string =>
   RULES.map((rule) => (keep?.[rule] ? ` --keep-${rule} ${keep[rule]}` : "")).join("");

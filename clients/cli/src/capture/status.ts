@@ -1,7 +1,9 @@
 import {
+  AdminService,
   EntryState,
   FileType,
   Protection,
+  SafefileError,
   type StatusEntry,
   type StatusOptions,
   type StatusSummary,
@@ -14,8 +16,9 @@ import { shownName } from "../names.js";
 import { nameOf } from "../shown.js";
 import { excludeText, excludeWords, treeExcludes } from "../tree-excludes.js";
 import { unsteadyDocument } from "../unsteady.js";
-import { safetyOf, withHint } from "./safety.js";
 import { entries, problemDocument, problemLine, spaceDocument, spaceText, treeText } from "./shown.js";
+import { statusDetails } from "./status-details.js";
+import { verdictDocument, verdictLines } from "./verdict.js";
 
 /**
  * The maximum number of entries that the text output lists per state (unprotected, changed or deleted), unless `--all`
@@ -47,18 +50,15 @@ export async function status(context: CommandContext, typed: string | undefined,
   const unlisted = differing + entriesFailed + entriesSkipped - listed;
   const isProtected = summary.protection === Protection.COMPLETE;
   const command = `${output.proposal`capture ${path}`.slice(0, -1)}${excludeWords(flags)}\``;
-  const safety = await safetyOf(context, path);
-  // An alarm means that a capture has found signs of damage, such as a mass deletion. Once the capture has stored the
-  // damaged state, the tree matches its history again. Calling it "protected" would mislead, so name the alarm instead.
-  const hasAlarm = summary.alarmOpen || safety.document.alarms?.length;
-  const verdict = hasAlarm ? "has an open alarm" : summary.damageKnown ? "has known damage" : "is protected";
+  const verdict = summary.verdict!;
   await output.item(
     {
       ...summaryDocument(summary),
       protected: isProtected,
       safe: summary.safe,
       ...(summary.damageKnown && { damageKnown: true }),
-      ...safety.document,
+      verdict: verdictDocument(verdict),
+      ...(output.json && (await statusDetails(context, path, verdict))),
       ...(summary.directoriesUnrestorable > 0n && { directoriesUnrestorable: Number(summary.directoriesUnrestorable) }),
       ...(summary.restoreWarnings.length > 0 && { restoreWarnings: summary.restoreWarnings }),
     },
@@ -68,11 +68,10 @@ export async function status(context: CommandContext, typed: string | undefined,
       : undefined,
     gone ? `${treeText(path)} is gone: nothing is there. ${output.proposal`log ${path}`} has its history` : undefined,
     isProtected
-      ? `${treeText(path)} ${verdict}: ${entries(entriesExamined)}, none differs from its history`
+      ? `${treeText(path)}${summary.safe ? " is protected" : ""}: ${entries(entriesExamined)}, none differs from its history`
       : `${treeText(path)}: ${countsText(summary)}; ${entries(entriesExamined)} examined`,
     differing > 0n && room ? `${command} stores them, in ${spaceText(room)}` : undefined,
-    ...safety.lines,
-    ...summary.restoreWarnings.map((warning) => `${"WARNING".padEnd(16)}${shownName(warning)}`),
+    ...verdictLines(output, path, verdict),
   );
   return (check && !isProtected) || (checkSafe && !summary.safe) ? EXIT.unprotected : EXIT.ok;
 }
@@ -108,6 +107,19 @@ async function list({ client, output, signal }: CommandContext, path: string, op
     if (event.case === "summary") return { summary: event.value, listed };
   }
   throw new CliError("The comparison ended before it had seen everything.");
+}
+
+/** Rethrows `error`. After PERMISSION_DENIED it first prints the paths that the caller may read. */
+async function withHint({ client, output, signal }: CommandContext, path: string, error: unknown): Promise<never> {
+  if (error instanceof SafefileError && error.status === "PERMISSION_DENIED") {
+    const caller = await client.call(AdminService.method.getVersion, {}, { signal }).catch(() => undefined);
+    const [first, ...more] = caller?.readablePaths.filter((each) => each !== "" && each !== path) ?? [];
+    if (first)
+      output.note(
+        `You may read ${[first, ...more].map((each) => shownName(each)).join(", ")}. Try ${output.proposal`status ${first}`}.`,
+      );
+  }
+  throw error;
 }
 
 const differingIn = (summary: StatusSummary): bigint =>

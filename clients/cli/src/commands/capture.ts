@@ -42,7 +42,7 @@ export function addCapture(program: Command, invocation: Invocation): void {
   program
     .command("status [path]")
     .description(
-      "tell whether a tree is safe: what has no history, the last capture, restore points, the mirror, alarms",
+      "tell whether a tree is safe: what has no history, a full volume, the last capture, restore points, the mirror, alarms",
     )
     .addOption(exclude())
     .addOption(excludeFrom())
@@ -50,7 +50,7 @@ export function addCapture(program: Command, invocation: Invocation): void {
     .option("--check", "end with exit code 8 unless every entry is in the history")
     .option(
       "--check-safe",
-      "end with exit code 8 unless every file is in the history, no alarm is open, no damage is known, and no capture is late or failed",
+      "end with exit code 8 unless every file is in the history, no alarm is open, no damage is known, the volume is not full, and no capture is late or failed",
     )
     .action(
       connected(async (context, path: string | undefined, flags: StatusFlags) => {

@@ -37,7 +37,7 @@ const counts = (of: Readonly<Record<string, bigint>> = {}): string =>
 
 const replicaState = ({ state, silent }: ReplicaReport): string => (silent ? "silent" : nameOf(ReplicaState, state));
 
-export const outageText = ({ message, lastSeenTime }: Outage): string =>
+const outageText = ({ message, lastSeenTime }: Outage): string =>
   shownName(message) + (lastSeenTime ? ` Last seen: ${timeText(lastSeenTime)}` : "");
 
 /** Aligns the first `textColumns` to the left, and the others to the right. */

@@ -498,16 +498,18 @@ class AuditEvent(_message.Message):
     def __init__(self, event_id: _Optional[str] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., peer: _Optional[str] = ..., method: _Optional[str] = ..., volume: _Optional[str] = ..., paths: _Optional[_Iterable[str]] = ..., path_count: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., code: _Optional[int] = ..., reason: _Optional[_Union[_errors_pb2.ErrorReason, str]] = ..., outcome: _Optional[_Union[_common_pb2.Outcome, str]] = ..., note: _Optional[str] = ..., rule: _Optional[str] = ..., call_count: _Optional[int] = ..., begun: _Optional[bool] = ..., recovered: _Optional[bool] = ..., replayed: _Optional[bool] = ..., lock_id: _Optional[str] = ..., dry_run: _Optional[bool] = ..., possible_read: _Optional[bool] = ...) -> None: ...
 
 class ListAuditEventsResponse(_message.Message):
-    __slots__ = ("events", "next_page_token", "damaged_files", "recording")
+    __slots__ = ("events", "next_page_token", "damaged_files", "recording", "recording_reads")
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     DAMAGED_FILES_FIELD_NUMBER: _ClassVar[int]
     RECORDING_FIELD_NUMBER: _ClassVar[int]
+    RECORDING_READS_FIELD_NUMBER: _ClassVar[int]
     events: _containers.RepeatedCompositeFieldContainer[AuditEvent]
     next_page_token: str
     damaged_files: _containers.RepeatedScalarFieldContainer[str]
     recording: bool
-    def __init__(self, events: _Optional[_Iterable[_Union[AuditEvent, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., damaged_files: _Optional[_Iterable[str]] = ..., recording: _Optional[bool] = ...) -> None: ...
+    recording_reads: bool
+    def __init__(self, events: _Optional[_Iterable[_Union[AuditEvent, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., damaged_files: _Optional[_Iterable[str]] = ..., recording: _Optional[bool] = ..., recording_reads: _Optional[bool] = ...) -> None: ...
 
 class VerifyAuditRequest(_message.Message):
     __slots__ = ("volume", "anchors")

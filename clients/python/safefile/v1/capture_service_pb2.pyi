@@ -37,6 +37,30 @@ class Protection(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     PROTECTION_PENDING: _ClassVar[Protection]
     PROTECTION_INCOMPLETE: _ClassVar[Protection]
     PROTECTION_GONE: _ClassVar[Protection]
+
+class VerdictLevel(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    VERDICT_LEVEL_UNSPECIFIED: _ClassVar[VerdictLevel]
+    VERDICT_LEVEL_SAFE: _ClassVar[VerdictLevel]
+    VERDICT_LEVEL_NOTE: _ClassVar[VerdictLevel]
+    VERDICT_LEVEL_PENDING: _ClassVar[VerdictLevel]
+    VERDICT_LEVEL_ATTENTION: _ClassVar[VerdictLevel]
+    VERDICT_LEVEL_UNKNOWN: _ClassVar[VerdictLevel]
+    VERDICT_LEVEL_AT_RISK: _ClassVar[VerdictLevel]
+    VERDICT_LEVEL_ALARM: _ClassVar[VerdictLevel]
+
+class VerdictTopic(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    VERDICT_TOPIC_UNSPECIFIED: _ClassVar[VerdictTopic]
+    VERDICT_TOPIC_VOLUME: _ClassVar[VerdictTopic]
+    VERDICT_TOPIC_FILES: _ClassVar[VerdictTopic]
+    VERDICT_TOPIC_RESTORE: _ClassVar[VerdictTopic]
+    VERDICT_TOPIC_CLUSTER: _ClassVar[VerdictTopic]
+    VERDICT_TOPIC_CAPTURES: _ClassVar[VerdictTopic]
+    VERDICT_TOPIC_RESTORE_POINTS: _ClassVar[VerdictTopic]
+    VERDICT_TOPIC_MIRROR: _ClassVar[VerdictTopic]
+    VERDICT_TOPIC_INCIDENTS: _ClassVar[VerdictTopic]
+    VERDICT_TOPIC_ALARMS: _ClassVar[VerdictTopic]
 CAPTURE_STATE_UNSPECIFIED: CaptureState
 CAPTURE_STATE_RUNNING: CaptureState
 CAPTURE_STATE_SUCCEEDED: CaptureState
@@ -53,6 +77,24 @@ PROTECTION_FILES: Protection
 PROTECTION_PENDING: Protection
 PROTECTION_INCOMPLETE: Protection
 PROTECTION_GONE: Protection
+VERDICT_LEVEL_UNSPECIFIED: VerdictLevel
+VERDICT_LEVEL_SAFE: VerdictLevel
+VERDICT_LEVEL_NOTE: VerdictLevel
+VERDICT_LEVEL_PENDING: VerdictLevel
+VERDICT_LEVEL_ATTENTION: VerdictLevel
+VERDICT_LEVEL_UNKNOWN: VerdictLevel
+VERDICT_LEVEL_AT_RISK: VerdictLevel
+VERDICT_LEVEL_ALARM: VerdictLevel
+VERDICT_TOPIC_UNSPECIFIED: VerdictTopic
+VERDICT_TOPIC_VOLUME: VerdictTopic
+VERDICT_TOPIC_FILES: VerdictTopic
+VERDICT_TOPIC_RESTORE: VerdictTopic
+VERDICT_TOPIC_CLUSTER: VerdictTopic
+VERDICT_TOPIC_CAPTURES: VerdictTopic
+VERDICT_TOPIC_RESTORE_POINTS: VerdictTopic
+VERDICT_TOPIC_MIRROR: VerdictTopic
+VERDICT_TOPIC_INCIDENTS: VerdictTopic
+VERDICT_TOPIC_ALARMS: VerdictTopic
 
 class StartCaptureRequest(_message.Message):
     __slots__ = ("volume", "path", "exclude", "request_id", "labels")
@@ -256,7 +298,7 @@ class StatusEntry(_message.Message):
     def __init__(self, path: _Optional[str] = ..., state: _Optional[_Union[EntryState, str]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., size_bytes: _Optional[int] = ..., entries_below: _Optional[int] = ..., unsteady: _Optional[bool] = ...) -> None: ...
 
 class StatusSummary(_message.Message):
-    __slots__ = ("entries_examined", "entries_unprotected", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "size_bytes", "room", "gone", "stored_exclude", "entries_unsteady", "protection", "alarm_open", "safe", "damage_known", "directories_unrestorable", "restore_warnings", "exclude_warnings")
+    __slots__ = ("entries_examined", "entries_unprotected", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "size_bytes", "room", "gone", "stored_exclude", "entries_unsteady", "protection", "alarm_open", "safe", "damage_known", "directories_unrestorable", "restore_warnings", "exclude_warnings", "verdict", "comparison_token")
     ENTRIES_EXAMINED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_UNPROTECTED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_CHANGED_FIELD_NUMBER: _ClassVar[int]
@@ -275,6 +317,8 @@ class StatusSummary(_message.Message):
     DIRECTORIES_UNRESTORABLE_FIELD_NUMBER: _ClassVar[int]
     RESTORE_WARNINGS_FIELD_NUMBER: _ClassVar[int]
     EXCLUDE_WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    VERDICT_FIELD_NUMBER: _ClassVar[int]
+    COMPARISON_TOKEN_FIELD_NUMBER: _ClassVar[int]
     entries_examined: int
     entries_unprotected: int
     entries_changed: int
@@ -293,7 +337,9 @@ class StatusSummary(_message.Message):
     directories_unrestorable: int
     restore_warnings: _containers.RepeatedScalarFieldContainer[str]
     exclude_warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, entries_examined: _Optional[int] = ..., entries_unprotected: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., size_bytes: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., gone: _Optional[bool] = ..., stored_exclude: _Optional[_Iterable[str]] = ..., entries_unsteady: _Optional[int] = ..., protection: _Optional[_Union[Protection, str]] = ..., alarm_open: _Optional[bool] = ..., safe: _Optional[bool] = ..., damage_known: _Optional[bool] = ..., directories_unrestorable: _Optional[int] = ..., restore_warnings: _Optional[_Iterable[str]] = ..., exclude_warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    verdict: Verdict
+    comparison_token: str
+    def __init__(self, entries_examined: _Optional[int] = ..., entries_unprotected: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., size_bytes: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., gone: _Optional[bool] = ..., stored_exclude: _Optional[_Iterable[str]] = ..., entries_unsteady: _Optional[int] = ..., protection: _Optional[_Union[Protection, str]] = ..., alarm_open: _Optional[bool] = ..., safe: _Optional[bool] = ..., damage_known: _Optional[bool] = ..., directories_unrestorable: _Optional[int] = ..., restore_warnings: _Optional[_Iterable[str]] = ..., exclude_warnings: _Optional[_Iterable[str]] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., comparison_token: _Optional[str] = ...) -> None: ...
 
 class GetStatusResponse(_message.Message):
     __slots__ = ("entry", "problem", "progress", "summary")
@@ -376,20 +422,28 @@ class DeleteCaptureScheduleResponse(_message.Message):
     def __init__(self, deleted: _Optional[bool] = ...) -> None: ...
 
 class ListCaptureSchedulesRequest(_message.Message):
-    __slots__ = ("volume", "coverage_path")
+    __slots__ = ("volume", "coverage_path", "include_verdict", "comparison_tokens")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     COVERAGE_PATH_FIELD_NUMBER: _ClassVar[int]
+    INCLUDE_VERDICT_FIELD_NUMBER: _ClassVar[int]
+    COMPARISON_TOKENS_FIELD_NUMBER: _ClassVar[int]
     volume: str
     coverage_path: str
-    def __init__(self, volume: _Optional[str] = ..., coverage_path: _Optional[str] = ...) -> None: ...
+    include_verdict: bool
+    comparison_tokens: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, volume: _Optional[str] = ..., coverage_path: _Optional[str] = ..., include_verdict: _Optional[bool] = ..., comparison_tokens: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListCaptureSchedulesResponse(_message.Message):
-    __slots__ = ("schedules", "coverage")
+    __slots__ = ("schedules", "coverage", "verdict", "paths_to_compare")
     SCHEDULES_FIELD_NUMBER: _ClassVar[int]
     COVERAGE_FIELD_NUMBER: _ClassVar[int]
+    VERDICT_FIELD_NUMBER: _ClassVar[int]
+    PATHS_TO_COMPARE_FIELD_NUMBER: _ClassVar[int]
     schedules: _containers.RepeatedCompositeFieldContainer[CaptureSchedule]
     coverage: PathCoverage
-    def __init__(self, schedules: _Optional[_Iterable[_Union[CaptureSchedule, _Mapping]]] = ..., coverage: _Optional[_Union[PathCoverage, _Mapping]] = ...) -> None: ...
+    verdict: Verdict
+    paths_to_compare: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, schedules: _Optional[_Iterable[_Union[CaptureSchedule, _Mapping]]] = ..., coverage: _Optional[_Union[PathCoverage, _Mapping]] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., paths_to_compare: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CheckExcludesRequest(_message.Message):
     __slots__ = ("volume", "path", "exclude")
@@ -430,3 +484,31 @@ class TreeCoverage(_message.Message):
     oldest_restore_point_time: _timestamp_pb2.Timestamp
     newest_restore_point_time: _timestamp_pb2.Timestamp
     def __init__(self, path: _Optional[str] = ..., schedule: _Optional[_Union[CaptureSchedule, _Mapping]] = ..., capture_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., problem: _Optional[str] = ..., restore_point_count: _Optional[int] = ..., oldest_restore_point_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., newest_restore_point_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class Verdict(_message.Message):
+    __slots__ = ("level", "answer", "as_of_time", "findings")
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    ANSWER_FIELD_NUMBER: _ClassVar[int]
+    AS_OF_TIME_FIELD_NUMBER: _ClassVar[int]
+    FINDINGS_FIELD_NUMBER: _ClassVar[int]
+    level: VerdictLevel
+    answer: str
+    as_of_time: _timestamp_pb2.Timestamp
+    findings: _containers.RepeatedCompositeFieldContainer[VerdictFinding]
+    def __init__(self, level: _Optional[_Union[VerdictLevel, str]] = ..., answer: _Optional[str] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., findings: _Optional[_Iterable[_Union[VerdictFinding, _Mapping]]] = ...) -> None: ...
+
+class VerdictFinding(_message.Message):
+    __slots__ = ("topic", "level", "path", "text", "alarm", "needs_schedule")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    ALARM_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_SCHEDULE_FIELD_NUMBER: _ClassVar[int]
+    topic: VerdictTopic
+    level: VerdictLevel
+    path: str
+    text: str
+    alarm: _common_pb2.Incident
+    needs_schedule: bool
+    def __init__(self, topic: _Optional[_Union[VerdictTopic, str]] = ..., level: _Optional[_Union[VerdictLevel, str]] = ..., path: _Optional[str] = ..., text: _Optional[str] = ..., alarm: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., needs_schedule: _Optional[bool] = ...) -> None: ...

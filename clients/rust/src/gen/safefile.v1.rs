@@ -1587,7 +1587,8 @@ pub struct ListAuditEventsRequest {
     /// or of a deploy. See `AuditEvent.possible_read`. Empty means all.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
-    /// Lists only events of this caller. Empty means all.
+    /// Lists only events of this caller. A name without its kind, as "ron" for "token:ron", matches each kind. Empty means
+    /// all.
     #[prost(string, tag="3")]
     pub identity: ::prost::alloc::string::String,
     /// Lists only calls of this RPC, for example "FileOpsService/WriteFile" or "WriteFile". Empty means all.
@@ -1701,6 +1702,9 @@ pub struct ListAuditEventsResponse {
     /// True when the replica that answers records calls. Otherwise the events are those of other or earlier replicas.
     #[prost(bool, tag="4")]
     pub recording: bool,
+    /// True when that replica also records reads that were allowed.
+    #[prost(bool, tag="5")]
+    pub recording_reads: bool,
 }
 /// The audit trail to verify.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2160,7 +2164,7 @@ pub struct StatusEntry {
     pub unsteady: bool,
 }
 /// The counts of a comparison.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StatusSummary {
     /// Live entries that were compared.
     #[prost(int64, tag="1")]
@@ -2201,8 +2205,7 @@ pub struct StatusSummary {
     /// True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
     #[prost(bool, tag="31")]
     pub alarm_open: bool,
-    /// True if `protection` is COMPLETE or FILES, no alarm is open, no damage is known, and no tree of the path's coverage
-    /// has a problem.
+    /// True if each finding of `verdict` has the level SAFE, NOTE or ATTENTION.
     #[prost(bool, tag="32")]
     pub safe: bool,
     /// True while the store has damage that is not repaired, and that concerns the path or may concern any path. It ends
@@ -2218,9 +2221,15 @@ pub struct StatusSummary {
     /// As in Capture. Only in the summary.
     #[prost(string, repeated, tag="70")]
     pub exclude_warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether the tree is safe, and why. Only in the summary.
+    #[prost(message, optional, tag="80")]
+    pub verdict: ::core::option::Option<Verdict>,
+    /// Stands for this comparison in ListCaptureSchedulesRequest, at any replica. Only in the summary.
+    #[prost(string, tag="81")]
+    pub comparison_token: ::prost::alloc::string::String,
 }
 /// One event of a comparison.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetStatusResponse {
     /// What was found.
     #[prost(oneof="get_status_response::Event", tags="1, 2, 3, 4")]
@@ -2229,7 +2238,7 @@ pub struct GetStatusResponse {
 /// Nested message and enum types in `GetStatusResponse`.
 pub mod get_status_response {
     /// What was found.
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Event {
         /// An entry that differs from its history.
         #[prost(message, tag="1")]
@@ -2347,6 +2356,13 @@ pub struct ListCaptureSchedulesRequest {
     /// Also asks for the `coverage` of this path. Empty is the whole volume.
     #[prost(string, optional, tag="30")]
     pub coverage_path: ::core::option::Option<::prost::alloc::string::String>,
+    /// Also asks for the `verdict` on all that the caller may read, or on the whole volume for an administrator. That reads
+    /// no tree, so a dashboard may ask often.
+    #[prost(bool, tag="80")]
+    pub include_verdict: bool,
+    /// For `verdict`: the newest `comparison_token` of each tree, at most 20. A tree without a recent one is UNKNOWN.
+    #[prost(string, repeated, tag="81")]
+    pub comparison_tokens: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The schedules of a volume.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2357,6 +2373,12 @@ pub struct ListCaptureSchedulesResponse {
     /// Set with `coverage_path`.
     #[prost(message, optional, tag="30")]
     pub coverage: ::core::option::Option<PathCoverage>,
+    /// Set with `include_verdict`.
+    #[prost(message, optional, tag="80")]
+    pub verdict: ::core::option::Option<Verdict>,
+    /// With `include_verdict`: the trees for which it is time to call GetStatus, and to send its token from then on.
+    #[prost(string, repeated, tag="81")]
+    pub paths_to_compare: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The globs to try.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2410,6 +2432,45 @@ pub struct TreeCoverage {
     /// When the newest of them was made.
     #[prost(message, optional, tag="7")]
     pub newest_restore_point_time: ::core::option::Option<::prost_types::Timestamp>,
+}
+/// Whether files are safe. It names nothing that the caller may not see. An alarm or a failing schedule of a tree above
+/// the caller's own counts, without its details.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Verdict {
+    /// The highest level of the findings, and SAFE in place of NOTE.
+    #[prost(enumeration="VerdictLevel", tag="1")]
+    pub level: i32,
+    /// The answer in a few words, for people.
+    #[prost(string, tag="2")]
+    pub answer: ::prost::alloc::string::String,
+    /// When the oldest comparison behind it began. Without any, when it was given.
+    #[prost(message, optional, tag="3")]
+    pub as_of_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// The reasons, sorted by topic.
+    #[prost(message, repeated, tag="4")]
+    pub findings: ::prost::alloc::vec::Vec<VerdictFinding>,
+}
+/// One reason of a verdict.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct VerdictFinding {
+    /// What it is about.
+    #[prost(enumeration="VerdictTopic", tag="1")]
+    pub topic: i32,
+    /// How serious it is.
+    #[prost(enumeration="VerdictLevel", tag="2")]
+    pub level: i32,
+    /// The tree that `text` is about, if it is about one. Empty is the whole volume.
+    #[prost(string, optional, tag="3")]
+    pub path: ::core::option::Option<::prost::alloc::string::String>,
+    /// For people. It follows the name of the topic and the path.
+    #[prost(string, tag="4")]
+    pub text: ::prost::alloc::string::String,
+    /// The open alarm, if the caller may see it.
+    #[prost(message, optional, tag="5")]
+    pub alarm: ::core::option::Option<Incident>,
+    /// True if the caller should store a schedule.
+    #[prost(bool, tag="6")]
+    pub needs_schedule: bool,
 }
 /// How far a capture has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -2534,6 +2595,120 @@ impl Protection {
             "PROTECTION_PENDING" => Some(Self::Pending),
             "PROTECTION_INCOMPLETE" => Some(Self::Incomplete),
             "PROTECTION_GONE" => Some(Self::Gone),
+            _ => None,
+        }
+    }
+}
+/// How serious a finding or a verdict is, in ascending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum VerdictLevel {
+    /// Not used by the server.
+    Unspecified = 0,
+    /// Nothing is wrong.
+    Safe = 1,
+    /// Good to know, such as that a tree has no restore point. Only findings have it.
+    Note = 2,
+    /// Some changes wait for the next scheduled capture.
+    Pending = 3,
+    /// Somebody should act, although no file is at risk yet: an outage, an open incident, a mirror that is missing or lags.
+    Attention = 4,
+    /// A comparison is missing or old, or the caller may not read all of a tree.
+    Unknown = 5,
+    /// Files lack a history, get no further revisions, or could not be restored. A full volume has this level.
+    AtRisk = 6,
+    /// An alarm is open.
+    Alarm = 7,
+}
+impl VerdictLevel {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "VERDICT_LEVEL_UNSPECIFIED",
+            Self::Safe => "VERDICT_LEVEL_SAFE",
+            Self::Note => "VERDICT_LEVEL_NOTE",
+            Self::Pending => "VERDICT_LEVEL_PENDING",
+            Self::Attention => "VERDICT_LEVEL_ATTENTION",
+            Self::Unknown => "VERDICT_LEVEL_UNKNOWN",
+            Self::AtRisk => "VERDICT_LEVEL_AT_RISK",
+            Self::Alarm => "VERDICT_LEVEL_ALARM",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "VERDICT_LEVEL_UNSPECIFIED" => Some(Self::Unspecified),
+            "VERDICT_LEVEL_SAFE" => Some(Self::Safe),
+            "VERDICT_LEVEL_NOTE" => Some(Self::Note),
+            "VERDICT_LEVEL_PENDING" => Some(Self::Pending),
+            "VERDICT_LEVEL_ATTENTION" => Some(Self::Attention),
+            "VERDICT_LEVEL_UNKNOWN" => Some(Self::Unknown),
+            "VERDICT_LEVEL_AT_RISK" => Some(Self::AtRisk),
+            "VERDICT_LEVEL_ALARM" => Some(Self::Alarm),
+            _ => None,
+        }
+    }
+}
+/// What a finding is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum VerdictTopic {
+    /// Not used by the server.
+    Unspecified = 0,
+    /// Whether the volume has space, and the service takes changes.
+    Volume = 1,
+    /// How the live files differ from their history.
+    Files = 2,
+    /// What would stop a restore.
+    Restore = 3,
+    /// Replicas and Redis servers. Only for administrators.
+    Cluster = 4,
+    /// The last capture and its schedule.
+    Captures = 5,
+    /// The snapshots of schedules and callers.
+    RestorePoints = 6,
+    /// The mirror. Only for administrators.
+    Mirror = 7,
+    /// Open incidents that no other finding has.
+    Incidents = 8,
+    /// Open alarms.
+    Alarms = 9,
+}
+impl VerdictTopic {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "VERDICT_TOPIC_UNSPECIFIED",
+            Self::Volume => "VERDICT_TOPIC_VOLUME",
+            Self::Files => "VERDICT_TOPIC_FILES",
+            Self::Restore => "VERDICT_TOPIC_RESTORE",
+            Self::Cluster => "VERDICT_TOPIC_CLUSTER",
+            Self::Captures => "VERDICT_TOPIC_CAPTURES",
+            Self::RestorePoints => "VERDICT_TOPIC_RESTORE_POINTS",
+            Self::Mirror => "VERDICT_TOPIC_MIRROR",
+            Self::Incidents => "VERDICT_TOPIC_INCIDENTS",
+            Self::Alarms => "VERDICT_TOPIC_ALARMS",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "VERDICT_TOPIC_UNSPECIFIED" => Some(Self::Unspecified),
+            "VERDICT_TOPIC_VOLUME" => Some(Self::Volume),
+            "VERDICT_TOPIC_FILES" => Some(Self::Files),
+            "VERDICT_TOPIC_RESTORE" => Some(Self::Restore),
+            "VERDICT_TOPIC_CLUSTER" => Some(Self::Cluster),
+            "VERDICT_TOPIC_CAPTURES" => Some(Self::Captures),
+            "VERDICT_TOPIC_RESTORE_POINTS" => Some(Self::RestorePoints),
+            "VERDICT_TOPIC_MIRROR" => Some(Self::Mirror),
+            "VERDICT_TOPIC_INCIDENTS" => Some(Self::Incidents),
+            "VERDICT_TOPIC_ALARMS" => Some(Self::Alarms),
             _ => None,
         }
     }

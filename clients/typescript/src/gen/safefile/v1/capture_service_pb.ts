@@ -10,7 +10,7 @@ import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Status } from "../../google/rpc/status_pb.js";
 import { file_google_rpc_status } from "../../google/rpc/status_pb.js";
-import type { FileType } from "./common_pb.js";
+import type { FileType, Incident } from "./common_pb.js";
 import { file_safefile_v1_common } from "./common_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/capture_service.proto.
  */
 export const file_safefile_v1_capture_service: GenFile = /*@__PURE__*/
-  fileDesc("CiFzYWZlZmlsZS92MS9jYXB0dXJlX3NlcnZpY2UucHJvdG8SC3NhZmVmaWxlLnYxIsUBChNTdGFydENhcHR1cmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkSEgoKcmVxdWVzdF9pZBgEIAEoCRI8CgZsYWJlbHMYBSADKAsyLC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiPQoUU3RhcnRDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUi1wMKD0NhcHR1cmVQcm9ncmVzcxIoCgVzdGF0ZRgBIAEoDjIZLnNhZmVmaWxlLnYxLkNhcHR1cmVTdGF0ZRIQCghjb3VudGluZxgCIAEoCBIYChBlbnRyaWVzX2V4YW1pbmVkGAMgASgDEhUKDWVudHJpZXNfdG90YWwYBCABKAMSFAoMZW50cmllc19kb25lGAUgASgDEhMKC2J5dGVzX3RvdGFsGAYgASgDEhIKCmJ5dGVzX2RvbmUYByABKAMSEwoLZW50cmllc19uZXcYCCABKAMSFwoPZW50cmllc19jaGFuZ2VkGAkgASgDEhcKD2VudHJpZXNfZGVsZXRlZBgKIAEoAxIWCg5lbnRyaWVzX2ZhaWxlZBgLIAEoAxIXCg9lbnRyaWVzX3NraXBwZWQYDCABKAMSJgoEcm9vbRgNIAEoCzIYLnNhZmVmaWxlLnYxLkNhcHR1cmVSb29tEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMSEAoIY29tcGxldGUYMiABKAgSLAoQaW5jb21wbGV0ZV9lcnJvchgzIAEoCzISLmdvb2dsZS5ycGMuU3RhdHVzSgQIKRAqUhhsaW1pdGVkX2J5X29sZGVyX3JlcGxpY2EiNwoLQ2FwdHVyZVJvb20SFAoMbmVlZGVkX2J5dGVzGAEgASgDEhIKCmZyZWVfYnl0ZXMYAiABKAMiTQoOQ2FwdHVyZVByb2JsZW0SDAoEcGF0aBgBIAEoCRIMCgRuYW1lGAIgASgMEg4KBnJlYXNvbhgEIAEoCRIPCgdza2lwcGVkGAUgASgIIsIDCgdDYXB0dXJlEhIKCmNhcHR1cmVfaWQYASABKAkSMQoHcmVxdWVzdBgCIAEoCzIgLnNhZmVmaWxlLnYxLlN0YXJ0Q2FwdHVyZVJlcXVlc3QSLgoIcHJvZ3Jlc3MYAyABKAsyHC5zYWZlZmlsZS52MS5DYXB0dXJlUHJvZ3Jlc3MSLQoIcHJvYmxlbXMYBCADKAsyGy5zYWZlZmlsZS52MS5DYXB0dXJlUHJvYmxlbRIhCgVlcnJvchgFIAEoCzISLmdvb2dsZS5ycGMuU3RhdHVzEi8KC2NyZWF0ZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLaW5jYXJuYXRpb24YCCABKAkSEAoIdHJhY2VfaWQYCSABKAkSEAoIaWRlbnRpdHkYCiABKAkSEQoJdGFrZW92ZXJzGAsgASgFEhEKCXNjaGVkdWxlZBgMIAEoCBIWCg51bnN0ZWFkeV9wYXRocxgoIAMoCRIYChBleGNsdWRlX3dhcm5pbmdzGEYgAygJIicKEUdldENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiOwoSR2V0Q2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlImEKE0xpc3RDYXB0dXJlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEhMKC2FjdGl2ZV9vbmx5GAIgASgIEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJIlcKFExpc3RDYXB0dXJlc1Jlc3BvbnNlEiYKCGNhcHR1cmVzGAEgAygLMhQuc2FmZWZpbGUudjEuQ2FwdHVyZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiKQoTV2F0Y2hDYXB0dXJlUmVxdWVzdBISCgpjYXB0dXJlX2lkGAEgASgJIj0KFFdhdGNoQ2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlIioKFENhbmNlbENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiPgoVQ2FuY2VsQ2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlImQKEEdldFN0YXR1c1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZXhjbHVkZRgDIAMoCRIMCgRmb2xkGAQgASgIEhMKC2VudHJpZXNfbWF4GAUgASgFIqUBCgtTdGF0dXNFbnRyeRIMCgRwYXRoGAEgASgJEiYKBXN0YXRlGAIgASgOMhcuc2FmZWZpbGUudjEuRW50cnlTdGF0ZRIjCgR0eXBlGAMgASgOMhUuc2FmZWZpbGUudjEuRmlsZVR5cGUSEgoKc2l6ZV9ieXRlcxgEIAEoAxIVCg1lbnRyaWVzX2JlbG93GAUgASgDEhAKCHVuc3RlYWR5GCggASgIIuADCg1TdGF0dXNTdW1tYXJ5EhgKEGVudHJpZXNfZXhhbWluZWQYASABKAMSGwoTZW50cmllc191bnByb3RlY3RlZBgCIAEoAxIXCg9lbnRyaWVzX2NoYW5nZWQYAyABKAMSFwoPZW50cmllc19kZWxldGVkGAQgASgDEhYKDmVudHJpZXNfZmFpbGVkGAUgASgDEhcKD2VudHJpZXNfc2tpcHBlZBgGIAEoAxISCgpzaXplX2J5dGVzGAcgASgDEiYKBHJvb20YCCABKAsyGC5zYWZlZmlsZS52MS5DYXB0dXJlUm9vbRIMCgRnb25lGBQgASgIEhYKDnN0b3JlZF9leGNsdWRlGBUgAygJEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMSKwoKcHJvdGVjdGlvbhgeIAEoDjIXLnNhZmVmaWxlLnYxLlByb3RlY3Rpb24SEgoKYWxhcm1fb3BlbhgfIAEoCBIMCgRzYWZlGCAgASgIEhQKDGRhbWFnZV9rbm93bhghIAEoCBIgChhkaXJlY3Rvcmllc191bnJlc3RvcmFibGUYPCABKAMSGAoQcmVzdG9yZV93YXJuaW5ncxg9IAMoCRIYChBleGNsdWRlX3dhcm5pbmdzGEYgAygJItYBChFHZXRTdGF0dXNSZXNwb25zZRIpCgVlbnRyeRgBIAEoCzIYLnNhZmVmaWxlLnYxLlN0YXR1c0VudHJ5SAASLgoHcHJvYmxlbRgCIAEoCzIbLnNhZmVmaWxlLnYxLkNhcHR1cmVQcm9ibGVtSAASLgoIcHJvZ3Jlc3MYAyABKAsyGi5zYWZlZmlsZS52MS5TdGF0dXNTdW1tYXJ5SAASLQoHc3VtbWFyeRgEIAEoCzIaLnNhZmVmaWxlLnYxLlN0YXR1c1N1bW1hcnlIAEIHCgVldmVudCKQAgoPQ2FwdHVyZVNjaGVkdWxlEgwKBHBhdGgYASABKAkSDwoHZXhjbHVkZRgCIAMoCRIrCghpbnRlcnZhbBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghpZGVudGl0eRgEIAEoCRIvCgt1cGRhdGVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoMbGFzdF9jYXB0dXJlGAYgASgLMhQuc2FmZWZpbGUudjEuQ2FwdHVyZRIoCgRrZWVwGAcgASgLMhouc2FmZWZpbGUudjEuUmVzdG9yZVBvaW50cxIYChBleGNsdWRlX3dhcm5pbmdzGEYgAygJIl0KDVJlc3RvcmVQb2ludHMSDAoEbGFzdBgBIAEoBRIOCgZob3VybHkYAiABKAUSDQoFZGFpbHkYAyABKAUSDgoGd2Vla2x5GAQgASgFEg8KB21vbnRobHkYBSABKAUioQEKGVNldENhcHR1cmVTY2hlZHVsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZXhjbHVkZRgDIAMoCRIrCghpbnRlcnZhbBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIoCgRrZWVwGAUgASgLMhouc2FmZWZpbGUudjEuUmVzdG9yZVBvaW50cyJMChpTZXRDYXB0dXJlU2NoZWR1bGVSZXNwb25zZRIuCghzY2hlZHVsZRgBIAEoCzIcLnNhZmVmaWxlLnYxLkNhcHR1cmVTY2hlZHVsZSI8ChxEZWxldGVDYXB0dXJlU2NoZWR1bGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJIjAKHURlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEg8KB2RlbGV0ZWQYASABKAgiWwobTGlzdENhcHR1cmVTY2hlZHVsZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIaCg1jb3ZlcmFnZV9wYXRoGB4gASgJSACIAQFCEAoOX2NvdmVyYWdlX3BhdGgifAocTGlzdENhcHR1cmVTY2hlZHVsZXNSZXNwb25zZRIvCglzY2hlZHVsZXMYASADKAsyHC5zYWZlZmlsZS52MS5DYXB0dXJlU2NoZWR1bGUSKwoIY292ZXJhZ2UYHiABKAsyGS5zYWZlZmlsZS52MS5QYXRoQ292ZXJhZ2UiRQoUQ2hlY2tFeGNsdWRlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZXhjbHVkZRgDIAMoCSIpChVDaGVja0V4Y2x1ZGVzUmVzcG9uc2USEAoId2FybmluZ3MYASADKAkiOAoMUGF0aENvdmVyYWdlEigKBXRyZWVzGAEgAygLMhkuc2FmZWZpbGUudjEuVHJlZUNvdmVyYWdlIqoCCgxUcmVlQ292ZXJhZ2USDAoEcGF0aBgBIAEoCRIuCghzY2hlZHVsZRgCIAEoCzIcLnNhZmVmaWxlLnYxLkNhcHR1cmVTY2hlZHVsZRIwCgxjYXB0dXJlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB3Byb2JsZW0YBCABKAkSGwoTcmVzdG9yZV9wb2ludF9jb3VudBgFIAEoBRI9ChlvbGRlc3RfcmVzdG9yZV9wb2ludF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI9ChluZXdlc3RfcmVzdG9yZV9wb2ludF90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCrAAQoMQ2FwdHVyZVN0YXRlEh0KGUNBUFRVUkVfU1RBVEVfVU5TUEVDSUZJRUQQABIZChVDQVBUVVJFX1NUQVRFX1JVTk5JTkcQARIbChdDQVBUVVJFX1NUQVRFX1NVQ0NFRURFRBACEiIKHkNBUFRVUkVfU1RBVEVfUEFSVElBTExZX0ZBSUxFRBADEhgKFENBUFRVUkVfU1RBVEVfRkFJTEVEEAQSGwoXQ0FQVFVSRV9TVEFURV9DQU5DRUxMRUQQBSp4CgpFbnRyeVN0YXRlEhsKF0VOVFJZX1NUQVRFX1VOU1BFQ0lGSUVEEAASGwoXRU5UUllfU1RBVEVfVU5QUk9URUNURUQQARIXChNFTlRSWV9TVEFURV9DSEFOR0VEEAISFwoTRU5UUllfU1RBVEVfREVMRVRFRBADKp8BCgpQcm90ZWN0aW9uEhoKFlBST1RFQ1RJT05fVU5TUEVDSUZJRUQQABIXChNQUk9URUNUSU9OX0NPTVBMRVRFEAESFAoQUFJPVEVDVElPTl9GSUxFUxACEhYKElBST1RFQ1RJT05fUEVORElORxADEhkKFVBST1RFQ1RJT05fSU5DT01QTEVURRAEEhMKD1BST1RFQ1RJT05fR09ORRAFMqIHCg5DYXB0dXJlU2VydmljZRJTCgxTdGFydENhcHR1cmUSIC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuU3RhcnRDYXB0dXJlUmVzcG9uc2USTQoKR2V0Q2FwdHVyZRIeLnNhZmVmaWxlLnYxLkdldENhcHR1cmVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuR2V0Q2FwdHVyZVJlc3BvbnNlElMKDExpc3RDYXB0dXJlcxIgLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlc1JlcXVlc3QaIS5zYWZlZmlsZS52MS5MaXN0Q2FwdHVyZXNSZXNwb25zZRJVCgxXYXRjaENhcHR1cmUSIC5zYWZlZmlsZS52MS5XYXRjaENhcHR1cmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuV2F0Y2hDYXB0dXJlUmVzcG9uc2UwARJWCg1DYW5jZWxDYXB0dXJlEiEuc2FmZWZpbGUudjEuQ2FuY2VsQ2FwdHVyZVJlcXVlc3QaIi5zYWZlZmlsZS52MS5DYW5jZWxDYXB0dXJlUmVzcG9uc2USTAoJR2V0U3RhdHVzEh0uc2FmZWZpbGUudjEuR2V0U3RhdHVzUmVxdWVzdBoeLnNhZmVmaWxlLnYxLkdldFN0YXR1c1Jlc3BvbnNlMAESZQoSU2V0Q2FwdHVyZVNjaGVkdWxlEiYuc2FmZWZpbGUudjEuU2V0Q2FwdHVyZVNjaGVkdWxlUmVxdWVzdBonLnNhZmVmaWxlLnYxLlNldENhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEm4KFURlbGV0ZUNhcHR1cmVTY2hlZHVsZRIpLnNhZmVmaWxlLnYxLkRlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlcXVlc3QaKi5zYWZlZmlsZS52MS5EZWxldGVDYXB0dXJlU2NoZWR1bGVSZXNwb25zZRJrChRMaXN0Q2FwdHVyZVNjaGVkdWxlcxIoLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlU2NoZWR1bGVzUmVxdWVzdBopLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlU2NoZWR1bGVzUmVzcG9uc2USVgoNQ2hlY2tFeGNsdWRlcxIhLnNhZmVmaWxlLnYxLkNoZWNrRXhjbHVkZXNSZXF1ZXN0GiIuc2FmZWZpbGUudjEuQ2hlY2tFeGNsdWRlc1Jlc3BvbnNlQj9aPWdpdGh1Yi5jb20vc2FmZWZpbGUvc2FmZWZpbGUvY2xpZW50cy9nby9zYWZlZmlsZXYxO3NhZmVmaWxldjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
+  fileDesc("CiFzYWZlZmlsZS92MS9jYXB0dXJlX3NlcnZpY2UucHJvdG8SC3NhZmVmaWxlLnYxIsUBChNTdGFydENhcHR1cmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkSEgoKcmVxdWVzdF9pZBgEIAEoCRI8CgZsYWJlbHMYBSADKAsyLC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiPQoUU3RhcnRDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUi1wMKD0NhcHR1cmVQcm9ncmVzcxIoCgVzdGF0ZRgBIAEoDjIZLnNhZmVmaWxlLnYxLkNhcHR1cmVTdGF0ZRIQCghjb3VudGluZxgCIAEoCBIYChBlbnRyaWVzX2V4YW1pbmVkGAMgASgDEhUKDWVudHJpZXNfdG90YWwYBCABKAMSFAoMZW50cmllc19kb25lGAUgASgDEhMKC2J5dGVzX3RvdGFsGAYgASgDEhIKCmJ5dGVzX2RvbmUYByABKAMSEwoLZW50cmllc19uZXcYCCABKAMSFwoPZW50cmllc19jaGFuZ2VkGAkgASgDEhcKD2VudHJpZXNfZGVsZXRlZBgKIAEoAxIWCg5lbnRyaWVzX2ZhaWxlZBgLIAEoAxIXCg9lbnRyaWVzX3NraXBwZWQYDCABKAMSJgoEcm9vbRgNIAEoCzIYLnNhZmVmaWxlLnYxLkNhcHR1cmVSb29tEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMSEAoIY29tcGxldGUYMiABKAgSLAoQaW5jb21wbGV0ZV9lcnJvchgzIAEoCzISLmdvb2dsZS5ycGMuU3RhdHVzSgQIKRAqUhhsaW1pdGVkX2J5X29sZGVyX3JlcGxpY2EiNwoLQ2FwdHVyZVJvb20SFAoMbmVlZGVkX2J5dGVzGAEgASgDEhIKCmZyZWVfYnl0ZXMYAiABKAMiTQoOQ2FwdHVyZVByb2JsZW0SDAoEcGF0aBgBIAEoCRIMCgRuYW1lGAIgASgMEg4KBnJlYXNvbhgEIAEoCRIPCgdza2lwcGVkGAUgASgIIsIDCgdDYXB0dXJlEhIKCmNhcHR1cmVfaWQYASABKAkSMQoHcmVxdWVzdBgCIAEoCzIgLnNhZmVmaWxlLnYxLlN0YXJ0Q2FwdHVyZVJlcXVlc3QSLgoIcHJvZ3Jlc3MYAyABKAsyHC5zYWZlZmlsZS52MS5DYXB0dXJlUHJvZ3Jlc3MSLQoIcHJvYmxlbXMYBCADKAsyGy5zYWZlZmlsZS52MS5DYXB0dXJlUHJvYmxlbRIhCgVlcnJvchgFIAEoCzISLmdvb2dsZS5ycGMuU3RhdHVzEi8KC2NyZWF0ZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLaW5jYXJuYXRpb24YCCABKAkSEAoIdHJhY2VfaWQYCSABKAkSEAoIaWRlbnRpdHkYCiABKAkSEQoJdGFrZW92ZXJzGAsgASgFEhEKCXNjaGVkdWxlZBgMIAEoCBIWCg51bnN0ZWFkeV9wYXRocxgoIAMoCRIYChBleGNsdWRlX3dhcm5pbmdzGEYgAygJIicKEUdldENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiOwoSR2V0Q2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlImEKE0xpc3RDYXB0dXJlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEhMKC2FjdGl2ZV9vbmx5GAIgASgIEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJIlcKFExpc3RDYXB0dXJlc1Jlc3BvbnNlEiYKCGNhcHR1cmVzGAEgAygLMhQuc2FmZWZpbGUudjEuQ2FwdHVyZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiKQoTV2F0Y2hDYXB0dXJlUmVxdWVzdBISCgpjYXB0dXJlX2lkGAEgASgJIj0KFFdhdGNoQ2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlIioKFENhbmNlbENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiPgoVQ2FuY2VsQ2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlImQKEEdldFN0YXR1c1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZXhjbHVkZRgDIAMoCRIMCgRmb2xkGAQgASgIEhMKC2VudHJpZXNfbWF4GAUgASgFIqUBCgtTdGF0dXNFbnRyeRIMCgRwYXRoGAEgASgJEiYKBXN0YXRlGAIgASgOMhcuc2FmZWZpbGUudjEuRW50cnlTdGF0ZRIjCgR0eXBlGAMgASgOMhUuc2FmZWZpbGUudjEuRmlsZVR5cGUSEgoKc2l6ZV9ieXRlcxgEIAEoAxIVCg1lbnRyaWVzX2JlbG93GAUgASgDEhAKCHVuc3RlYWR5GCggASgIIqEECg1TdGF0dXNTdW1tYXJ5EhgKEGVudHJpZXNfZXhhbWluZWQYASABKAMSGwoTZW50cmllc191bnByb3RlY3RlZBgCIAEoAxIXCg9lbnRyaWVzX2NoYW5nZWQYAyABKAMSFwoPZW50cmllc19kZWxldGVkGAQgASgDEhYKDmVudHJpZXNfZmFpbGVkGAUgASgDEhcKD2VudHJpZXNfc2tpcHBlZBgGIAEoAxISCgpzaXplX2J5dGVzGAcgASgDEiYKBHJvb20YCCABKAsyGC5zYWZlZmlsZS52MS5DYXB0dXJlUm9vbRIMCgRnb25lGBQgASgIEhYKDnN0b3JlZF9leGNsdWRlGBUgAygJEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMSKwoKcHJvdGVjdGlvbhgeIAEoDjIXLnNhZmVmaWxlLnYxLlByb3RlY3Rpb24SEgoKYWxhcm1fb3BlbhgfIAEoCBIMCgRzYWZlGCAgASgIEhQKDGRhbWFnZV9rbm93bhghIAEoCBIgChhkaXJlY3Rvcmllc191bnJlc3RvcmFibGUYPCABKAMSGAoQcmVzdG9yZV93YXJuaW5ncxg9IAMoCRIYChBleGNsdWRlX3dhcm5pbmdzGEYgAygJEiUKB3ZlcmRpY3QYUCABKAsyFC5zYWZlZmlsZS52MS5WZXJkaWN0EhgKEGNvbXBhcmlzb25fdG9rZW4YUSABKAki1gEKEUdldFN0YXR1c1Jlc3BvbnNlEikKBWVudHJ5GAEgASgLMhguc2FmZWZpbGUudjEuU3RhdHVzRW50cnlIABIuCgdwcm9ibGVtGAIgASgLMhsuc2FmZWZpbGUudjEuQ2FwdHVyZVByb2JsZW1IABIuCghwcm9ncmVzcxgDIAEoCzIaLnNhZmVmaWxlLnYxLlN0YXR1c1N1bW1hcnlIABItCgdzdW1tYXJ5GAQgASgLMhouc2FmZWZpbGUudjEuU3RhdHVzU3VtbWFyeUgAQgcKBWV2ZW50IpACCg9DYXB0dXJlU2NoZWR1bGUSDAoEcGF0aBgBIAEoCRIPCgdleGNsdWRlGAIgAygJEisKCGludGVydmFsGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhAKCGlkZW50aXR5GAQgASgJEi8KC3VwZGF0ZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIqCgxsYXN0X2NhcHR1cmUYBiABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlEigKBGtlZXAYByABKAsyGi5zYWZlZmlsZS52MS5SZXN0b3JlUG9pbnRzEhgKEGV4Y2x1ZGVfd2FybmluZ3MYRiADKAkiXQoNUmVzdG9yZVBvaW50cxIMCgRsYXN0GAEgASgFEg4KBmhvdXJseRgCIAEoBRINCgVkYWlseRgDIAEoBRIOCgZ3ZWVrbHkYBCABKAUSDwoHbW9udGhseRgFIAEoBSKhAQoZU2V0Q2FwdHVyZVNjaGVkdWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIPCgdleGNsdWRlGAMgAygJEisKCGludGVydmFsGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEigKBGtlZXAYBSABKAsyGi5zYWZlZmlsZS52MS5SZXN0b3JlUG9pbnRzIkwKGlNldENhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEi4KCHNjaGVkdWxlGAEgASgLMhwuc2FmZWZpbGUudjEuQ2FwdHVyZVNjaGVkdWxlIjwKHERlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkiMAodRGVsZXRlQ2FwdHVyZVNjaGVkdWxlUmVzcG9uc2USDwoHZGVsZXRlZBgBIAEoCCKPAQobTGlzdENhcHR1cmVTY2hlZHVsZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIaCg1jb3ZlcmFnZV9wYXRoGB4gASgJSACIAQESFwoPaW5jbHVkZV92ZXJkaWN0GFAgASgIEhkKEWNvbXBhcmlzb25fdG9rZW5zGFEgAygJQhAKDl9jb3ZlcmFnZV9wYXRoIr0BChxMaXN0Q2FwdHVyZVNjaGVkdWxlc1Jlc3BvbnNlEi8KCXNjaGVkdWxlcxgBIAMoCzIcLnNhZmVmaWxlLnYxLkNhcHR1cmVTY2hlZHVsZRIrCghjb3ZlcmFnZRgeIAEoCzIZLnNhZmVmaWxlLnYxLlBhdGhDb3ZlcmFnZRIlCgd2ZXJkaWN0GFAgASgLMhQuc2FmZWZpbGUudjEuVmVyZGljdBIYChBwYXRoc190b19jb21wYXJlGFEgAygJIkUKFENoZWNrRXhjbHVkZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkiKQoVQ2hlY2tFeGNsdWRlc1Jlc3BvbnNlEhAKCHdhcm5pbmdzGAEgAygJIjgKDFBhdGhDb3ZlcmFnZRIoCgV0cmVlcxgBIAMoCzIZLnNhZmVmaWxlLnYxLlRyZWVDb3ZlcmFnZSKqAgoMVHJlZUNvdmVyYWdlEgwKBHBhdGgYASABKAkSLgoIc2NoZWR1bGUYAiABKAsyHC5zYWZlZmlsZS52MS5DYXB0dXJlU2NoZWR1bGUSMAoMY2FwdHVyZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdwcm9ibGVtGAQgASgJEhsKE3Jlc3RvcmVfcG9pbnRfY291bnQYBSABKAUSPQoZb2xkZXN0X3Jlc3RvcmVfcG9pbnRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASPQoZbmV3ZXN0X3Jlc3RvcmVfcG9pbnRfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiogEKB1ZlcmRpY3QSKAoFbGV2ZWwYASABKA4yGS5zYWZlZmlsZS52MS5WZXJkaWN0TGV2ZWwSDgoGYW5zd2VyGAIgASgJEi4KCmFzX29mX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCGZpbmRpbmdzGAQgAygLMhsuc2FmZWZpbGUudjEuVmVyZGljdEZpbmRpbmcizAEKDlZlcmRpY3RGaW5kaW5nEigKBXRvcGljGAEgASgOMhkuc2FmZWZpbGUudjEuVmVyZGljdFRvcGljEigKBWxldmVsGAIgASgOMhkuc2FmZWZpbGUudjEuVmVyZGljdExldmVsEhEKBHBhdGgYAyABKAlIAIgBARIMCgR0ZXh0GAQgASgJEiQKBWFsYXJtGAUgASgLMhUuc2FmZWZpbGUudjEuSW5jaWRlbnQSFgoObmVlZHNfc2NoZWR1bGUYBiABKAhCBwoFX3BhdGgqwAEKDENhcHR1cmVTdGF0ZRIdChlDQVBUVVJFX1NUQVRFX1VOU1BFQ0lGSUVEEAASGQoVQ0FQVFVSRV9TVEFURV9SVU5OSU5HEAESGwoXQ0FQVFVSRV9TVEFURV9TVUNDRUVERUQQAhIiCh5DQVBUVVJFX1NUQVRFX1BBUlRJQUxMWV9GQUlMRUQQAxIYChRDQVBUVVJFX1NUQVRFX0ZBSUxFRBAEEhsKF0NBUFRVUkVfU1RBVEVfQ0FOQ0VMTEVEEAUqeAoKRW50cnlTdGF0ZRIbChdFTlRSWV9TVEFURV9VTlNQRUNJRklFRBAAEhsKF0VOVFJZX1NUQVRFX1VOUFJPVEVDVEVEEAESFwoTRU5UUllfU1RBVEVfQ0hBTkdFRBACEhcKE0VOVFJZX1NUQVRFX0RFTEVURUQQAyqfAQoKUHJvdGVjdGlvbhIaChZQUk9URUNUSU9OX1VOU1BFQ0lGSUVEEAASFwoTUFJPVEVDVElPTl9DT01QTEVURRABEhQKEFBST1RFQ1RJT05fRklMRVMQAhIWChJQUk9URUNUSU9OX1BFTkRJTkcQAxIZChVQUk9URUNUSU9OX0lOQ09NUExFVEUQBBITCg9QUk9URUNUSU9OX0dPTkUQBSrkAQoMVmVyZGljdExldmVsEh0KGVZFUkRJQ1RfTEVWRUxfVU5TUEVDSUZJRUQQABIWChJWRVJESUNUX0xFVkVMX1NBRkUQARIWChJWRVJESUNUX0xFVkVMX05PVEUQAhIZChVWRVJESUNUX0xFVkVMX1BFTkRJTkcQAxIbChdWRVJESUNUX0xFVkVMX0FUVEVOVElPThAEEhkKFVZFUkRJQ1RfTEVWRUxfVU5LTk9XThAFEhkKFVZFUkRJQ1RfTEVWRUxfQVRfUklTSxAGEhcKE1ZFUkRJQ1RfTEVWRUxfQUxBUk0QByqlAgoMVmVyZGljdFRvcGljEh0KGVZFUkRJQ1RfVE9QSUNfVU5TUEVDSUZJRUQQABIYChRWRVJESUNUX1RPUElDX1ZPTFVNRRABEhcKE1ZFUkRJQ1RfVE9QSUNfRklMRVMQAhIZChVWRVJESUNUX1RPUElDX1JFU1RPUkUQAxIZChVWRVJESUNUX1RPUElDX0NMVVNURVIQBBIaChZWRVJESUNUX1RPUElDX0NBUFRVUkVTEAUSIAocVkVSRElDVF9UT1BJQ19SRVNUT1JFX1BPSU5UUxAGEhgKFFZFUkRJQ1RfVE9QSUNfTUlSUk9SEAcSGwoXVkVSRElDVF9UT1BJQ19JTkNJREVOVFMQCBIYChRWRVJESUNUX1RPUElDX0FMQVJNUxAJMqIHCg5DYXB0dXJlU2VydmljZRJTCgxTdGFydENhcHR1cmUSIC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuU3RhcnRDYXB0dXJlUmVzcG9uc2USTQoKR2V0Q2FwdHVyZRIeLnNhZmVmaWxlLnYxLkdldENhcHR1cmVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuR2V0Q2FwdHVyZVJlc3BvbnNlElMKDExpc3RDYXB0dXJlcxIgLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlc1JlcXVlc3QaIS5zYWZlZmlsZS52MS5MaXN0Q2FwdHVyZXNSZXNwb25zZRJVCgxXYXRjaENhcHR1cmUSIC5zYWZlZmlsZS52MS5XYXRjaENhcHR1cmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuV2F0Y2hDYXB0dXJlUmVzcG9uc2UwARJWCg1DYW5jZWxDYXB0dXJlEiEuc2FmZWZpbGUudjEuQ2FuY2VsQ2FwdHVyZVJlcXVlc3QaIi5zYWZlZmlsZS52MS5DYW5jZWxDYXB0dXJlUmVzcG9uc2USTAoJR2V0U3RhdHVzEh0uc2FmZWZpbGUudjEuR2V0U3RhdHVzUmVxdWVzdBoeLnNhZmVmaWxlLnYxLkdldFN0YXR1c1Jlc3BvbnNlMAESZQoSU2V0Q2FwdHVyZVNjaGVkdWxlEiYuc2FmZWZpbGUudjEuU2V0Q2FwdHVyZVNjaGVkdWxlUmVxdWVzdBonLnNhZmVmaWxlLnYxLlNldENhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEm4KFURlbGV0ZUNhcHR1cmVTY2hlZHVsZRIpLnNhZmVmaWxlLnYxLkRlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlcXVlc3QaKi5zYWZlZmlsZS52MS5EZWxldGVDYXB0dXJlU2NoZWR1bGVSZXNwb25zZRJrChRMaXN0Q2FwdHVyZVNjaGVkdWxlcxIoLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlU2NoZWR1bGVzUmVxdWVzdBopLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlU2NoZWR1bGVzUmVzcG9uc2USVgoNQ2hlY2tFeGNsdWRlcxIhLnNhZmVmaWxlLnYxLkNoZWNrRXhjbHVkZXNSZXF1ZXN0GiIuc2FmZWZpbGUudjEuQ2hlY2tFeGNsdWRlc1Jlc3BvbnNlQj9aPWdpdGh1Yi5jb20vc2FmZWZpbGUvc2FmZWZpbGUvY2xpZW50cy9nby9zYWZlZmlsZXYxO3NhZmVmaWxldjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
 
 /**
  * What to capture.
@@ -802,8 +802,7 @@ export type StatusSummary = Message<"safefile.v1.StatusSummary"> & {
   alarmOpen: boolean;
 
   /**
-   * True if `protection` is COMPLETE or FILES, no alarm is open, no damage is known, and no tree of the path's coverage
-   * has a problem.
+   * True if each finding of `verdict` has the level SAFE, NOTE or ATTENTION.
    *
    * @generated from field: bool safe = 32;
    */
@@ -837,6 +836,20 @@ export type StatusSummary = Message<"safefile.v1.StatusSummary"> & {
    * @generated from field: repeated string exclude_warnings = 70;
    */
   excludeWarnings: string[];
+
+  /**
+   * Whether the tree is safe, and why. Only in the summary.
+   *
+   * @generated from field: safefile.v1.Verdict verdict = 80;
+   */
+  verdict?: Verdict | undefined;
+
+  /**
+   * Stands for this comparison in ListCaptureSchedulesRequest, at any replica. Only in the summary.
+   *
+   * @generated from field: string comparison_token = 81;
+   */
+  comparisonToken: string;
 };
 
 /**
@@ -1159,6 +1172,21 @@ export type ListCaptureSchedulesRequest = Message<"safefile.v1.ListCaptureSchedu
    * @generated from field: optional string coverage_path = 30;
    */
   coveragePath?: string | undefined;
+
+  /**
+   * Also asks for the `verdict` on all that the caller may read, or on the whole volume for an administrator. That reads
+   * no tree, so a dashboard may ask often.
+   *
+   * @generated from field: bool include_verdict = 80;
+   */
+  includeVerdict: boolean;
+
+  /**
+   * For `verdict`: the newest `comparison_token` of each tree, at most 20. A tree without a recent one is UNKNOWN.
+   *
+   * @generated from field: repeated string comparison_tokens = 81;
+   */
+  comparisonTokens: string[];
 };
 
 /**
@@ -1187,6 +1215,20 @@ export type ListCaptureSchedulesResponse = Message<"safefile.v1.ListCaptureSched
    * @generated from field: safefile.v1.PathCoverage coverage = 30;
    */
   coverage?: PathCoverage | undefined;
+
+  /**
+   * Set with `include_verdict`.
+   *
+   * @generated from field: safefile.v1.Verdict verdict = 80;
+   */
+  verdict?: Verdict | undefined;
+
+  /**
+   * With `include_verdict`: the trees for which it is time to call GetStatus, and to send its token from then on.
+   *
+   * @generated from field: repeated string paths_to_compare = 81;
+   */
+  pathsToCompare: string[];
 };
 
 /**
@@ -1338,6 +1380,105 @@ export const TreeCoverageSchema: GenMessage<TreeCoverage> = /*@__PURE__*/
   messageDesc(file_safefile_v1_capture_service, 29);
 
 /**
+ * Whether files are safe. It names nothing that the caller may not see. An alarm or a failing schedule of a tree above
+ * the caller's own counts, without its details.
+ *
+ * @generated from message safefile.v1.Verdict
+ */
+export type Verdict = Message<"safefile.v1.Verdict"> & {
+  /**
+   * The highest level of the findings, and SAFE in place of NOTE.
+   *
+   * @generated from field: safefile.v1.VerdictLevel level = 1;
+   */
+  level: VerdictLevel;
+
+  /**
+   * The answer in a few words, for people.
+   *
+   * @generated from field: string answer = 2;
+   */
+  answer: string;
+
+  /**
+   * When the oldest comparison behind it began. Without any, when it was given.
+   *
+   * @generated from field: google.protobuf.Timestamp as_of_time = 3;
+   */
+  asOfTime?: Timestamp | undefined;
+
+  /**
+   * The reasons, sorted by topic.
+   *
+   * @generated from field: repeated safefile.v1.VerdictFinding findings = 4;
+   */
+  findings: VerdictFinding[];
+};
+
+/**
+ * Describes the message safefile.v1.Verdict.
+ * Use `create(VerdictSchema)` to create a new message.
+ */
+export const VerdictSchema: GenMessage<Verdict> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_capture_service, 30);
+
+/**
+ * One reason of a verdict.
+ *
+ * @generated from message safefile.v1.VerdictFinding
+ */
+export type VerdictFinding = Message<"safefile.v1.VerdictFinding"> & {
+  /**
+   * What it is about.
+   *
+   * @generated from field: safefile.v1.VerdictTopic topic = 1;
+   */
+  topic: VerdictTopic;
+
+  /**
+   * How serious it is.
+   *
+   * @generated from field: safefile.v1.VerdictLevel level = 2;
+   */
+  level: VerdictLevel;
+
+  /**
+   * The tree that `text` is about, if it is about one. Empty is the whole volume.
+   *
+   * @generated from field: optional string path = 3;
+   */
+  path?: string | undefined;
+
+  /**
+   * For people. It follows the name of the topic and the path.
+   *
+   * @generated from field: string text = 4;
+   */
+  text: string;
+
+  /**
+   * The open alarm, if the caller may see it.
+   *
+   * @generated from field: safefile.v1.Incident alarm = 5;
+   */
+  alarm?: Incident | undefined;
+
+  /**
+   * True if the caller should store a schedule.
+   *
+   * @generated from field: bool needs_schedule = 6;
+   */
+  needsSchedule: boolean;
+};
+
+/**
+ * Describes the message safefile.v1.VerdictFinding.
+ * Use `create(VerdictFindingSchema)` to create a new message.
+ */
+export const VerdictFindingSchema: GenMessage<VerdictFinding> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_capture_service, 31);
+
+/**
  * How far a capture has come.
  *
  * @generated from enum safefile.v1.CaptureState
@@ -1487,6 +1628,158 @@ export enum Protection {
  */
 export const ProtectionSchema: GenEnum<Protection> = /*@__PURE__*/
   enumDesc(file_safefile_v1_capture_service, 2);
+
+/**
+ * How serious a finding or a verdict is, in ascending order.
+ *
+ * @generated from enum safefile.v1.VerdictLevel
+ */
+export enum VerdictLevel {
+  /**
+   * Not used by the server.
+   *
+   * @generated from enum value: VERDICT_LEVEL_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * Nothing is wrong.
+   *
+   * @generated from enum value: VERDICT_LEVEL_SAFE = 1;
+   */
+  SAFE = 1,
+
+  /**
+   * Good to know, such as that a tree has no restore point. Only findings have it.
+   *
+   * @generated from enum value: VERDICT_LEVEL_NOTE = 2;
+   */
+  NOTE = 2,
+
+  /**
+   * Some changes wait for the next scheduled capture.
+   *
+   * @generated from enum value: VERDICT_LEVEL_PENDING = 3;
+   */
+  PENDING = 3,
+
+  /**
+   * Somebody should act, although no file is at risk yet: an outage, an open incident, a mirror that is missing or lags.
+   *
+   * @generated from enum value: VERDICT_LEVEL_ATTENTION = 4;
+   */
+  ATTENTION = 4,
+
+  /**
+   * A comparison is missing or old, or the caller may not read all of a tree.
+   *
+   * @generated from enum value: VERDICT_LEVEL_UNKNOWN = 5;
+   */
+  UNKNOWN = 5,
+
+  /**
+   * Files lack a history, get no further revisions, or could not be restored. A full volume has this level.
+   *
+   * @generated from enum value: VERDICT_LEVEL_AT_RISK = 6;
+   */
+  AT_RISK = 6,
+
+  /**
+   * An alarm is open.
+   *
+   * @generated from enum value: VERDICT_LEVEL_ALARM = 7;
+   */
+  ALARM = 7,
+}
+
+/**
+ * Describes the enum safefile.v1.VerdictLevel.
+ */
+export const VerdictLevelSchema: GenEnum<VerdictLevel> = /*@__PURE__*/
+  enumDesc(file_safefile_v1_capture_service, 3);
+
+/**
+ * What a finding is about.
+ *
+ * @generated from enum safefile.v1.VerdictTopic
+ */
+export enum VerdictTopic {
+  /**
+   * Not used by the server.
+   *
+   * @generated from enum value: VERDICT_TOPIC_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * Whether the volume has space, and the service takes changes.
+   *
+   * @generated from enum value: VERDICT_TOPIC_VOLUME = 1;
+   */
+  VOLUME = 1,
+
+  /**
+   * How the live files differ from their history.
+   *
+   * @generated from enum value: VERDICT_TOPIC_FILES = 2;
+   */
+  FILES = 2,
+
+  /**
+   * What would stop a restore.
+   *
+   * @generated from enum value: VERDICT_TOPIC_RESTORE = 3;
+   */
+  RESTORE = 3,
+
+  /**
+   * Replicas and Redis servers. Only for administrators.
+   *
+   * @generated from enum value: VERDICT_TOPIC_CLUSTER = 4;
+   */
+  CLUSTER = 4,
+
+  /**
+   * The last capture and its schedule.
+   *
+   * @generated from enum value: VERDICT_TOPIC_CAPTURES = 5;
+   */
+  CAPTURES = 5,
+
+  /**
+   * The snapshots of schedules and callers.
+   *
+   * @generated from enum value: VERDICT_TOPIC_RESTORE_POINTS = 6;
+   */
+  RESTORE_POINTS = 6,
+
+  /**
+   * The mirror. Only for administrators.
+   *
+   * @generated from enum value: VERDICT_TOPIC_MIRROR = 7;
+   */
+  MIRROR = 7,
+
+  /**
+   * Open incidents that no other finding has.
+   *
+   * @generated from enum value: VERDICT_TOPIC_INCIDENTS = 8;
+   */
+  INCIDENTS = 8,
+
+  /**
+   * Open alarms.
+   *
+   * @generated from enum value: VERDICT_TOPIC_ALARMS = 9;
+   */
+  ALARMS = 9,
+}
+
+/**
+ * Describes the enum safefile.v1.VerdictTopic.
+ */
+export const VerdictTopicSchema: GenEnum<VerdictTopic> = /*@__PURE__*/
+  enumDesc(file_safefile_v1_capture_service, 4);
 
 /**
  * A capture gives every file, link and directory of a tree a revision where the live state is not the newest one, and

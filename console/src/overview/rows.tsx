@@ -1,0 +1,101 @@
+import { CircleAlert, CircleCheck, CircleDashed, Info } from "lucide-preact";
+import { type Verdict, type VerdictFinding, VerdictLevel, VerdictTopic } from "#gen/capture_service_pb.js";
+import { linkTo } from "../data/route.js";
+import { findingOf, linkToAlarm } from "../incidents/alarm.js";
+import { PathLink, Sentence, Time } from "../parts/text.js";
+import type { Finding } from "./finding.js";
+
+const UNKNOWN = { Icon: CircleDashed, tone: "plain" } as const;
+const LOOKS = {
+  [VerdictLevel.UNSPECIFIED]: UNKNOWN,
+  [VerdictLevel.SAFE]: { Icon: CircleCheck, tone: "good" },
+  [VerdictLevel.NOTE]: { Icon: Info, tone: "info" },
+  [VerdictLevel.PENDING]: { Icon: Info, tone: "info" },
+  [VerdictLevel.ATTENTION]: { Icon: CircleAlert, tone: "warn" },
+  [VerdictLevel.UNKNOWN]: UNKNOWN,
+  [VerdictLevel.AT_RISK]: { Icon: CircleAlert, tone: "bad" },
+  [VerdictLevel.ALARM]: { Icon: CircleAlert, tone: "bad" },
+} as const;
+
+export const lookOf = (level: VerdictLevel) => LOOKS[level] ?? UNKNOWN;
+
+/** In the order of the page. */
+const TITLES = new Map([
+  [VerdictTopic.ALARMS, "Alarms"],
+  [VerdictTopic.VOLUME, "Volume"],
+  [VerdictTopic.INCIDENTS, "Incidents"],
+  [VerdictTopic.CLUSTER, "Cluster"],
+  [VerdictTopic.FILES, "Unprotected"],
+  [VerdictTopic.RESTORE, "Restores"],
+  [VerdictTopic.CAPTURES, "Last capture"],
+  [VerdictTopic.RESTORE_POINTS, "Restore points"],
+  [VerdictTopic.MIRROR, "Mirror"],
+]);
+
+/** The findings of a verdict, by the titles of their topics. */
+export const rowsOf = (findings: Verdict["findings"]): Record<string, Finding[]> =>
+  Object.fromEntries(
+    [...TITLES].map(([topic, title]) => [
+      title,
+      findings.filter((each) => each.topic === topic).map((each) => ({ level: each.level, text: textOf(each) })),
+    ]),
+  );
+
+function textOf(finding: VerdictFinding) {
+  const { topic, path, text, alarm: incident, needsSchedule } = finding;
+  if (incident?.alarm)
+    return (
+      <>
+        <strong>{findingOf(incident.path, incident.alarm)}</strong>
+        <small>
+          <Time at={incident.createTime} />
+        </small>
+        <a class="button primary" href={linkToAlarm(incident)}>
+          See what changed, and go back
+        </a>
+      </>
+    );
+  const isNamed = path !== undefined && (path !== "" || topic !== VerdictTopic.FILES);
+  const sentence = (isNamed ? text : text.charAt(0).toUpperCase() + text.slice(1)).replace(/\.?$/, ". ");
+  return (
+    <>
+      {isNamed && <PathLink path={path} args={topic === VerdictTopic.FILES ? {} : { view: "past" }} />}
+      {isNamed && ": "}
+      <Sentence text={sentence} />
+      {needsSchedule && (
+        <Sentence text="For files that other programs write, run `safefile capture --every 10min --keep-daily 7`." />
+      )}
+      {linkOf(finding)}
+    </>
+  );
+}
+
+function linkOf({ topic, level, path }: VerdictFinding) {
+  if (level === VerdictLevel.SAFE || level === VerdictLevel.NOTE || level === VerdictLevel.UNKNOWN) return null;
+  if (topic === VerdictTopic.FILES) return <a href={linkTo("files", { path, view: "protection" })}>See which</a>;
+  if (topic === VerdictTopic.INCIDENTS) return <a href={linkTo("incidents", { only: "open" })}>See them</a>;
+  const isOfCluster = topic === VerdictTopic.CLUSTER || topic === VerdictTopic.MIRROR;
+  return isOfCluster ? <a href={linkTo("cluster")}>See the cluster</a> : null;
+}
+
+export const Rows = ({ rows }: { rows: Record<string, Finding[]> }) => (
+  <dl class="findings">
+    {Object.entries(rows).map(
+      ([title, findings]) => findings.length > 0 && <Row key={title} title={title} findings={findings} />,
+    )}
+  </dl>
+);
+
+function Row({ title, findings }: { title: string; findings: readonly Finding[] }) {
+  const { Icon, tone } = lookOf(Math.max(...findings.map(({ level }) => level)));
+  return (
+    <div>
+      <dt>
+        <Icon class={tone} /> {title}
+      </dt>
+      {findings.map(({ text }, at) => (
+        <dd key={at}>{text}</dd>
+      ))}
+    </div>
+  );
+}
