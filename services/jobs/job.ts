@@ -103,6 +103,7 @@ export interface Incomplete {
     | "cancelled"
     | "failed"
     | "paths_failed"
+    | "inside_damage"
     | "paths_left"
     | "hard_links_not_kept"
     | "link_only"

@@ -68,7 +68,9 @@ export type Role =
    * A state from before the damage, kept while the alarm `incident` is open. An alarm may keep several snapshots. The
    * one that has `finding` is the one to restore.
    */
-  | { readonly is: "good state"; readonly incident: string; readonly finding?: AlarmFinding | undefined };
+  | { readonly is: "good state"; readonly incident: string; readonly finding?: AlarmFinding | undefined }
+  /** The good state of an alarm that is closed. `alarmMs` is the time of its finding. */
+  | { readonly is: "former good state"; readonly incident: string; readonly alarmMs: number };
 
 export interface OpenAlarm {
   readonly good: Snapshot;
@@ -82,10 +84,10 @@ export const openAlarmsIn = (snapshots: readonly Snapshot[]): OpenAlarm[] =>
     return role?.is === "good state" && role.finding ? { good, incident: role.incident, finding: role.finding } : [];
   });
 
-/** The command that goes back to the good state of an alarm. */
+/** The command that takes back the damage of an alarm, given its good state. */
 export function restoreCommandOf({ path, name }: { path: string; name: string }): string {
   const word = shellWord(path.startsWith("-") ? `./${path}` : path || ".");
-  return `safefile restore ${word} --tree --snapshot ${name} --delete-extra --keep-times`;
+  return `safefile restore ${word} --tree --snapshot ${name} --rescue --keep-times`;
 }
 
 /** The name of a snapshot that the service makes. The end of the ULID `id` makes it unique within a second. */
@@ -101,7 +103,7 @@ export const isCaptured = ({ uncaptured }: UncapturedPaths, path: string): boole
  * an alarm, the snapshot from just before a mass deletion or overwrite was detected.
  */
 export const mayLoseRevisions = ({ role }: Snapshot): boolean =>
-  role !== undefined && !(role.is === "good state" && role.finding);
+  role !== undefined && role.is !== "former good state" && !(role.is === "good state" && role.finding);
 
 /** Whether the snapshot's capture recorded every entry of the tree, so that the snapshot lacks no file. */
 export const isWhole = (snapshot: Snapshot | undefined): boolean =>

@@ -35,6 +35,8 @@ export interface Remarks {
   /** A few examples of the files that `filesExtra` counts. */
   extraPaths?: readonly string[] | undefined;
   pointNote?: string | undefined;
+  /** The id of an open alarm whose damage the point has. */
+  alarm?: string | undefined;
   room?: RestoreSpace | undefined;
   /** At how many paths the plan drops a content whose `signs` are 0. Undefined if it drops nothing. */
   filesPossibleWork?: number | undefined;
@@ -136,6 +138,12 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
       ? `${files(filesFailed)} would fail. Remove the causes, or apply the plan to restore the others.`
       : `${files(filesFailed)} could not be restored and did not change. Remove the causes, then run it again to do what is left.`;
     return { cause: "paths_failed", sentence };
+  }
+  if (status.progress.alarm) {
+    const rest = filesLeft > 0 ? ` The job also names ${files(filesLeft)} that it leaves alone.` : "";
+    const advice = "To go back to before that damage, run the command that `safefile incidents` gives for the alarm.";
+    const sentence = `The point has the damage of the open alarm ${status.progress.alarm}. ${advice}${rest}`;
+    return { cause: "inside_damage", sentence };
   }
   if (filesLeft > 0) {
     const verb = job.request.dryRun ? "would be" : filesLeft === 1 ? "was" : "were";

@@ -1,3 +1,4 @@
+import type { AlarmScope } from "../model/alarm-scope.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Snapshot } from "../model/snapshot.js";
@@ -31,6 +32,10 @@ export interface RestoreRequest {
   readonly asOfOperation?: string;
   /** Each path gets its revision in this snapshot. The job has its own copy, since the snapshot may be deleted. */
   readonly snapshot?: Snapshot;
+  /** Makes the job a rescue, which takes back the damage of the alarm whose good state is `snapshot`. */
+  readonly rescue?: AlarmScope | undefined;
+  /** The other alarms that are open in the tree. The job says if its point has the damage of one of them. */
+  readonly alarms?: readonly AlarmScope[];
   /** Makes the job an undo, which has no use for `asOfMs`. */
   readonly undo?: Cause;
   /** The id of a dry run whose plan this job carries out. The other fields are copied from the dry run's request. */
@@ -77,3 +82,9 @@ export interface RestoreRequest {
   /** The caller that asks for the restore; empty if anonymous. Only this caller and administrators see the job. */
   readonly identity: string;
 }
+
+/**
+ * Whether a job that applies a dry run makes its own plan. A rescue does, since the damage may have gone on. One that
+ * makes room does not, since the caller has agreed to the drops of the dry run only.
+ */
+export const isPlannedAnew = ({ rescue, makeRoom }: RestoreRequest): boolean => rescue !== undefined && !makeRoom;

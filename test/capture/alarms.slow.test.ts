@@ -50,6 +50,7 @@ const alarmsOf = async (tree: string) =>
   (await collect(client.incidents({ unresolvedOnly: true }))).filter(
     ({ kind, path }) => kind === IncidentKind.ALARM && path === tree,
   );
+const namesOf = async (tree: string) => (await client.snapshots.list(tree)).map(({ name }) => name);
 
 async function run(code: number, ...args: string[]): Promise<string> {
   const { stdout, stderr, ...ended } = await safefile(args, { address: replica.address });
@@ -73,7 +74,7 @@ test("damage over two captures is one alarm, whose command outlasts captures, a 
   const { evidence } = JSON.parse((await run(0, "incidents", "--json")).split("\n")[0]!).alarm;
   assert.deepEqual([evidence[0].kind, evidence[0].files, evidence[0].path], ["new_suffix", 12, tree]);
   for (let round = 0; round < 4; round++) {
-    shell(tree, `for n in {13..60}; do echo ${round} >> $n; done`);
+    shell(tree, `for n in {13..25}; do echo ${round} >> $n; done`);
     await capture(tree);
   }
   await run(0, "retention", ".", "--keep-last", "2");
@@ -91,9 +92,10 @@ test("damage over two captures is one alarm, whose command outlasts captures, a 
   assert.equal(stateOf(tree), good);
 
   assert.match(await run(0, "incidents", "--unresolved"), new RegExp(`restore .*\n.*close-incident ${incidentId}`));
-  await run(0, "close-incident", incidentId);
+  assert.match(await run(0, "close-incident", incidentId), /no file differs from its good state/);
   await client.closeIncident(incidentId);
   await capture(tree);
+  await client.snapshots.delete(alarm!.snapshot);
   assert.deepEqual([await alarmsOf(tree), await client.snapshots.list(tree)], [[], []]);
   await run(0, "status", "--check-safe", "--", tree);
   await assert.rejects(client.closeIncident("none"), /names no incident/);
@@ -129,32 +131,29 @@ for (const [older, newer, again] of [
     await run(0, "retention", tree, "--keep-last", "1");
     await run(0, "prune");
     await run(0, ...alarm!.command.split(" ").slice(1));
-    await run(0, "restore", tree, "--snapshot", alarm!.laterSnapshot, "--overwrite", "never", "--keep-times");
     assert.deepEqual([contentsOf("old"), contentsOf("young")], good);
     await run(0, "close-incident", incidentId);
-    assert.deepEqual(await client.snapshots.list(tree), []);
+    assert.deepEqual(await namesOf(tree), [alarm!.snapshot]);
   });
 
-test("the manual's steps bring back newer files of several waves, also of one that is too small to be counted", async () => {
+test("the command brings back the newer files of several waves after a prune, also of a wave that no alarm counts", async () => {
   const tree = "waves";
   const waves = Object.entries({ first: 30, second: 30, third: 30, small: 6 });
   const good: string[] = [];
-  const operations: string[] = [];
   const contentsOf = (name: string) => shell(tree, `grep -a "" ${name}*`);
   for (const [name, count] of waves) {
     shell(tree, `for n in {1..${count}}; do echo "week $n report of the team" > ${name}$n.txt; done`);
     await capture(tree);
     good.push(contentsOf(name));
-    operations.push((await run(0, "log", tree)).match(/\b[0-9A-Z]{26}\.\d+/)?.[0] ?? assert.fail("no operation"));
     shell(tree, `for each in ${name}*; do printf '\\0\\377%s' $each > $each; done; mv ${name}1.txt{,.locked}`);
     await capture(tree);
   }
   const [{ alarm, message } = assert.fail(), ...more] = await alarmsOf(tree);
   assert.deepEqual(more, []);
-  assert.match(message, /restore the tree with --overwrite never and --as-of/);
+  assert.match(message, /The command brings back the last sound revision of each/);
+  await run(0, "retention", tree, "--keep-last", "1");
+  await run(0, "prune");
   await run(0, ...alarm!.command.split(" ").slice(1));
-  const adding = ["--overwrite", "never", "--exclude", "**/*.locked", "--keep-times"];
-  for (const id of operations.slice(1)) await run(0, "restore", tree, "--as-of-operation", id, ...adding);
   assert.deepEqual(
     waves.map(([name]) => contentsOf(name)),
     good,
@@ -188,14 +187,11 @@ test("an accident after a calm capture has its own alarm and good state", async 
   );
   const seenMs = timestampMs(alarms[1]!.alarm!.snapshotTime!);
   assert.ok(capturedMs[2]! <= seenMs && seenMs <= capturedMs[3]!, "the good state has the time of its capture");
-  for (const [at, round] of [
-    [4, 4],
-    [1, 1],
-    [0, 0],
-  ] as const) {
-    await run(0, ...alarms[at]!.alarm!.command.split(" ").slice(1));
-    assert.equal(stateOf("again"), good[round]);
-  }
+  const commandOf = (at: number) => alarms[at]!.alarm!.command.split(" ").slice(1);
+  assert.match(await run(7, ...commandOf(4)), new RegExp(`damage of the open alarm ${alarms[0]!.incidentId}`));
+  assert.equal(stateOf("again"), good[4]);
+  await run(0, ...commandOf(0));
+  assert.equal(shell("again", "cat * | uniq -c").trim(), "150 work");
   assert.match(await run(0, "close-incident", alarms[0]!.incidentId), /stay and may hold the damage: late\.$/m);
   const late = ["late", "late2", "late3", "late4", "late5", "late6", "late7"];
   for (const name of late.slice(1)) await client.snapshots.create("again", name);
@@ -206,13 +202,54 @@ test("an accident after a calm capture has its own alarm and good state", async 
   assert.equal(repeated.code, 0);
   assert.deepEqual(JSON.parse(repeated.stdout).suspectSnapshots, late);
   for (const name of late) await client.snapshots.delete(name);
-  assert.doesNotMatch(await run(0, "close-incident", alarms[3]!.incidentId), /damage/);
+  assert.doesNotMatch(await run(0, "close-incident", alarms[3]!.incidentId), /hold the damage/);
   await run(0, "close-incident", alarms[4]!.incidentId);
+  for (const { alarm } of alarms) await client.snapshots.delete(alarm!.snapshot);
+  // A close removes the marks whose snapshots are all deleted.
+  await client.closeIncident(alarms[4]!.incidentId);
   const unmarked = await runHere(["close-incident", alarms[1]!.incidentId, "--json"], env);
   assert.equal(JSON.parse(unmarked.stdout).suspectSnapshots, undefined, "an earlier version may have closed it");
   const { note } = JSON.parse(unmarked.stderr).doubt;
   assert.ok(note.includes(`after ${new Date(seenMs).toISOString()} may hold the damage`), note);
-  assert.deepEqual(await client.snapshots.list("again"), []);
+  assert.deepEqual(await namesOf("again"), []);
+});
+
+test("an open alarm informs each restore, and its good state outlasts its close", async () => {
+  const tree = "informs";
+  const ruin = (files: string) => shell(tree, `for each in ${files}; do printf '\\0\\377%s' $each > $each; done`);
+  const damaged = () => shell(tree, "grep -rL report . | sort | xargs").trim();
+  shell(tree, 'mkdir sub; for n in {1..30} sub/1 sub/2; do echo "the report $n" > $n; done');
+  await capture(tree);
+  ruin("{1..25} sub/*");
+  await capture(tree);
+  await client.snapshots.create(tree, "inside");
+  shell(tree, "rm -r 1 sub");
+  await capture(tree);
+  const [{ alarm, incidentId } = assert.fail()] = await alarmsOf(tree);
+  const named = new RegExp(`damage of the open alarm ${incidentId}`);
+
+  assert.match(await run(0, "restore", `${tree}/1`), /revision 1, the last one before the damage/);
+  for (const path of ["2", "sub"]) assert.match(await run(0, "restore", `${tree}/${path}`), /before any damage/);
+  assert.equal(shell(tree, "cat 1 2 sub/2"), "the report 1\nthe report 2\nthe report sub/2\n");
+  assert.match(await run(7, "restore", `${tree}/1`, "--revision", "2"), named);
+  assert.match(await run(7, "restore", `${tree}/sub`, "--snapshot", "inside"), named);
+  await run(0, "restore", `${tree}/30`, "--snapshot", "inside");
+
+  const command = alarm!.command.split(" ").slice(1);
+  const planId = /apply-plan (\w{26})/.exec(await run(0, ...command, "--dry-run"))![1]!;
+  ruin("26");
+  await run(0, "apply-plan", planId);
+  assert.equal(damaged(), "", "the plan covers the damage since its dry run");
+
+  ruin("27 28");
+  shell(tree, "echo a new report > new");
+  assert.match(await run(0, "close-incident", incidentId), /3 files still differ from its good state, 2 of them/);
+  const kept = (await client.snapshots.list(tree)).find(({ name }) => name === alarm!.snapshot)!;
+  const days = Math.round((timestampMs(kept.expireTime!) - Date.now()) / 86_400_000);
+  assert.deepEqual([kept.role, days], [SnapshotRole.FORMER_GOOD_STATE, 30]);
+  await run(0, ...command);
+  assert.deepEqual([damaged(), shell(tree, "cat new")], ["", "a new report\n"]);
+  await run(2, "restore", tree, "--snapshot", "inside", "--rescue");
 });
 
 test("changes through the service, new times and the same few files again and again raise none", async () => {

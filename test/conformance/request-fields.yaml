@@ -55,6 +55,9 @@ exceptions:
   - why: The console and the command set it. These clients keep a file's time by a restore.
     clients: [go, python, java, rust]
     fields: [RollbackFileRequest.keep_times]
+  - why: A person starts a rescue, in the command or the console. Programs set it through the generated stubs.
+    clients: [go, python, java, rust]
+    fields: [StartRestoreRequest.rescue]
   - why: The service resolves a deployed path in each call. Only the command asks beforehand, to print the release.
     fields: [StatFileRequest.resolve, PathQuery]
   - why: These clients have no function for the two questions. Programs ask them through the generated stubs.

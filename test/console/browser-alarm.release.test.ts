@@ -147,20 +147,24 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     assert.deepEqual(await listed(), ["share/reports/week-39.csv.locked"]);
   });
 
-  await step("previews the way back, takes it, and has every byte, name, mode, link and time again", async () => {
-    const damaged = shell(STATE);
-    await tab.press("Go back…");
-    await tab.sees("Previewed");
-    await tab.press("Delete: 30");
-    await tab.row("week-10.csv.locked").waitFor();
-    assert.equal(shell(STATE), damaged);
-    await page.getByRole("button", { name: /^Apply \d+ changes/ }).click();
-    await tab.sees("Succeeded");
-    assert.equal(shell(STATE), good);
+  await step(
+    "previews the way back, takes it after more damage, and has every byte, name, mode, link and time again",
+    async () => {
+      const damaged = shell(STATE);
+      await tab.press("Go back…");
+      await tab.sees("Previewed");
+      await tab.press("Delete: 30");
+      await tab.row("week-10.csv.locked").waitFor();
+      assert.equal(shell(STATE), damaged);
+      shell("head -c 999 /dev/zero > share/photos/60.jpg");
+      await page.getByRole("button", { name: /^Apply \d+ changes/ }).click();
+      await tab.sees("Succeeded");
+      assert.equal(shell(STATE), good);
 
-    await tab.follow("Check the tree, and close it");
-    await tab.sees("the tree is in its good state");
-  });
+      await tab.follow("Check the tree, and close it");
+      await tab.sees("the tree is in its good state");
+    },
+  );
 
   await step("with the right to one tree is led there, and learns nothing of the others", async () => {
     const alarm = page.url();
@@ -184,6 +188,8 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
   await step("closes the alarm, and finds the restore as one entry with one undo", async () => {
     await tab.press("Close the alarm…");
     await tab.press("Close the alarm");
+    await tab.sees("No file differs from the good state.");
+    await tab.follow("Overview");
     await tab.sees("None is open", finding("Alarms"));
     assert.deepEqual(await collect(ops.incidents({ unresolvedOnly: true })), []);
 
@@ -196,6 +202,6 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await restore.getByRole("button", { name: "Undo" }).click();
     await tab.sees("Preview: Undo of a restore");
     await tab.sees("Previewed");
-    await tab.press("Replace: 10");
+    await tab.press("Replace: 11");
   });
 });

@@ -96,6 +96,8 @@ test("after a script has ruined a quarter of a share", {
   });
   const alarm = await timed("safefile incidents --unresolved");
   const command = /`(safefile restore [^`]*)`/.exec(alarm)?.[1] ?? assert.fail(`no alarm: ${alarm}`);
+  // A rescue keeps the script's moves and notes, since they look like work.
+  const exact = command.replace("--rescue", "--delete-extra");
 
   for (let round = 0; round < 20; round++) {
     await owner(`for each in ${SHARE}/links/{written,kept}; do echo ${round} >$each; done`);
@@ -120,15 +122,15 @@ test("after a script has ruined a quarter of a share", {
     await timed(`safefile undo --restore ${id}`);
   };
 
-  await t.test("the command of the incident gives the tree as it was", SLOW, async () => {
+  await t.test("an exact restore to the good state gives the tree as it was", SLOW, async () => {
     await assertRuined();
     await timed(`safefile diff . --from ${/--snapshot (\S+)/.exec(command)![1]} | wc -l`);
-    await timed(command);
+    await timed(exact);
     await assertAsItWas();
     assert.doesNotMatch(await admin("safefile incidents"), /corruption/);
   });
 
-  await t.test("so does the console", SLOW, async () => {
+  await t.test("the console's rescue brings back each content of the packages", SLOW, async () => {
     await undoLast();
     await assertRuined();
     const chromium = `${disk}/chromium`;
@@ -141,20 +143,21 @@ test("after a script has ruined a quarter of a share", {
     await tab.page.getByRole("button", { name: /^Deleted: \d/ }).waitFor();
     await tab.press("Go back…");
     await tab.page.getByRole("button", { name: /^Apply [\d,]+ changes/ }).click();
-    await tab.sees("Succeeded");
-    await assertAsItWas();
+    await tab.page.getByRole("link", { name: "Check the tree, and close it" }).waitFor();
+    const contents = original.filter((line) => /^[\da-f]{64} +\.\/packages-/.test(line));
+    assert.deepEqual(onlyIn(contents, await stateOf(SHARE)).slice(0, 20), []);
     assert.deepEqual(tab.faults, []);
     await tab.page.close();
   });
 
-  await t.test("and so does that command on a volume that was rebuilt from the mirror", SLOW, async () => {
+  await t.test("the exact restore also works on a volume that was rebuilt from the mirror", SLOW, async () => {
     await undoLast();
     await timed("safefile mirror wait");
     await root("systemctl stop safefile-1 safefile-2; find /srv/data /mnt/history/data -mindepth 1 -delete");
     await timed(codeOf("docs/backup-and-upgrade.md", "runuser").replace(/( -[uo]) safefile /g, "$1 alice "));
     await assertRuined();
     await eventually(async () => assert.ok((await admin("safefile incidents --unresolved")).includes(command)));
-    await timed(command);
+    await timed(exact);
     await assertAsItWas();
     await admin(`${/`(safefile close-incident \w+)`/.exec(alarm)![1]}; safefile status --check; safefile verify`);
     assert.deepEqual(await openIncidents(), []);

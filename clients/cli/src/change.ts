@@ -1,6 +1,7 @@
 import { type ChangeOptions, type MutationResult, RevisionKind } from "@safefile/client";
 import type { ChangeFlags } from "./change-flags.js";
 import { type CommandContext, count, filePath } from "./command-context.js";
+import { CliError, EXIT } from "./failure.js";
 import type { Output } from "./output.js";
 import type { RevisionName } from "./revision-name.js";
 import { resultDocument } from "./shown.js";
@@ -70,7 +71,14 @@ export async function rollback(
     ? `would restore ${path} to revision ${revision}`
     : `${path} is revision ${result.revision?.revision}, with the content of ${revision}${undo}`;
   await output.result(resultDocument(result), line);
-  output.warn(result.warnings);
+  warnOfRestored(output, result);
+}
+
+/** Prints the warnings of a change that has brought back a revision. Throws if that has the damage of an alarm. */
+export function warnOfRestored(output: Output, { warnings, alarmId }: MutationResult): void {
+  output.warn(warnings);
+  if (alarmId)
+    throw new CliError(`That content seems damaged; see the alarm ${alarmId} in \`safefile incidents\`.`, EXIT.partial);
 }
 
 /** `rebuild-index` */

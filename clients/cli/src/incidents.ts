@@ -70,8 +70,8 @@ export function alarmLines(output: CommandContext["output"], { alarm, path, inci
   if (!alarm) return [message];
   return [
     message.slice(0, message.lastIndexOf(" Its state before that is kept")),
-    `  to go back to ${timeText(alarm.snapshotTime)}: ${output.proposal`restore ${alarm.restorePath || path} --tree --snapshot ${alarm.snapshot} --delete-extra --keep-times`}`,
-    `  that state is kept until ${output.proposal`close-incident ${incidentId}`}`,
+    `  to go back to ${timeText(alarm.snapshotTime)}: ${output.proposal`restore ${path} --tree --snapshot ${alarm.snapshot} --rescue --keep-times`}`,
+    `  that state is kept until 30 days after ${output.proposal`close-incident ${incidentId}`}`,
   ];
 }
 

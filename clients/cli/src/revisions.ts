@@ -1,5 +1,5 @@
 import type { DiffRevisionsResponse } from "@safefile/client";
-import { changeOptions } from "./change.js";
+import { changeOptions, warnOfRestored } from "./change.js";
 import type { ChangeFlags } from "./change-flags.js";
 import { type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
@@ -59,6 +59,7 @@ export async function undelete(
     resultDocument(result),
     `${path} is back as revision ${revision}, with the content of ${sourceRevision}`,
   );
+  warnOfRestored(output, result);
 }
 
 /** `pin PATH [REVISION]` */

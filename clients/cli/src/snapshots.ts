@@ -13,6 +13,7 @@ const ROLES: Readonly<Partial<Record<SnapshotRole, string>>> = {
   [SnapshotRole.RESTORE_POINT]: "restore point",
   [SnapshotRole.PRECAUTION]: "kept for a while in case of an alarm",
   [SnapshotRole.GOOD_STATE]: "kept by an open alarm",
+  [SnapshotRole.FORMER_GOOD_STATE]: "the good state of a closed alarm",
 };
 
 interface CreateFlags {

@@ -1318,7 +1318,10 @@ type MutationResult struct {
 	ModesWidened int64 `protobuf:"varint,71,opt,name=modes_widened,json=modesWidened,proto3" json:"modes_widened,omitempty"`
 	// True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
 	// the file, `warnings` says why. False for all other calls, and for `validated_only`.
-	InPlace       bool `protobuf:"varint,72,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
+	InPlace bool `protobuf:"varint,72,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
+	// Set if RollbackFile, UndeleteFile or CopyFile has brought back a revision that has the damage of an open alarm: the
+	// id of that incident. `warnings` says so, too.
+	AlarmId       string `protobuf:"bytes,80,opt,name=alarm_id,json=alarmId,proto3" json:"alarm_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1449,6 +1452,13 @@ func (x *MutationResult) GetInPlace() bool {
 		return x.InPlace
 	}
 	return false
+}
+
+func (x *MutationResult) GetAlarmId() string {
+	if x != nil {
+		return x.AlarmId
+	}
+	return ""
 }
 
 // The first message of a download: describes the content that follows.
@@ -1946,12 +1956,12 @@ type Alarm struct {
 	Gone bool `protobuf:"varint,4,opt,name=gone,proto3" json:"gone,omitempty"`
 	// The capture that has found it. Empty for the capture of a snapshot, and if the volume was too full for a job.
 	CaptureId string `protobuf:"bytes,5,opt,name=capture_id,json=captureId,proto3" json:"capture_id,omitempty"`
-	// The name of the snapshot that has the last good state. It is kept while the incident is open.
+	// The name of the snapshot that has the last good state. It is kept while the incident is open, and for 30 days more.
 	Snapshot string `protobuf:"bytes,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// The end of the last complete capture before that snapshot, or else when it was made.
 	SnapshotTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=snapshot_time,json=snapshotTime,proto3" json:"snapshot_time,omitempty"`
-	// The command that goes back, quoted for a shell: a restore of the tree from `snapshot` with `delete_extra` and
-	// `keep_times`.
+	// The command that goes back, quoted for a shell: a restore of the incident's path from `snapshot` with `rescue`
+	// and `keep_times`.
 	Command string `protobuf:"bytes,8,opt,name=command,proto3" json:"command,omitempty"`
 	// What tells the damage from ordinary work. Empty if only the counts do, for an alarm that was stored without it, and
 	// on a rebuilt volume.
@@ -1959,8 +1969,8 @@ type Alarm struct {
 	// If the damage took several captures: the snapshot from before the last one. It has later work than `snapshot`, and
 	// part of the damage. It is kept while the incident is open.
 	LaterSnapshot string `protobuf:"bytes,10,opt,name=later_snapshot,json=laterSnapshot,proto3" json:"later_snapshot,omitempty"`
-	// The tree that `command` restores. It holds the losses, and both ends of each move. Empty means the path of the
-	// incident.
+	// The tree that holds the losses that the alarm has counted, and both ends of each move. Empty means the path of the
+	// incident. Later damage may lie outside of it.
 	RestorePath   string `protobuf:"bytes,11,opt,name=restore_path,json=restorePath,proto3" json:"restore_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2371,7 +2381,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +
 	"\vStageTiming\x12(\n" +
 	"\x05stage\x18\x01 \x01(\x0e2\x12.safefile.v1.StageR\x05stage\x125\n" +
-	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x9d\x04\n" +
+	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xb8\x04\n" +
 	"\x0eMutationResult\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12'\n" +
@@ -2388,7 +2398,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\bwarnings\x18\v \x03(\tR\bwarnings\x12.\n" +
 	"\x13attributes_not_kept\x18F \x01(\x03R\x11attributesNotKept\x12#\n" +
 	"\rmodes_widened\x18G \x01(\x03R\fmodesWidened\x12\x19\n" +
-	"\bin_place\x18H \x01(\bR\ainPlace\"\xe4\x03\n" +
+	"\bin_place\x18H \x01(\bR\ainPlace\x12\x19\n" +
+	"\balarm_id\x18P \x01(\tR\aalarmId\"\xe4\x03\n" +
 	"\rContentHeader\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12\x16\n" +

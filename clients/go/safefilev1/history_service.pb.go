@@ -1696,7 +1696,13 @@ type DeletionSummary struct {
 	FilesDeletedEarlier int64 `protobuf:"varint,3,opt,name=files_deleted_earlier,json=filesDeletedEarlier,proto3" json:"files_deleted_earlier,omitempty"`
 	// Set if captures may have split the deletion, so that `restore_time` gives only its last part. To add the rest,
 	// restore each of these times in this order, with the policy NEVER. At most five.
-	EarlierTimes  []*timestamppb.Timestamp `protobuf:"bytes,4,rep,name=earlier_times,json=earlierTimes,proto3" json:"earlier_times,omitempty"`
+	EarlierTimes []*timestamppb.Timestamp `protobuf:"bytes,4,rep,name=earlier_times,json=earlierTimes,proto3" json:"earlier_times,omitempty"`
+	// Set if the last content of `file` has the damage of an open alarm: the last revision before that damage, which is
+	// the one that UndeleteFile brings back.
+	SoundRevision int64 `protobuf:"varint,20,opt,name=sound_revision,json=soundRevision,proto3" json:"sound_revision,omitempty"`
+	// Set if `restore_time` lies inside the damage of an open alarm: the name of its good state. A restore from it with
+	// `rescue` brings the directory back as it was before the damage.
+	GoodSnapshot  string `protobuf:"bytes,21,opt,name=good_snapshot,json=goodSnapshot,proto3" json:"good_snapshot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1757,6 +1763,20 @@ func (x *DeletionSummary) GetEarlierTimes() []*timestamppb.Timestamp {
 		return x.EarlierTimes
 	}
 	return nil
+}
+
+func (x *DeletionSummary) GetSoundRevision() int64 {
+	if x != nil {
+		return x.SoundRevision
+	}
+	return 0
+}
+
+func (x *DeletionSummary) GetGoodSnapshot() string {
+	if x != nil {
+		return x.GoodSnapshot
+	}
+	return ""
 }
 
 var File_safefile_v1_history_service_proto protoreflect.FileDescriptor
@@ -1900,12 +1920,14 @@ const file_safefile_v1_history_service_proto_rawDesc = "" +
 	"\x12OverheadBytesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +
-	"\f_store_bytes\"\xf4\x01\n" +
+	"\f_store_bytes\"\xc0\x02\n" +
 	"\x0fDeletionSummary\x12-\n" +
 	"\x04file\x18\x01 \x01(\v2\x19.safefile.v1.DeletedEntryR\x04file\x12=\n" +
 	"\frestore_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\vrestoreTime\x122\n" +
 	"\x15files_deleted_earlier\x18\x03 \x01(\x03R\x13filesDeletedEarlier\x12?\n" +
-	"\rearlier_times\x18\x04 \x03(\v2\x1a.google.protobuf.TimestampR\fearlierTimes*\xae\x01\n" +
+	"\rearlier_times\x18\x04 \x03(\v2\x1a.google.protobuf.TimestampR\fearlierTimes\x12%\n" +
+	"\x0esound_revision\x18\x14 \x01(\x03R\rsoundRevision\x12#\n" +
+	"\rgood_snapshot\x18\x15 \x01(\tR\fgoodSnapshot*\xae\x01\n" +
 	"\bDiffKind\x12\x19\n" +
 	"\x15DIFF_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fDIFF_KIND_ADDED\x10\x01\x12\x15\n" +

@@ -1146,7 +1146,8 @@ type UndeleteFileRequest struct {
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Options of the change. Unset means the defaults of MutationOptions.
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	// The revision to bring back. Zero means the newest one with content. Negative is INVALID_ARGUMENT.
+	// The revision to bring back. Zero means the newest one with content. If that has the damage of an open alarm, it means
+	// the last one before the damage, and `warnings` says so. Negative is INVALID_ARGUMENT.
 	Revision      int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1565,7 +1566,12 @@ type StartRestoreRequest struct {
 	// The live files among the plan's drops that the caller has not saved, at most 1,000. The job drops none of them: it
 	// leaves one that has changed, and keeps any other as a revision. Only with both `plan_id` and `make_room`, so that a
 	// replica which would ignore this field refuses the call.
-	UnsavedPaths  []string `protobuf:"bytes,61,rep,name=unsaved_paths,json=unsavedPaths,proto3" json:"unsaved_paths,omitempty"`
+	UnsavedPaths []string `protobuf:"bytes,61,rep,name=unsaved_paths,json=unsavedPaths,proto3" json:"unsaved_paths,omitempty"`
+	// Takes back the damage of an alarm, and keeps the work since. `as_of_snapshot` must name its good state. The job
+	// compares the tree when it runs, and gives each damaged or deleted file its last sound revision, also a file that is
+	// newer than the snapshot. It deletes only ruined copies of such files. A file in doubt is reported as LEFT. Not with
+	// target_path, delete_extra or a policy other than ALWAYS.
+	Rescue        bool `protobuf:"varint,80,opt,name=rescue,proto3" json:"rescue,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1778,6 +1784,13 @@ func (x *StartRestoreRequest) GetUnsavedPaths() []string {
 	return nil
 }
 
+func (x *StartRestoreRequest) GetRescue() bool {
+	if x != nil {
+		return x.Rescue
+	}
+	return false
+}
+
 type isStartRestoreRequest_Point interface {
 	isStartRestoreRequest_Point()
 }
@@ -1805,7 +1818,7 @@ type StartRestoreRequest_Undo struct {
 type StartRestoreRequest_PlanId struct {
 	// The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed
 	// since is reported as LEFT. Beside it, only `volume`, `request_id`, the locks, `make_room` and `unsaved_paths` may
-	// be set.
+	// be set. A `rescue` without `make_room` is the exception: it compares the tree anew.
 	PlanId string `protobuf:"bytes,17,opt,name=plan_id,json=planId,proto3,oneof"`
 }
 
@@ -5389,7 +5402,9 @@ type CloseIncidentResponse struct {
 	// The incident, with its `resolve_time`.
 	Incident *Incident `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
 	// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored.
-	Suspects      *SuspectSnapshots `protobuf:"bytes,30,opt,name=suspects,proto3" json:"suspects,omitempty"`
+	Suspects *SuspectSnapshots `protobuf:"bytes,30,opt,name=suspects,proto3" json:"suspects,omitempty"`
+	// How the tree differs from the good state. Unset if this call has not closed an alarm.
+	Remains       *AlarmRemains `protobuf:"bytes,40,opt,name=remains,proto3" json:"remains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5438,6 +5453,86 @@ func (x *CloseIncidentResponse) GetSuspects() *SuspectSnapshots {
 	return nil
 }
 
+func (x *CloseIncidentResponse) GetRemains() *AlarmRemains {
+	if x != nil {
+		return x.Remains
+	}
+	return nil
+}
+
+// What a tree was like when its alarm was closed. Only files and links that the caller may read are counted.
+type AlarmRemains struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many files are new, changed or missing since the good state.
+	FilesDiffering int64 `protobuf:"varint,1,opt,name=files_differing,json=filesDiffering,proto3" json:"files_differing,omitempty"`
+	// How many of them seem damaged, or are in doubt. A restore with `rescue` mends or names them.
+	FilesDamaged int64 `protobuf:"varint,2,opt,name=files_damaged,json=filesDamaged,proto3" json:"files_damaged,omitempty"`
+	// False if the comparison has failed, or has not ended within ten seconds. The counts are then lower bounds.
+	Complete bool `protobuf:"varint,3,opt,name=complete,proto3" json:"complete,omitempty"`
+	// When the snapshot of the good state expires.
+	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlarmRemains) Reset() {
+	*x = AlarmRemains{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlarmRemains) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlarmRemains) ProtoMessage() {}
+
+func (x *AlarmRemains) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlarmRemains.ProtoReflect.Descriptor instead.
+func (*AlarmRemains) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *AlarmRemains) GetFilesDiffering() int64 {
+	if x != nil {
+		return x.FilesDiffering
+	}
+	return 0
+}
+
+func (x *AlarmRemains) GetFilesDamaged() int64 {
+	if x != nil {
+		return x.FilesDamaged
+	}
+	return 0
+}
+
+func (x *AlarmRemains) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *AlarmRemains) GetExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpireTime
+	}
+	return nil
+}
+
 // The incidents to list.
 type ListIncidentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5456,7 +5551,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[55]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5468,7 +5563,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[55]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5481,7 +5576,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{55}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListIncidentsRequest) GetVolume() string {
@@ -5525,7 +5620,7 @@ type ListIncidentsResponse struct {
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[56]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5537,7 +5632,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[56]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5550,7 +5645,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{56}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -5598,7 +5693,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5610,7 +5705,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5623,7 +5718,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{57}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Mirror) GetUrl() string {
@@ -5714,7 +5809,7 @@ type GetMirrorRequest struct {
 
 func (x *GetMirrorRequest) Reset() {
 	*x = GetMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5726,7 +5821,7 @@ func (x *GetMirrorRequest) String() string {
 func (*GetMirrorRequest) ProtoMessage() {}
 
 func (x *GetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5739,7 +5834,7 @@ func (x *GetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*GetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{58}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GetMirrorRequest) GetVolume() string {
@@ -5760,7 +5855,7 @@ type GetMirrorResponse struct {
 
 func (x *GetMirrorResponse) Reset() {
 	*x = GetMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5772,7 +5867,7 @@ func (x *GetMirrorResponse) String() string {
 func (*GetMirrorResponse) ProtoMessage() {}
 
 func (x *GetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5785,7 +5880,7 @@ func (x *GetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*GetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{59}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetMirrorResponse) GetMirror() *Mirror {
@@ -5806,7 +5901,7 @@ type WaitForMirrorRequest struct {
 
 func (x *WaitForMirrorRequest) Reset() {
 	*x = WaitForMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5818,7 +5913,7 @@ func (x *WaitForMirrorRequest) String() string {
 func (*WaitForMirrorRequest) ProtoMessage() {}
 
 func (x *WaitForMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5831,7 +5926,7 @@ func (x *WaitForMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForMirrorRequest.ProtoReflect.Descriptor instead.
 func (*WaitForMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{60}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *WaitForMirrorRequest) GetVolume() string {
@@ -5852,7 +5947,7 @@ type WaitForMirrorResponse struct {
 
 func (x *WaitForMirrorResponse) Reset() {
 	*x = WaitForMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5864,7 +5959,7 @@ func (x *WaitForMirrorResponse) String() string {
 func (*WaitForMirrorResponse) ProtoMessage() {}
 
 func (x *WaitForMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5877,7 +5972,7 @@ func (x *WaitForMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForMirrorResponse.ProtoReflect.Descriptor instead.
 func (*WaitForMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{61}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *WaitForMirrorResponse) GetMirror() *Mirror {
@@ -5902,7 +5997,7 @@ type VerifyMirrorRequest struct {
 
 func (x *VerifyMirrorRequest) Reset() {
 	*x = VerifyMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5914,7 +6009,7 @@ func (x *VerifyMirrorRequest) String() string {
 func (*VerifyMirrorRequest) ProtoMessage() {}
 
 func (x *VerifyMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5927,7 +6022,7 @@ func (x *VerifyMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMirrorRequest.ProtoReflect.Descriptor instead.
 func (*VerifyMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{62}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *VerifyMirrorRequest) GetVolume() string {
@@ -5968,7 +6063,7 @@ type VerifyMirrorResponse struct {
 
 func (x *VerifyMirrorResponse) Reset() {
 	*x = VerifyMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5980,7 +6075,7 @@ func (x *VerifyMirrorResponse) String() string {
 func (*VerifyMirrorResponse) ProtoMessage() {}
 
 func (x *VerifyMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5993,7 +6088,7 @@ func (x *VerifyMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMirrorResponse.ProtoReflect.Descriptor instead.
 func (*VerifyMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{63}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *VerifyMirrorResponse) GetEvent() isVerifyMirrorResponse_Event {
@@ -6076,7 +6171,7 @@ type MirrorCounts struct {
 
 func (x *MirrorCounts) Reset() {
 	*x = MirrorCounts{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6088,7 +6183,7 @@ func (x *MirrorCounts) String() string {
 func (*MirrorCounts) ProtoMessage() {}
 
 func (x *MirrorCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6101,7 +6196,7 @@ func (x *MirrorCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCounts.ProtoReflect.Descriptor instead.
 func (*MirrorCounts) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{64}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MirrorCounts) GetStates() int64 {
@@ -6163,7 +6258,7 @@ type MirrorFinding struct {
 
 func (x *MirrorFinding) Reset() {
 	*x = MirrorFinding{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6175,7 +6270,7 @@ func (x *MirrorFinding) String() string {
 func (*MirrorFinding) ProtoMessage() {}
 
 func (x *MirrorFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6188,7 +6283,7 @@ func (x *MirrorFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFinding.ProtoReflect.Descriptor instead.
 func (*MirrorFinding) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{65}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *MirrorFinding) GetKey() string {
@@ -6230,7 +6325,7 @@ type PruneMirrorRequest struct {
 
 func (x *PruneMirrorRequest) Reset() {
 	*x = PruneMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6242,7 +6337,7 @@ func (x *PruneMirrorRequest) String() string {
 func (*PruneMirrorRequest) ProtoMessage() {}
 
 func (x *PruneMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6255,7 +6350,7 @@ func (x *PruneMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneMirrorRequest.ProtoReflect.Descriptor instead.
 func (*PruneMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{66}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PruneMirrorRequest) GetVolume() string {
@@ -6280,7 +6375,7 @@ type PruneMirrorResponse struct {
 
 func (x *PruneMirrorResponse) Reset() {
 	*x = PruneMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6292,7 +6387,7 @@ func (x *PruneMirrorResponse) String() string {
 func (*PruneMirrorResponse) ProtoMessage() {}
 
 func (x *PruneMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6305,7 +6400,7 @@ func (x *PruneMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneMirrorResponse.ProtoReflect.Descriptor instead.
 func (*PruneMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{67}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PruneMirrorResponse) GetStatesRemoved() int64 {
@@ -6340,7 +6435,7 @@ type SuspectSnapshots struct {
 
 func (x *SuspectSnapshots) Reset() {
 	*x = SuspectSnapshots{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6352,7 +6447,7 @@ func (x *SuspectSnapshots) String() string {
 func (*SuspectSnapshots) ProtoMessage() {}
 
 func (x *SuspectSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6365,7 +6460,7 @@ func (x *SuspectSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspectSnapshots.ProtoReflect.Descriptor instead.
 func (*SuspectSnapshots) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{68}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SuspectSnapshots) GetNames() []string {
@@ -6463,7 +6558,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\tlast_only\x18\x05 \x01(\bR\blastOnly\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x97\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\a\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -6492,7 +6587,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\alock_id\x18\x13 \x01(\tR\x06lockId\x12(\n" +
 	"\x10fencing_lock_ids\x18\x15 \x03(\tR\x0efencingLockIds\x12\x1b\n" +
 	"\tmake_room\x18< \x01(\bR\bmakeRoom\x12#\n" +
-	"\runsaved_paths\x18= \x03(\tR\funsavedPaths\x1a9\n" +
+	"\runsaved_paths\x18= \x03(\tR\funsavedPaths\x12\x16\n" +
+	"\x06rescue\x18P \x01(\bR\x06rescue\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
@@ -6808,10 +6904,17 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x14CloseIncidentRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1f\n" +
 	"\vincident_id\x18\x02 \x01(\tR\n" +
-	"incidentId\"\x85\x01\n" +
+	"incidentId\"\xba\x01\n" +
 	"\x15CloseIncidentResponse\x121\n" +
 	"\bincident\x18\x01 \x01(\v2\x15.safefile.v1.IncidentR\bincident\x129\n" +
-	"\bsuspects\x18\x1e \x01(\v2\x1d.safefile.v1.SuspectSnapshotsR\bsuspects\"\x93\x01\n" +
+	"\bsuspects\x18\x1e \x01(\v2\x1d.safefile.v1.SuspectSnapshotsR\bsuspects\x123\n" +
+	"\aremains\x18( \x01(\v2\x19.safefile.v1.AlarmRemainsR\aremains\"\xb5\x01\n" +
+	"\fAlarmRemains\x12'\n" +
+	"\x0ffiles_differing\x18\x01 \x01(\x03R\x0efilesDiffering\x12#\n" +
+	"\rfiles_damaged\x18\x02 \x01(\x03R\ffilesDamaged\x12\x1a\n" +
+	"\bcomplete\x18\x03 \x01(\bR\bcomplete\x12;\n" +
+	"\vexpire_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"expireTime\"\x93\x01\n" +
 	"\x14ListIncidentsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12'\n" +
 	"\x0funresolved_only\x18\x02 \x01(\bR\x0eunresolvedOnly\x12\x1b\n" +
@@ -6955,7 +7058,7 @@ func file_safefile_v1_recovery_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_recovery_service_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(OverwritePolicy)(0),           // 0: safefile.v1.OverwritePolicy
 	(RestoreState)(0),              // 1: safefile.v1.RestoreState
@@ -7017,174 +7120,177 @@ var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(*RebuildIndexResponse)(nil),   // 57: safefile.v1.RebuildIndexResponse
 	(*CloseIncidentRequest)(nil),   // 58: safefile.v1.CloseIncidentRequest
 	(*CloseIncidentResponse)(nil),  // 59: safefile.v1.CloseIncidentResponse
-	(*ListIncidentsRequest)(nil),   // 60: safefile.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),  // 61: safefile.v1.ListIncidentsResponse
-	(*Mirror)(nil),                 // 62: safefile.v1.Mirror
-	(*GetMirrorRequest)(nil),       // 63: safefile.v1.GetMirrorRequest
-	(*GetMirrorResponse)(nil),      // 64: safefile.v1.GetMirrorResponse
-	(*WaitForMirrorRequest)(nil),   // 65: safefile.v1.WaitForMirrorRequest
-	(*WaitForMirrorResponse)(nil),  // 66: safefile.v1.WaitForMirrorResponse
-	(*VerifyMirrorRequest)(nil),    // 67: safefile.v1.VerifyMirrorRequest
-	(*VerifyMirrorResponse)(nil),   // 68: safefile.v1.VerifyMirrorResponse
-	(*MirrorCounts)(nil),           // 69: safefile.v1.MirrorCounts
-	(*MirrorFinding)(nil),          // 70: safefile.v1.MirrorFinding
-	(*PruneMirrorRequest)(nil),     // 71: safefile.v1.PruneMirrorRequest
-	(*PruneMirrorResponse)(nil),    // 72: safefile.v1.PruneMirrorResponse
-	(*SuspectSnapshots)(nil),       // 73: safefile.v1.SuspectSnapshots
-	nil,                            // 74: safefile.v1.UndoSelector.LabelsEntry
-	nil,                            // 75: safefile.v1.StartRestoreRequest.LabelsEntry
-	nil,                            // 76: safefile.v1.ImportHeader.LabelsEntry
-	(*Revision)(nil),               // 77: safefile.v1.Revision
-	(*ContentHeader)(nil),          // 78: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),           // 79: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),         // 80: safefile.v1.ContentTrailer
-	(*MutationOptions)(nil),        // 81: safefile.v1.MutationOptions
-	(*MutationResult)(nil),         // 82: safefile.v1.MutationResult
-	(*timestamppb.Timestamp)(nil),  // 83: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 84: google.protobuf.Duration
-	(*status.Status)(nil),          // 85: google.rpc.Status
-	(FileType)(0),                  // 86: safefile.v1.FileType
-	(*Incident)(nil),               // 87: safefile.v1.Incident
+	(*AlarmRemains)(nil),           // 60: safefile.v1.AlarmRemains
+	(*ListIncidentsRequest)(nil),   // 61: safefile.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),  // 62: safefile.v1.ListIncidentsResponse
+	(*Mirror)(nil),                 // 63: safefile.v1.Mirror
+	(*GetMirrorRequest)(nil),       // 64: safefile.v1.GetMirrorRequest
+	(*GetMirrorResponse)(nil),      // 65: safefile.v1.GetMirrorResponse
+	(*WaitForMirrorRequest)(nil),   // 66: safefile.v1.WaitForMirrorRequest
+	(*WaitForMirrorResponse)(nil),  // 67: safefile.v1.WaitForMirrorResponse
+	(*VerifyMirrorRequest)(nil),    // 68: safefile.v1.VerifyMirrorRequest
+	(*VerifyMirrorResponse)(nil),   // 69: safefile.v1.VerifyMirrorResponse
+	(*MirrorCounts)(nil),           // 70: safefile.v1.MirrorCounts
+	(*MirrorFinding)(nil),          // 71: safefile.v1.MirrorFinding
+	(*PruneMirrorRequest)(nil),     // 72: safefile.v1.PruneMirrorRequest
+	(*PruneMirrorResponse)(nil),    // 73: safefile.v1.PruneMirrorResponse
+	(*SuspectSnapshots)(nil),       // 74: safefile.v1.SuspectSnapshots
+	nil,                            // 75: safefile.v1.UndoSelector.LabelsEntry
+	nil,                            // 76: safefile.v1.StartRestoreRequest.LabelsEntry
+	nil,                            // 77: safefile.v1.ImportHeader.LabelsEntry
+	(*Revision)(nil),               // 78: safefile.v1.Revision
+	(*ContentHeader)(nil),          // 79: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),           // 80: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),         // 81: safefile.v1.ContentTrailer
+	(*MutationOptions)(nil),        // 82: safefile.v1.MutationOptions
+	(*MutationResult)(nil),         // 83: safefile.v1.MutationResult
+	(*timestamppb.Timestamp)(nil),  // 84: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 85: google.protobuf.Duration
+	(*status.Status)(nil),          // 86: google.rpc.Status
+	(FileType)(0),                  // 87: safefile.v1.FileType
+	(*Incident)(nil),               // 88: safefile.v1.Incident
 }
 var file_safefile_v1_recovery_service_proto_depIdxs = []int32{
-	77,  // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
-	77,  // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
-	78,  // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
-	79,  // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
-	80,  // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	77,  // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
-	77,  // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
-	81,  // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
-	82,  // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
-	81,  // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	82,  // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	81,  // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
-	77,  // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
-	74,  // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
-	83,  // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
-	83,  // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	78,  // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
+	78,  // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
+	79,  // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
+	80,  // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
+	81,  // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	78,  // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
+	78,  // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
+	82,  // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
+	83,  // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
+	82,  // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	83,  // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	82,  // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
+	78,  // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
+	75,  // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
+	84,  // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
+	84,  // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
 	19,  // 16: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
 	0,   // 17: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	75,  // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
+	76,  // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
 	26,  // 19: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
 	1,   // 20: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
-	84,  // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
-	85,  // 22: safefile.v1.RestoreProgress.incomplete_error:type_name -> google.rpc.Status
+	85,  // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
+	86,  // 22: safefile.v1.RestoreProgress.incomplete_error:type_name -> google.rpc.Status
 	23,  // 23: safefile.v1.RestoreProgress.room:type_name -> safefile.v1.RestoreRoom
 	24,  // 24: safefile.v1.RestoreProgress.dropped:type_name -> safefile.v1.DroppedContent
 	2,   // 25: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
-	85,  // 26: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
-	86,  // 27: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
+	86,  // 26: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
+	87,  // 27: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
 	20,  // 28: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
 	22,  // 29: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
 	25,  // 30: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
-	85,  // 31: safefile.v1.Restore.error:type_name -> google.rpc.Status
-	83,  // 32: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
-	83,  // 33: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
+	86,  // 31: safefile.v1.Restore.error:type_name -> google.rpc.Status
+	84,  // 32: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
+	84,  // 33: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
 	26,  // 34: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
 	26,  // 35: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
 	22,  // 36: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
 	25,  // 37: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
 	26,  // 38: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
 	3,   // 39: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
-	84,  // 40: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
+	85,  // 40: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
 	36,  // 41: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
 	37,  // 42: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
 	38,  // 43: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
 	46,  // 44: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	84,  // 45: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
+	85,  // 45: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
 	41,  // 46: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
-	84,  // 47: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
+	85,  // 47: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
 	4,   // 48: safefile.v1.RemainingRevision.reason:type_name -> safefile.v1.RemainingReason
 	41,  // 49: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
 	44,  // 50: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
-	83,  // 51: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
-	84,  // 52: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
-	84,  // 53: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
+	84,  // 51: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
+	85,  // 52: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
+	85,  // 53: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
 	46,  // 54: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
 	46,  // 55: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
 	46,  // 56: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	83,  // 57: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	78,  // 58: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
-	79,  // 59: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
-	80,  // 60: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	84,  // 57: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	79,  // 58: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
+	80,  // 59: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
+	81,  // 60: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
 	0,   // 61: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	76,  // 62: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
+	77,  // 62: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
 	53,  // 63: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
-	79,  // 64: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
-	80,  // 65: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
+	80,  // 64: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
+	81,  // 65: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
 	26,  // 66: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
-	84,  // 67: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
-	87,  // 68: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
-	73,  // 69: safefile.v1.CloseIncidentResponse.suspects:type_name -> safefile.v1.SuspectSnapshots
-	87,  // 70: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
-	83,  // 71: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
-	83,  // 72: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
-	84,  // 73: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
-	84,  // 74: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
-	84,  // 75: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
-	62,  // 76: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	62,  // 77: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	69,  // 78: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
-	70,  // 79: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
-	69,  // 80: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
-	5,   // 81: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
-	7,   // 82: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
-	9,   // 83: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
-	11,  // 84: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
-	13,  // 85: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
-	15,  // 86: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
-	17,  // 87: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
-	20,  // 88: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
-	27,  // 89: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
-	29,  // 90: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
-	31,  // 91: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
-	33,  // 92: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
-	35,  // 93: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
-	40,  // 94: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
-	43,  // 95: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
-	63,  // 96: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
-	65,  // 97: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
-	67,  // 98: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
-	71,  // 99: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
-	47,  // 100: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
-	49,  // 101: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
-	51,  // 102: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
-	54,  // 103: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
-	56,  // 104: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
-	60,  // 105: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
-	58,  // 106: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
-	6,   // 107: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
-	8,   // 108: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
-	10,  // 109: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
-	12,  // 110: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
-	14,  // 111: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
-	16,  // 112: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
-	18,  // 113: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
-	21,  // 114: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
-	28,  // 115: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
-	30,  // 116: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
-	32,  // 117: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
-	34,  // 118: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
-	39,  // 119: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
-	42,  // 120: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
-	45,  // 121: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
-	64,  // 122: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
-	66,  // 123: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
-	68,  // 124: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
-	72,  // 125: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
-	48,  // 126: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
-	50,  // 127: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
-	52,  // 128: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
-	55,  // 129: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
-	57,  // 130: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
-	61,  // 131: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
-	59,  // 132: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
-	107, // [107:133] is the sub-list for method output_type
-	81,  // [81:107] is the sub-list for method input_type
-	81,  // [81:81] is the sub-list for extension type_name
-	81,  // [81:81] is the sub-list for extension extendee
-	0,   // [0:81] is the sub-list for field type_name
+	85,  // 67: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
+	88,  // 68: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
+	74,  // 69: safefile.v1.CloseIncidentResponse.suspects:type_name -> safefile.v1.SuspectSnapshots
+	60,  // 70: safefile.v1.CloseIncidentResponse.remains:type_name -> safefile.v1.AlarmRemains
+	84,  // 71: safefile.v1.AlarmRemains.expire_time:type_name -> google.protobuf.Timestamp
+	88,  // 72: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
+	84,  // 73: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
+	84,  // 74: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
+	85,  // 75: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
+	85,  // 76: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
+	85,  // 77: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
+	63,  // 78: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	63,  // 79: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	70,  // 80: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
+	71,  // 81: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
+	70,  // 82: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
+	5,   // 83: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
+	7,   // 84: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
+	9,   // 85: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
+	11,  // 86: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
+	13,  // 87: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
+	15,  // 88: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
+	17,  // 89: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
+	20,  // 90: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
+	27,  // 91: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
+	29,  // 92: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
+	31,  // 93: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
+	33,  // 94: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
+	35,  // 95: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
+	40,  // 96: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
+	43,  // 97: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
+	64,  // 98: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
+	66,  // 99: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
+	68,  // 100: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
+	72,  // 101: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
+	47,  // 102: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
+	49,  // 103: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
+	51,  // 104: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
+	54,  // 105: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
+	56,  // 106: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
+	61,  // 107: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
+	58,  // 108: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
+	6,   // 109: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
+	8,   // 110: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
+	10,  // 111: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
+	12,  // 112: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
+	14,  // 113: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
+	16,  // 114: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
+	18,  // 115: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
+	21,  // 116: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
+	28,  // 117: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
+	30,  // 118: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
+	32,  // 119: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
+	34,  // 120: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
+	39,  // 121: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
+	42,  // 122: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
+	45,  // 123: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
+	65,  // 124: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
+	67,  // 125: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
+	69,  // 126: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
+	73,  // 127: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
+	48,  // 128: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
+	50,  // 129: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
+	52,  // 130: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
+	55,  // 131: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
+	57,  // 132: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
+	62,  // 133: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
+	59,  // 134: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
+	109, // [109:135] is the sub-list for method output_type
+	83,  // [83:109] is the sub-list for method input_type
+	83,  // [83:83] is the sub-list for extension type_name
+	83,  // [83:83] is the sub-list for extension extendee
+	0,   // [0:83] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_recovery_service_proto_init() }
@@ -7231,7 +7337,7 @@ func file_safefile_v1_recovery_service_proto_init() {
 		(*ImportTreeRequest_Chunk)(nil),
 		(*ImportTreeRequest_Trailer)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[63].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[64].OneofWrappers = []any{
 		(*VerifyMirrorResponse_Progress)(nil),
 		(*VerifyMirrorResponse_Finding)(nil),
 		(*VerifyMirrorResponse_Summary)(nil),
@@ -7242,7 +7348,7 @@ func file_safefile_v1_recovery_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_recovery_service_proto_rawDesc), len(file_safefile_v1_recovery_service_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   72,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -35,8 +35,10 @@ const (
 	SnapshotRole_SNAPSHOT_ROLE_RESTORE_POINT SnapshotRole = 1
 	// The state before a capture that found many changes. It goes by itself unless an alarm follows.
 	SnapshotRole_SNAPSHOT_ROLE_PRECAUTION SnapshotRole = 2
-	// A state before the damage of an open alarm. It goes only when the alarm is closed.
+	// A state before the damage of an open alarm. It cannot be deleted.
 	SnapshotRole_SNAPSHOT_ROLE_GOOD_STATE SnapshotRole = 3
+	// The good state of an alarm that is closed. It expires after 30 days, and can be deleted sooner.
+	SnapshotRole_SNAPSHOT_ROLE_FORMER_GOOD_STATE SnapshotRole = 4
 )
 
 // Enum value maps for SnapshotRole.
@@ -46,12 +48,14 @@ var (
 		1: "SNAPSHOT_ROLE_RESTORE_POINT",
 		2: "SNAPSHOT_ROLE_PRECAUTION",
 		3: "SNAPSHOT_ROLE_GOOD_STATE",
+		4: "SNAPSHOT_ROLE_FORMER_GOOD_STATE",
 	}
 	SnapshotRole_value = map[string]int32{
-		"SNAPSHOT_ROLE_UNSPECIFIED":   0,
-		"SNAPSHOT_ROLE_RESTORE_POINT": 1,
-		"SNAPSHOT_ROLE_PRECAUTION":    2,
-		"SNAPSHOT_ROLE_GOOD_STATE":    3,
+		"SNAPSHOT_ROLE_UNSPECIFIED":       0,
+		"SNAPSHOT_ROLE_RESTORE_POINT":     1,
+		"SNAPSHOT_ROLE_PRECAUTION":        2,
+		"SNAPSHOT_ROLE_GOOD_STATE":        3,
+		"SNAPSHOT_ROLE_FORMER_GOOD_STATE": 4,
 	}
 )
 
@@ -114,7 +118,10 @@ type Snapshot struct {
 	UnsteadyCount int64 `protobuf:"varint,40,opt,name=unsteady_count,json=unsteadyCount,proto3" json:"unsteady_count,omitempty"`
 	// True if it may hold the damage of an alarm: it was made after the alarm's good state, and before the alarm was
 	// closed. The mark outlasts the alarm.
-	Suspect       bool `protobuf:"varint,30,opt,name=suspect,proto3" json:"suspect,omitempty"`
+	Suspect bool `protobuf:"varint,30,opt,name=suspect,proto3" json:"suspect,omitempty"`
+	// The time of the files that it holds. For a snapshot that was made when a capture found losses, such as a good state,
+	// this is the end of the capture before. Otherwise it equals `create_time`.
+	ContentTime   *timestamppb.Timestamp `protobuf:"bytes,31,opt,name=content_time,json=contentTime,proto3" json:"content_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -245,6 +252,13 @@ func (x *Snapshot) GetSuspect() bool {
 		return x.Suspect
 	}
 	return false
+}
+
+func (x *Snapshot) GetContentTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ContentTime
+	}
+	return nil
 }
 
 // What to make a snapshot of.
@@ -1030,7 +1044,7 @@ var File_safefile_v1_snapshot_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\n" +
-	"\"safefile/v1/snapshot_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x81\x04\n" +
+	"\"safefile/v1/snapshot_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc0\x04\n" +
 	"\bSnapshot\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vsnapshot_id\x18\x02 \x01(\tR\n" +
@@ -1050,7 +1064,8 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"pathHidden\x12-\n" +
 	"\x04role\x18\x14 \x01(\x0e2\x19.safefile.v1.SnapshotRoleR\x04role\x12%\n" +
 	"\x0eunsteady_count\x18( \x01(\x03R\runsteadyCount\x12\x18\n" +
-	"\asuspect\x18\x1e \x01(\bR\asuspect\"\x83\x02\n" +
+	"\asuspect\x18\x1e \x01(\bR\asuspect\x12=\n" +
+	"\fcontent_time\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampR\vcontentTime\"\x83\x02\n" +
 	"\x15CreateSnapshotRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -1106,12 +1121,13 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\vsnapshot_id\x18\x03 \x01(\tR\n" +
 	"snapshotId\"K\n" +
 	"\x16DeleteSnapshotResponse\x121\n" +
-	"\bsnapshot\x18\x01 \x01(\v2\x15.safefile.v1.SnapshotR\bsnapshot*\x8a\x01\n" +
+	"\bsnapshot\x18\x01 \x01(\v2\x15.safefile.v1.SnapshotR\bsnapshot*\xaf\x01\n" +
 	"\fSnapshotRole\x12\x1d\n" +
 	"\x19SNAPSHOT_ROLE_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bSNAPSHOT_ROLE_RESTORE_POINT\x10\x01\x12\x1c\n" +
 	"\x18SNAPSHOT_ROLE_PRECAUTION\x10\x02\x12\x1c\n" +
-	"\x18SNAPSHOT_ROLE_GOOD_STATE\x10\x032\xfd\x02\n" +
+	"\x18SNAPSHOT_ROLE_GOOD_STATE\x10\x03\x12#\n" +
+	"\x1fSNAPSHOT_ROLE_FORMER_GOOD_STATE\x10\x042\xfd\x02\n" +
 	"\x0fSnapshotService\x12[\n" +
 	"\x0eCreateSnapshot\x12\".safefile.v1.CreateSnapshotRequest\x1a#.safefile.v1.CreateSnapshotResponse0\x01\x12U\n" +
 	"\vGetSnapshot\x12\x1f.safefile.v1.GetSnapshotRequest\x1a .safefile.v1.GetSnapshotResponse\"\x03\x90\x02\x01\x12[\n" +
@@ -1154,29 +1170,30 @@ var file_safefile_v1_snapshot_service_proto_depIdxs = []int32{
 	13, // 0: safefile.v1.Snapshot.create_time:type_name -> google.protobuf.Timestamp
 	13, // 1: safefile.v1.Snapshot.expire_time:type_name -> google.protobuf.Timestamp
 	0,  // 2: safefile.v1.Snapshot.role:type_name -> safefile.v1.SnapshotRole
-	14, // 3: safefile.v1.CreateSnapshotRequest.lifetime:type_name -> google.protobuf.Duration
-	3,  // 4: safefile.v1.CreateSnapshotResponse.progress:type_name -> safefile.v1.SnapshotProgress
-	1,  // 5: safefile.v1.CreateSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
-	4,  // 6: safefile.v1.CreateSnapshotResponse.left_out:type_name -> safefile.v1.SnapshotLeftOut
-	1,  // 7: safefile.v1.GetSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
-	13, // 8: safefile.v1.CapturedState.create_time:type_name -> google.protobuf.Timestamp
-	13, // 9: safefile.v1.CapturedState.confirm_time:type_name -> google.protobuf.Timestamp
-	1,  // 10: safefile.v1.ListSnapshotsResponse.snapshots:type_name -> safefile.v1.Snapshot
-	9,  // 11: safefile.v1.ListSnapshotsResponse.captures:type_name -> safefile.v1.CapturedState
-	1,  // 12: safefile.v1.DeleteSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
-	2,  // 13: safefile.v1.SnapshotService.CreateSnapshot:input_type -> safefile.v1.CreateSnapshotRequest
-	6,  // 14: safefile.v1.SnapshotService.GetSnapshot:input_type -> safefile.v1.GetSnapshotRequest
-	8,  // 15: safefile.v1.SnapshotService.ListSnapshots:input_type -> safefile.v1.ListSnapshotsRequest
-	11, // 16: safefile.v1.SnapshotService.DeleteSnapshot:input_type -> safefile.v1.DeleteSnapshotRequest
-	5,  // 17: safefile.v1.SnapshotService.CreateSnapshot:output_type -> safefile.v1.CreateSnapshotResponse
-	7,  // 18: safefile.v1.SnapshotService.GetSnapshot:output_type -> safefile.v1.GetSnapshotResponse
-	10, // 19: safefile.v1.SnapshotService.ListSnapshots:output_type -> safefile.v1.ListSnapshotsResponse
-	12, // 20: safefile.v1.SnapshotService.DeleteSnapshot:output_type -> safefile.v1.DeleteSnapshotResponse
-	17, // [17:21] is the sub-list for method output_type
-	13, // [13:17] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	13, // 3: safefile.v1.Snapshot.content_time:type_name -> google.protobuf.Timestamp
+	14, // 4: safefile.v1.CreateSnapshotRequest.lifetime:type_name -> google.protobuf.Duration
+	3,  // 5: safefile.v1.CreateSnapshotResponse.progress:type_name -> safefile.v1.SnapshotProgress
+	1,  // 6: safefile.v1.CreateSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
+	4,  // 7: safefile.v1.CreateSnapshotResponse.left_out:type_name -> safefile.v1.SnapshotLeftOut
+	1,  // 8: safefile.v1.GetSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
+	13, // 9: safefile.v1.CapturedState.create_time:type_name -> google.protobuf.Timestamp
+	13, // 10: safefile.v1.CapturedState.confirm_time:type_name -> google.protobuf.Timestamp
+	1,  // 11: safefile.v1.ListSnapshotsResponse.snapshots:type_name -> safefile.v1.Snapshot
+	9,  // 12: safefile.v1.ListSnapshotsResponse.captures:type_name -> safefile.v1.CapturedState
+	1,  // 13: safefile.v1.DeleteSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
+	2,  // 14: safefile.v1.SnapshotService.CreateSnapshot:input_type -> safefile.v1.CreateSnapshotRequest
+	6,  // 15: safefile.v1.SnapshotService.GetSnapshot:input_type -> safefile.v1.GetSnapshotRequest
+	8,  // 16: safefile.v1.SnapshotService.ListSnapshots:input_type -> safefile.v1.ListSnapshotsRequest
+	11, // 17: safefile.v1.SnapshotService.DeleteSnapshot:input_type -> safefile.v1.DeleteSnapshotRequest
+	5,  // 18: safefile.v1.SnapshotService.CreateSnapshot:output_type -> safefile.v1.CreateSnapshotResponse
+	7,  // 19: safefile.v1.SnapshotService.GetSnapshot:output_type -> safefile.v1.GetSnapshotResponse
+	10, // 20: safefile.v1.SnapshotService.ListSnapshots:output_type -> safefile.v1.ListSnapshotsResponse
+	12, // 21: safefile.v1.SnapshotService.DeleteSnapshot:output_type -> safefile.v1.DeleteSnapshotResponse
+	18, // [18:22] is the sub-list for method output_type
+	14, // [14:18] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_snapshot_service_proto_init() }

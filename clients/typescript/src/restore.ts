@@ -43,6 +43,11 @@ export interface RestoreOptions extends CallOptions {
   readonly exclude?: readonly string[];
   /** Delete files that did not exist at that time. A file that may have existed is left alone and reported. */
   readonly deleteExtra?: boolean;
+  /**
+   * With the good state of an alarm as `asOf`: take back the damage, also in newer files, and keep the work since. Files
+   * in doubt are left alone and reported.
+   */
+  readonly rescue?: boolean;
   /** Give the files the modification times they had. */
   readonly keepTimes?: boolean;
   /** Restore to this path and leave the original one alone. */
@@ -126,6 +131,7 @@ export function restoreRequest(
     include: [...(options.include ?? [])],
     exclude: [...(options.exclude ?? [])],
     deleteExtra: options.deleteExtra ?? false,
+    rescue: options.rescue ?? false,
     keepTimes: options.keepTimes ?? false,
     targetPath: options.targetPath ?? "",
     dryRun: options.dryRun ?? false,

@@ -147,7 +147,10 @@ function Job({ started, rest, onEnd }: { started: Restore; rest: string; onEnd()
       )}
       {isPreview && step && (
         <Notice tone="info">
-          A preview changes nothing. When you apply it, a file that has changed since the preview is left alone.
+          A preview changes nothing. When you apply it,{" "}
+          {request?.rescue && !request.makeRoom
+            ? "the tree is compared anew, so damage since the preview is taken back, too."
+            : "a file that has changed since the preview is left alone."}
           {Boolean(restore.progress?.filesReplaced) && !asks && " What it replaces stays in the history."}
         </Notice>
       )}

@@ -1,10 +1,11 @@
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalPath, checkPosition, checkVolume, fromOptions, fromPrecondition } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
+import { damageIn, withDamage } from "../recovery/alarm-damage.js";
 import { checkTarget } from "./move-file.js";
 
 export const copyFile =
-  ({ mutations, copies }: ApiDependencies): Handler<"copyFile"> =>
+  ({ mutations, copies, alarms, past }: ApiDependencies): Handler<"copyFile"> =>
   async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const source = canonicalPath(request.path);
@@ -22,11 +23,12 @@ export const copyFile =
       precondition: targetPrecondition,
     };
     const asked = ["COPY", source, target, revision, precondition, targetPrecondition, request.overwrite];
+    const damage = revision > 0 ? await damageIn({ alarms, past }, source, revision) : undefined;
     const result = await mutations.runAbout(
       target,
       { intents: [intent], asked },
       { ...options, precondition },
       context,
     );
-    return { result };
+    return { result: withDamage(result, damage) };
   };

@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/common_pb.js";
+import { restoreCommandOf } from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 
 export function toIncident(volume: string, incident: Incident): v1.Incident {
@@ -27,7 +28,8 @@ export function toIncident(volume: string, incident: Incident): v1.Incident {
       captureId: alarm.captureId,
       snapshot: alarm.snapshot,
       snapshotTime: timestampFromMs(alarm.snapshotMs),
-      command: alarm.command,
+      // The stored command of an alarm that an earlier version has opened would delete newer files.
+      command: restoreCommandOf({ path: incident.path, name: alarm.snapshot }),
       evidence: (alarm.evidence ?? []).map((each) => ({
         ...each,
         kind: v1.AlarmEvidenceKind[each.kind],

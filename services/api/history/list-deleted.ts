@@ -14,6 +14,7 @@ import { canonicalDirectory, checkPageSize, checkVolume, refuse } from "../grpc/
 import { toRevision } from "../grpc/messages.js";
 import { refuseToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
+import { wayBeforeDamage } from "../recovery/alarm-damage.js";
 import { markPinned } from "../recovery/pins.js";
 import { summaryOf } from "./deletion-summary.js";
 import { checkPagePosition, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
@@ -22,7 +23,7 @@ import { checkPagePosition, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 const TOKEN = /^([\w-]{16}) (.+)$/s;
 
 export const listDeleted =
-  ({ volumeName, past, history }: ApiDependencies): Handler<"listDeleted"> =>
+  ({ volumeName, past, history, alarms }: ApiDependencies): Handler<"listDeleted"> =>
   async (request, context) => {
     checkVolume(request.volume, volumeName);
     const tree = canonicalDirectory(request.path);
@@ -45,7 +46,8 @@ export const listDeleted =
       if (tree === "" || (await past.files.peekAnyway(tree)))
         refuse("path", "exists, so it has no deletion to take back");
       const captured = (await history.captures()).filter(({ path }) => context.rights.mayReadAll(path));
-      return { summary: await summaryOf(tree, found(true), captured) };
+      const summary = await summaryOf(tree, found(true), captured);
+      return { summary: { ...summary, ...(await wayBeforeDamage({ alarms, past, history }, tree, summary, context)) } };
     }
 
     const untilMs = performance.now() + PAGE_MS_MAX;

@@ -4,10 +4,13 @@ import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
 import type { Handler } from "../grpc/services.js";
+import { remainsOf } from "./alarm-remains.js";
 
 export const closeIncident =
-  ({ volumeName, alarms, history, incidents }: ApiDependencies): Handler<"closeIncident"> =>
-  async ({ volume, incidentId }, { audit, rights }) => {
+  (on: ApiDependencies): Handler<"closeIncident"> =>
+  async ({ volume, incidentId }, context) => {
+    const { volumeName, alarms, history, incidents } = on;
+    const { audit, rights } = context;
     checkVolume(volume, volumeName);
     const { incident, wasOpen } =
       (await retire(incidents.ledger, incidentId)) ??
@@ -16,10 +19,17 @@ export const closeIncident =
     if (!wasOpen) audit?.changesNothing();
     audit?.concerns([incident.path]);
     const ids = (await alarms.suspects()).flatMap((each) => (each.incident === incidentId ? each.snapshots : []));
-    const names = (await history.snapshots())
+    const snapshots = await history.snapshots();
+    const names = snapshots
       .filter(({ id, path }) => ids.includes(id) && rights.mayKnowSnapshots(path))
       .flatMap(({ name, role }) => (!role || role.is === "restore point" ? name : []));
-    return { incident: toIncident(volumeName, incident), suspects: wasOpen || ids.length > 0 ? { names } : undefined };
+    const good = snapshots.find(({ role }) => role?.is === "former good state" && role.incident === incidentId);
+    const scope = wasOpen && good ? await alarms.scopeOf(good) : undefined;
+    return {
+      incident: toIncident(volumeName, incident),
+      suspects: wasOpen || ids.length > 0 ? { names } : undefined,
+      remains: scope && (await remainsOf(on, scope, context)),
+    };
   };
 
 /** Ends the outage of a dead replica (see `isRetirement`). Undefined for any other incident. */

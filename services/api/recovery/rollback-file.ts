@@ -7,22 +7,24 @@ import type { ApiDependencies } from "../dependencies.js";
 import { fromEdit } from "../file-ops/edits.js";
 import { checkPosition, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
+import { damageIn, withDamage } from "./alarm-damage.js";
 
 export const rollbackFile =
-  ({ mutations, revisions, past }: ApiDependencies): Handler<"rollbackFile"> =>
+  ({ mutations, revisions, past, alarms }: ApiDependencies): Handler<"rollbackFile"> =>
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const revision = checkPosition(request.revision, "revision");
     if (revision === 0) refuse("revision", "must name the revision to go back to, from 1");
     mutations.enter();
     const found = await revisions.find(path, revision);
+    const damage = await damageIn({ alarms, past }, path, revision);
     const intent = { ...rollbackTo(path, found), mtimeNs: request.keepTimes ? found.mtimeNs : undefined };
     const intents = [{ ...intent, precondition: options.precondition }];
     const result = await withRecordedParents(mutations.files, revisions, intents, (all) =>
       mutations.runAbout(path, { intents: all }, options, context),
     );
     const logs = await logsBeside(past.files, path, (log) => context.rights.mayRead(log));
-    return { result: { ...result, warnings: [...(result.warnings ?? []), ...logs] } };
+    return { result: withDamage({ ...result, warnings: [...(result.warnings ?? []), ...logs] }, damage) };
   };
 
 /** The change that gives `path` the content of one of its revisions again. */

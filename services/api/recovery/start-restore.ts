@@ -7,7 +7,7 @@ import {
 } from "#gen/recovery_service_pb.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { hasEnded } from "../../restore/job.js";
-import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
+import { type Cause, isPlannedAnew, type Overwrite, type RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
 import { RestoreStateError } from "../../restore/state-error.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -58,7 +58,7 @@ export const startRestore =
     // with `shown`, so that they still match after a deploy has switched the symlink.
     const { shown, read } =
       sent.point.case === "planId"
-        ? await readPlan(sent, sent.point.value, restores, context)
+        ? await readPlan(on, sent, sent.point.value, context)
         : { shown: sent, read: await readResolved(on, sent, context) };
     const lockId = readLockId(sent.lockId, "lock_id");
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
@@ -101,15 +101,26 @@ async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, cont
   if (warning) warnings.push(warning);
   const { hostRoot } = on.excludeCheck;
   warnings.push(...(await on.excludeCheck.warningsOfText(read.path, read.exclude)));
+  const rescue = request.rescue ? await readRescue(on, read) : undefined;
+  const open = read.undo ? [] : await on.alarms.scopesAt(read.path);
+  const alarms = open.filter(({ good }) => good.id !== snapshot?.id);
   if (snapshot && (await suspectsFor(on, context.rights))(snapshot))
     warnings.push(`The snapshot ${snapshot.name} may hold the damage of an alarm.`);
   // `missingRelease` makes the job report that the snapshot has only the symlink, and not the release behind it. Omit
   // that for a snapshot with the role "good state", which the service keeps of a path where it has detected a loss. If
   // that path is just the symlink, the release was not lost, and restoring the symlink is enough.
-  return { ...read, switchTo, warnings, hostRoot, ...(snapshot?.role?.is !== "good state" && { missingRelease }) };
+  const isGood = rescue !== undefined || snapshot?.role?.is === "good state";
+  return { ...read, switchTo, warnings, hostRoot, rescue, alarms, ...(!isGood && { missingRelease }) };
 }
 
-async function readPlan(sent: StartRestoreRequest, planId: string, restores: Restores, context: CallContext) {
+async function readRescue({ alarms }: ApiDependencies, read: Omit<RestoreRequest, "identity">) {
+  if (read.target !== undefined || read.deleteExtra || read.overwrite !== "always")
+    refuse("rescue", "is not allowed with target_path, delete_extra or a policy other than ALWAYS");
+  const scope = read.snapshot && (await alarms.scopeOf(read.snapshot));
+  return scope ?? refuse("rescue", "needs the good state of an alarm as as_of_snapshot; the incident names it");
+}
+
+async function readPlan(on: ApiDependencies, sent: StartRestoreRequest, planId: string, context: CallContext) {
   // The fields that may accompany `plan_id`. The overwrite policy ALWAYS is tolerated, because clients send it by
   // default.
   const allowed = [
@@ -127,7 +138,7 @@ async function readPlan(sent: StartRestoreRequest, planId: string, restores: Res
   );
   if (extra) refuse(extra.name, "is not allowed with plan_id: the plan has its own options");
   const unsaved = readUnsaved(sent);
-  const { job, status } = await restores.find(planId, followedBy(context));
+  const { job, status } = await on.restores.find(planId, followedBy(context));
   if (!job.request.dryRun) throw new RestoreStateError(planId, "is no dry run", "give the id of one");
   if (job.request.archive)
     throw new RestoreStateError(planId, "is the dry run of an import, whose archive is not kept", "import it again");
@@ -135,10 +146,11 @@ async function readPlan(sent: StartRestoreRequest, planId: string, restores: Res
     throw new RestoreStateError(planId, "has not listed a whole plan", "wait for its end, or make a new dry run");
   const planned = askedOf(job);
   context.rights.admit(planned);
-  return {
-    shown: { ...planned, dryRun: false, point: sent.point, unsavedPaths: sent.unsavedPaths },
-    read: { ...job.request, dryRun: false, planId, unsaved },
-  };
+  const shown = { ...planned, dryRun: false, point: sent.point, unsavedPaths: sent.unsavedPaths };
+  const read = isPlannedAnew(job.request)
+    ? await readResolved(on, { ...planned, dryRun: false }, context)
+    : job.request;
+  return { shown, read: { ...read, dryRun: false, planId, unsaved } };
 }
 
 function readUnsaved({ unsavedPaths, makeRoom }: StartRestoreRequest): FilePath[] | undefined {

@@ -9,6 +9,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import { fromEdit } from "../file-ops/edits.js";
 import { checkPosition } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
+import { damageIn, withDamage } from "./alarm-damage.js";
 import { rollbackTo } from "./rollback-file.js";
 
 /**
@@ -18,12 +19,15 @@ import { rollbackTo } from "./rollback-file.js";
 const PAGE = 2;
 
 export const undeleteFile =
-  ({ mutations, revisions, restores }: ApiDependencies): Handler<"undeleteFile"> =>
+  ({ mutations, revisions, restores, alarms, past }: ApiDependencies): Handler<"undeleteFile"> =>
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const wanted = checkPosition(request.revision, "revision");
     mutations.enter();
-    const info = wanted > 0 ? await revisions.find(path, wanted) : await newestWithContent(revisions, path);
+    const named = wanted > 0 ? await revisions.find(path, wanted) : await newestWithContent(revisions, path);
+    const damage = named && (await damageIn({ alarms, past }, path, named.revision));
+    const sound = wanted === 0 ? damage?.sound : undefined;
+    const info = sound ?? named;
     if (!info) {
       const found = await mutations.files.peek(path);
       if (found) throw new AlreadyExistsError({ path, found });
@@ -47,7 +51,9 @@ export const undeleteFile =
     const result = await withRecordedParents(mutations.files, revisions, intents, (all) =>
       mutations.runAbout(path, { intents: all, asked }, options, context),
     );
-    return { result };
+    if (!sound || !damage) return { result: withDamage(result, damage) };
+    const note = `Revision ${damage.revision} has the damage of the open alarm ${damage.incident}, so this is revision ${sound.revision}, the last one before the damage.`;
+    return { result: { ...result, warnings: [...result.warnings, note] } };
   };
 
 async function newestWithContent(history: Revisions, path: FilePath): Promise<RevisionInfo | undefined> {

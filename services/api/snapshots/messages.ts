@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { type CapturedStateSchema, SnapshotRole, type SnapshotSchema } from "#gen/snapshot_service_pb.js";
+import { contentTimeOf } from "../../history/snapshots/captured-states.js";
 import type { CapturedTree } from "../../model/captured-state.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { shownExcludes } from "../capture/messages.js";
@@ -11,6 +12,7 @@ const ROLES = {
   "restore point": SnapshotRole.RESTORE_POINT,
   precaution: SnapshotRole.PRECAUTION,
   "good state": SnapshotRole.GOOD_STATE,
+  "former good state": SnapshotRole.FORMER_GOOD_STATE,
 };
 
 type IsSuspect = (snapshot: Snapshot) => boolean;
@@ -29,6 +31,7 @@ export function toSnapshot(
   snapshot: Snapshot,
   rights: Rights,
   isSuspect?: IsSuspect,
+  captures?: readonly CapturedTree[],
 ): MessageInitShape<typeof SnapshotSchema> {
   const { id, name, path, timeMs, expireMs, identity, exclude, hasCapture, leftOut, uncaptured } = snapshot;
   const mayReadAll = rights.mayReadAll(path);
@@ -39,6 +42,7 @@ export function toSnapshot(
     path: pathHidden ? "" : path,
     pathHidden,
     createTime: timestampFromMs(timeMs),
+    contentTime: timestampFromMs(contentTimeOf(snapshot, captures)),
     expireTime: expireMs === undefined ? undefined : timestampFromMs(expireMs),
     identity,
     exclude: mayReadAll ? shownExcludes(exclude, rights) : [],

@@ -20,9 +20,13 @@ export async function listedAt(on: ApiDependencies, path: string, rights: Rights
   const shown = (await on.history.snapshots()).filter(
     ({ path: tree }) => rights.mayKnowSnapshots(tree) && (isAsked(tree) || isAsked(shownOf(tree)?.path ?? tree)),
   );
-  const captured = (await on.history.captures()).filter((each) => rights.mayReadAll(each.path) && isAsked(each.path));
+  const all = await on.history.captures();
+  const captured = all.filter((each) => rights.mayReadAll(each.path) && isAsked(each.path));
   const isSuspect = shown.length > 0 ? await suspectsFor(on, rights) : undefined;
-  return { snapshots: shown.map((each) => toSnapshot(each, rights, isSuspect)), captures: toCapturedStates(captured) };
+  return {
+    snapshots: shown.map((each) => toSnapshot(each, rights, isSuspect, all)),
+    captures: toCapturedStates(captured),
+  };
 }
 
 /** The RPCs about snapshots that have been made. */
@@ -34,7 +38,8 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
     // response.
     const long = snapshot.exclude.findIndex(longListOf);
     const exclude = snapshot.exclude.map((entry, at) => (at === long ? plainExclude(entry) : entry));
-    return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, await suspectsFor(on, rights)) };
+    const isSuspect = await suspectsFor(on, rights);
+    return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, isSuspect, await on.history.captures()) };
   },
 
   async listSnapshots({ volume, path }, { rights }) {

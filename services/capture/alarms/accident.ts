@@ -13,12 +13,14 @@ import type { CaptureDependencies } from "../engine/dependencies.js";
 import type { MoveDependencies } from "../verdicts/crossing-moves.js";
 import { holdsFile, type MoveCandidate } from "../verdicts/move-candidates.js";
 import { type AlarmLimits, LossCounter } from "./loss-counter.js";
-import { restoreTreeOf, withGoneParents } from "./restore-tree.js";
-import { isReported, mainKindsOf, STRAY_MAX, totalOf } from "./rounds.js";
+import { restoreTreeOf } from "./restore-tree.js";
+import { hasLasting, isReported, type LossCounts, mainKindsOf, STRAY_MAX, totalOf } from "./rounds.js";
 import { isCreatedAfter, type LossTally } from "./tally.js";
 
-/** Emptying a tree opens an alarm only if the tree had at least this many files. */
+/** Emptying or ruining a small tree opens an alarm only if the tree had at least this many files. */
 export const EMPTIED_FILES_MIN = 10;
+/** A tree with fewer files than `alarmFilesMin` opens an alarm if it has lost this percentage, most with evidence. */
+const RUINED_PERCENT_MIN = 90;
 /**
  * The good state is moved back to an earlier snapshot only if that snapshot has at least this fraction of the files
  * that the accident has lost. A snapshot that predates most of those files could not restore them.
@@ -36,12 +38,12 @@ export interface Accident {
 /** The details of an alarm that are kept outside the manifest, as JSON. */
 export interface AlarmDetails {
   readonly evidence: readonly Evidence[];
+  /** The main kinds of the losses. Versions up to 0.7.0 did not store them. */
+  readonly kinds?: readonly LossKind[];
   /** The sizes of the lost files, added up. */
   readonly lostBytes: number;
-  /** The tree to restore (see `restoreTreeOf`), if it lies below that of the good state. */
+  /** The tree with the losses (see `restoreTreeOf`), if it lies below that of the good state. */
   readonly tree?: string | undefined;
-  /** The smallest tree that holds all losses but the edits, if it lies below the tree to restore. It is only advice. */
-  readonly severeTree?: string | undefined;
   /**
    * Set if `Accident.latest` is not the good state: the name of that snapshot, and how many of the lost files were
    * already lost when it was taken. That count leaves out files that the last capture has found damaged again.
@@ -53,6 +55,8 @@ export interface AlarmDetails {
 
 export interface AssessedTree {
   readonly tally: LossTally;
+  /** The number of files in the tree according to the history. Infinite if the walk covers only a part of the tree. */
+  readonly files: number;
   readonly isGone: boolean;
   /** Whether the walk has covered the whole tree, and has found only directories and empty files. */
   readonly isEmpty: boolean;
@@ -65,11 +69,9 @@ interface AccidentDependencies extends MoveDependencies {
   readonly limits: AlarmLimits;
 }
 
-const SEVERE_KINDS = LOSS_KINDS.filter((kind) => kind !== "edited");
-
 export async function accidentOf(
   dependencies: AccidentDependencies,
-  { tally, isGone, isEmpty }: AssessedTree,
+  { tally, files: stored, isGone, isEmpty }: AssessedTree,
   arrivals: Items<MoveCandidate>,
   signal: AbortSignal | undefined,
 ): Promise<Accident | undefined> {
@@ -80,17 +82,24 @@ export async function accidentOf(
   const restored: (string | undefined)[] = [];
   for (const [alarm] of rounds.map(({ snapshot }) => openAlarmsIn([snapshot])))
     restored.push(alarm && ((await alarms.detailsOf(alarm.incident))?.tree ?? top));
-  const lostMin = isGone ? 1 : Math.min(limits.alarmFilesMin, isEmpty ? EMPTIED_FILES_MIN : Infinity);
+  // The history of a small tree may also have ruined copies and ransom notes by now.
+  const mayBeRuined = stored < 3 * limits.alarmFilesMin && rounds.some(({ counts }) => hasLasting(counts));
+  const lostMin = isGone ? 1 : Math.min(limits.alarmFilesMin, isEmpty || mayBeRuined ? EMPTIED_FILES_MIN : Infinity);
   if (tally.unreported < lostMin && restored.every((tree = top) => tree === top)) return undefined;
   const censuses = await censusesOf(archive, tally, limits, signal);
-  const isAccident = ({ lost, files, hasLostShare, directories }: LossCounter): boolean =>
-    lost >= lostMin && (isGone || (isEmpty && lost === files) || hasLostShare || directories.length > 0);
+  const isAccident = ({ lost, files, counts, hasLostShare, directories }: LossCounter): boolean =>
+    lost >= lostMin &&
+    (isGone ||
+      (isEmpty && lost === files) ||
+      isRuined(counts, files, limits) ||
+      hasLostShare ||
+      directories.length > 0);
   let found = censuses.findLastIndex((each, at) => !isReported(rounds[at]!) && isAccident(each));
   if (found < 0)
     found = restored.findLastIndex((tree = top, at) => tree !== top && hasSpread(tally, censuses, at, tree));
   if (found < 0) return undefined;
-  const treeSince = (from: number, kinds: readonly LossKind[]): string =>
-    [...treesOf(censuses.slice(from), kinds), ...restored.slice(from), isGone || isEmpty ? top : undefined]
+  const treeSince = (from: number): string =>
+    [...treesOf(censuses.slice(from), LOSS_KINDS), ...restored.slice(from), isGone || isEmpty ? top : undefined]
       .filter((each) => each !== undefined)
       .reduce(commonTreeOf);
   // An earlier beginning can widen the tree, and a wider tree can hold yet earlier damage.
@@ -99,17 +108,14 @@ export async function accidentOf(
   for (let before = -1; at !== before; ) {
     before = at;
     // The tree includes the edits: the alarm counts them, and damage without evidence looks like an edit.
-    tree = await restoreTreeOf(dependencies, rounds[at]!.snapshot, treeSince(at, LOSS_KINDS), arrivals, signal);
+    tree = await restoreTreeOf(dependencies, rounds[at]!.snapshot, treeSince(at), arrivals, signal);
     if (at > 0) at = await firstDamageOf(archive, tally, censuses, at, tree);
   }
-  const severeTree = mainKindsOf(censuses[at]!.counts).some((kind) => kind !== "edited")
-    ? await withGoneParents(dependencies.volume, treeSince(at, SEVERE_KINDS), top)
-    : tree;
-  const { files, lost, deleted, evidence, ofRound, newer } = censuses[at]!;
+  const { files, lost, counts, deleted, evidence, ofRound, newer } = censuses[at]!;
   const since = rounds.slice(at).filter((each, index) => index === 0 || !isReported(each));
   const good = since[0]!.snapshot;
   const last = since.at(-1)!;
-  const suffix = since.findLast((each) => each.suffix)?.suffix ?? "";
+  const suffix = since.toSorted((left, right) => right.counts.ruined - left.counts.ruined)[0]!.suffix;
   const lostLast = ofRound.get(rounds.indexOf(last)) ?? 0;
   const later = { snapshot: last.snapshot.name, lost: lost - lostLast };
   // The later snapshot may be the only one that has the good contents of newer files.
@@ -118,12 +124,18 @@ export async function accidentOf(
     evidence: evidence.map((each) => (each.kind === "NEW_SUFFIX" ? { ...each, suffix } : each)),
     lostBytes: since.reduce((sum, each) => sum + each.lostBytes, 0),
     tree: isBelow(tree, good.path) ? tree : undefined,
-    severeTree: isBelow(severeTree, tree) ? severeTree : undefined,
+    kinds: mainKindsOf(counts),
     later: later.lost > 0 || hasNewer ? later : undefined,
     newer: newer || undefined,
   };
   const latest = details.later ? last.snapshot : good;
   return { good, latest, losses: { files, deleted, rewritten: lost - deleted }, details };
+}
+
+function isRuined(counts: LossCounts, files: number, { alarmPercent }: AlarmLimits): boolean {
+  const severe = totalOf(counts) - counts.edited;
+  const lostMin = (files * Math.max(RUINED_PERCENT_MIN, alarmPercent)) / 100;
+  return severe >= lostMin && 2 * (counts.ruined + counts.emptied) >= severe;
 }
 
 const treesOf = (censuses: readonly LossCounter[], kinds: readonly LossKind[]): string[] =>

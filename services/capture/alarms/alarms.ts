@@ -1,6 +1,8 @@
 import { ulid } from "ulid";
 import { ArgumentInvalidError } from "../../errors/index.js";
 import type { History } from "../../history/history.js";
+import type { AlarmScope } from "../../model/alarm-scope.js";
+import { LOSS_KINDS } from "../../model/damage.js";
 import { isWithin } from "../../model/paths/path.js";
 import { type AlarmFinding, type OpenAlarm, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
@@ -14,6 +16,10 @@ import { LASTING_MS_MAX } from "./rounds.js";
 import { tallyNameOf } from "./tally.js";
 
 const SWEEP_MS = 3_600_000;
+/** A suffix that fewer files have got may be that of a conversion, and not of the attack. */
+const SUFFIXED_MIN = 5;
+/** How long a good state stays after its alarm is closed. People close alarms before they have seen all the damage. */
+const CLOSED_MS = 30 * 24 * 3_600_000;
 
 /**
  * Opens and closes alarms about mass deletion or damage. The manifest is the source of truth: an alarm is open while
@@ -65,7 +71,27 @@ export class Alarms {
     await orFromReserve(() => this.history.snapshotting.revise(change));
     await this.poll();
     for (const id of alarmsOf(await this.history.snapshots(), good.path).slice(STAYING.first, -STAYING.last))
-      await this.close(id);
+      await this.close(id, { keepsGood: false });
+  }
+
+  /** What the alarm of a good state has found, also if it is closed. Undefined for any other snapshot. */
+  async scopeOf(good: Snapshot): Promise<AlarmScope | undefined> {
+    const { role } = good;
+    if (role?.is !== "good state" && role?.is !== "former good state") return undefined;
+    const timeMs = role.is === "good state" ? role.finding?.timeMs : role.alarmMs;
+    if (timeMs === undefined) return undefined;
+    // Without the details, each change in the tree may be one of the losses.
+    const { tree = good.path, kinds = LOSS_KINDS, evidence = [] } = (await this.detailsOf(role.incident)) ?? {};
+    const suffix = evidence.find(({ kind, files }) => kind === "NEW_SUFFIX" && files >= SUFFIXED_MIN)?.suffix ?? "";
+    return { incident: role.incident, good, timeMs, tree, kinds, suffix };
+  }
+
+  /** The open alarms at, above and below `path`, oldest first. */
+  async scopesAt(path: string): Promise<AlarmScope[]> {
+    const scopes: AlarmScope[] = [];
+    for (const { good } of openAlarmsIn(await this.history.snapshots()))
+      if (isWithin(path, good.path) || isWithin(good.path, path)) scopes.push((await this.scopeOf(good))!);
+    return scopes;
   }
 
   /** Reads the details of an alarm. There are none if version 0.4.0 opened the alarm, or if the volume was full. */
@@ -75,7 +101,7 @@ export class Alarms {
 
   /**
    * Records the incident of each open alarm that has none yet. Once per SWEEP_MS it also removes old `LossFiles`
-   * (stored counts of lost files, and details of alarms) that no open alarm needs.
+   * (stored counts of lost files, and details of alarms) that no good state needs.
    */
   async poll(): Promise<void> {
     const open = openAlarmsIn(this.history.manifests.known.manifest.snapshots ?? []);
@@ -84,6 +110,8 @@ export class Alarms {
     if (performance.now() - this.sweptMs < SWEEP_MS) return;
     this.sweptMs = performance.now();
     const kept = open.flatMap(({ incident, good }) => [detailsNameOf(incident), tallyNameOf(good.path)]);
+    for (const { role } of this.history.manifests.known.manifest.snapshots ?? [])
+      if (role?.is === "former good state") kept.push(detailsNameOf(role.incident));
     await this.files.sweep(Date.now() - LASTING_MS_MAX, new Set(kept));
   }
 
@@ -104,7 +132,8 @@ export class Alarms {
 
   private async end(id: string): Promise<void> {
     await orFromReserve(() => this.incidents.end(id));
-    await this.files.remove(detailsNameOf(id));
+    const isKept = ({ role }: Snapshot): boolean => role?.is === "former good state" && role.incident === id;
+    if (!(await this.history.snapshots()).some(isKept)) await this.files.remove(detailsNameOf(id));
   }
 
   /**
@@ -139,8 +168,8 @@ export class Alarms {
     }
   }
 
-  /** Closes an alarm, and deletes its good-state snapshots. Idempotent. */
-  async close(id: string): Promise<{ incident: Incident; wasOpen: boolean }> {
+  /** Closes an alarm. Its good state gets an expiry, and its later snapshot is deleted. Idempotent. */
+  async close(id: string, { keepsGood = true } = {}): Promise<{ incident: Incident; wasOpen: boolean }> {
     const find = async () => (await this.incidents.ledger.all()).find(({ incident }) => incident.id === id)?.incident;
     // The ledger does not list an incident whose file is damaged. Such an incident is reconstructed from its snapshots
     // here, since otherwise the alarm could never be closed and the snapshots would stay for ever.
@@ -158,10 +187,16 @@ export class Alarms {
       const problem = `names an alarm whose damage went on: check and close ${followUp.incident}, which has replaced it`;
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
-    // The list of suspect snapshots is derived from the good state, so store the list before deleting the good state.
+    // The list of suspect snapshots is derived from the good state, so store the list while that has its role.
     await orFromReserve(() => this.storeSuspects(id));
-    if (kept.length > 0)
-      await orFromReserve(() => this.history.snapshotting.revise((all) => all.filter((each) => !isKept(each))));
+    const closed = (each: Snapshot): Snapshot[] => {
+      if (!isKept(each)) return [each];
+      const [open] = keepsGood ? openAlarmsIn([each]) : [];
+      if (!open) return [];
+      const role = { is: "former good state", incident: id, alarmMs: open.finding.timeMs } as const;
+      return [{ ...each, role, expireMs: Date.now() + CLOSED_MS }];
+    };
+    if (kept.length > 0) await orFromReserve(() => this.history.snapshotting.revise((all) => all.flatMap(closed)));
     await this.end(id);
     const wasOpen = incident.resolveTimeMs === undefined;
     return { incident: { resolveTimeMs: Date.now(), ...((await find()) ?? incident) }, wasOpen };

@@ -1,7 +1,6 @@
 /** Builds the incident, including its message, that tells the user of an alarm about mass deletion or damage. */
 import type { Manifest } from "../../history/manifest/manifest.js";
-import { newestState } from "../../history/snapshots/captured-states.js";
-import { capturedUntil } from "../../model/captured-state.js";
+import { contentTimeOf } from "../../history/snapshots/captured-states.js";
 import type { Evidence } from "../../model/damage.js";
 import { isWithin } from "../../model/paths/path.js";
 import { type OpenAlarm, openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";
@@ -33,14 +32,10 @@ export function noticeOf(
   isFollowUp: boolean,
 ) {
   const { id, name, path } = good;
-  // `good` is the snapshot to restore. It was taken of the history when the damage was detected but not yet stored, so
-  // it shows the tree as the previous capture saw it. Report the time of that capture, which is the true age of the
-  // data.
-  const seenMs = newestState(capturedUntil(captures, good.timeMs) ?? [], path)?.lastMs;
-  const snapshotMs = Math.min(good.timeMs, seenMs ?? good.timeMs);
+  const snapshotMs = contentTimeOf(good, captures);
   const { files, deleted, rewritten, isGone } = finding;
   const restorePath = details?.tree;
-  const command = restoreCommandOf({ name, path: restorePath ?? path });
+  const command = restoreCommandOf(good);
   const evidence = details?.evidence.map((each) => ({ ...each, description: descriptionOf(each) })) ?? [];
   const earlier = openAlarmsIn(snapshots).filter((each) => each.good.id < id && isWithin(path, each.good.path));
   const later = details?.later;
@@ -51,23 +46,20 @@ export function noticeOf(
       : `Other programs have deleted ${deleted} and rewritten ${rewritten} of the ${files} files in ${tree}.`,
     ...evidence.map(({ description }) => description),
     details && rewritten > 0 && evidence.length === 0 && "The contents show no sign of encryption.",
-    restorePath &&
-      `The damage lies in ${restorePath}. Capture again once its cause has stopped, in case it has spread.`,
-    details?.severeTree &&
-      `Outside of ${details.severeTree}, files seem only edited or moved. The command takes that back too, since damage can look the same.`,
+    restorePath && `So far, the damage lies in ${restorePath}.`,
     isFollowUp && "The damage has gone on, so this alarm replaces the one before it.",
     // Name the good state first: a reader in a hurry copies the first snapshot name in the message.
     later &&
       `The good state is ${name} (the snapshot ${later.snapshot} has later work, but also ${later.lost || "some"} of these losses).`,
     details?.newer &&
       `The good state lacks ${details.newer} further lost ${details.newer === 1 ? "file that was" : "files that were"} created after it. ` +
-        "The command deletes newer files. To add them afterwards, restore the tree with --overwrite never and --as-of a time before their damage.",
+        "The command brings back the last sound revision of each.",
     earlier.length > 0 &&
-      "An earlier alarm is still open. Unless its damage was undone or wanted, run both commands, the newer one first.",
+      "An earlier alarm is still open. Unless its damage was undone or wanted, run its command, too.",
     earlier.filter((each) => each.good.path === path).length >= STAYING.first &&
       `While ${STAYING.first} earlier alarms are open, Safefile closes this one after ${STAYING.last} later ones.`,
     // Keep this wording: released versions of the CLI truncate the message at this sentence.
-    "Its state before that is kept until this incident is closed.",
+    "Its state before that is kept until 30 days after this incident is closed.",
     `To go back, stop the cause and run \`${command}\`.`,
   ];
   const alarm = {

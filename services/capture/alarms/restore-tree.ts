@@ -8,7 +8,7 @@ import { CrossingMoves, type MoveDependencies } from "../verdicts/crossing-moves
 import type { MoveCandidate } from "../verdicts/move-candidates.js";
 
 /**
- * The tree that an alarm's command restores. It holds `damaged`, and either both ends or no end of each move since the
+ * The tree of an alarm's losses. It holds `damaged`, and either both ends or no end of each move since the
  * good state. `unstored` are the new and changed files that the history does not have yet.
  */
 export async function restoreTreeOf(
@@ -37,7 +37,7 @@ export async function restoreTreeOf(
 }
 
 /** Widens a tree to its topmost missing parent within `top`, which may have had empty directories, too. */
-export async function withGoneParents(volume: Volume, damaged: string, top: string): Promise<string> {
+async function withGoneParents(volume: Volume, damaged: string, top: string): Promise<string> {
   let tree = damaged as FilePath;
   while (isBelow(tree, top) && (await isTreeGone(volume, parentOf(tree) as FilePath)))
     tree = parentOf(tree) as FilePath;

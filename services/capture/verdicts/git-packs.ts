@@ -12,7 +12,8 @@ import { ContentProbe, type ProbeDependencies } from "./probe.js";
 /** What `git gc` removes or shortens. The text before a match is the repository. */
 const OBJECT = /(?<=^|\/)objects\/([\da-f]{2})\/([\da-f]{38}|[\da-f]{62})$/;
 const PACK = /(?<=^|\/)objects\/pack\/\w+-([\da-f]{40}|[\da-f]{64})\.\w+$/;
-const REF = /(?<=^|\/)(logs\/)?(refs\/(?:heads|tags|remotes)\/.+)$/;
+/** A ref may have any name below `refs/`. This matches each reading of a path, which may have that word several times. */
+const REF = /(?<=^|\/)(?=(logs\/)?(refs\/.+)$)/g;
 
 /**
  * A pack index of version 2 (gitformat-pack) has a header of 8 bytes, a fan-out table, and then the sorted object ids.
@@ -34,7 +35,7 @@ const REFS_BYTES_MAX = 16 * 1024 * 1024;
 export class GitPacks {
   // Files are classified in the order of their paths, so a few entries suffice.
   private readonly ids = new LRUCache<string, Promise<Buffer>>({ max: 8 });
-  private readonly refs = new LRUCache<string, Promise<Fingerprints>>({ max: 2 });
+  private readonly refs = new LRUCache<string, Promise<Fingerprints>>({ max: 4 });
 
   constructor(private readonly dependencies: ProbeDependencies & { readonly archive: Archive }) {}
 
@@ -44,12 +45,14 @@ export class GitPacks {
     if (object) return !live && this.has(path.slice(0, object.index), Buffer.from(`${object[1]}${object[2]}`, "hex"));
     const pack = PACK.exec(path);
     if (pack) return !live && this.hasObjectsOf(path.slice(0, pack.index), path, pack[1]!.length / 2);
-    const ref = REF.exec(path);
-    // The file of a packed ref is deleted, and its reflog is only shortened.
-    if (!ref || !(ref[1] ? live && live.sizeBytes < sizeBytes : !live)) return false;
-    const packed = `${path.slice(0, ref.index)}packed-refs` as FilePath;
-    const refs = await cached(this.refs, packed, () => this.readRefs(packed));
-    return (refs.get(fingerprintOf(ref[2]!)) ?? -Infinity) >= Number(mtimeNs);
+    for (const ref of path.matchAll(REF)) {
+      // The file of a packed ref is deleted, and its reflog is only shortened.
+      if (!(ref[1] ? live && live.sizeBytes < sizeBytes : !live)) continue;
+      const packed = `${path.slice(0, ref.index)}packed-refs` as FilePath;
+      const refs = await cached(this.refs, packed, () => this.readRefs(packed));
+      if ((refs.get(fingerprintOf(ref[2]!)) ?? -Infinity) >= Number(mtimeNs)) return true;
+    }
+    return false;
   }
 
   private async has(repository: string, id: Buffer): Promise<boolean> {

@@ -44,7 +44,7 @@ const MAGIC = new RegExp(
   ].join("|")})`,
 );
 /** Matches logs, lock files and the like. Programs routinely truncate them, so an empty one is no sign of damage. */
-const TRANSIENT = /[._-](log|out|err|lock|pid|tmp|wal|shm|journal)$/;
+export const TRANSIENT = /[._-](log|out|err|lock|pid|tmp|wal|shm|journal)$/;
 /** The shortest sample whose compression ratio is meaningful. Shorter ones hardly compress, whatever they hold. */
 const COMPRESSED_BYTES_MIN = 256;
 
@@ -52,7 +52,7 @@ const magicOf = (sample: Buffer): string | undefined => MAGIC.exec(sample.toStri
 const hasMagic = (sample: Buffer): boolean => magicOf(sample) !== undefined;
 
 /** Whether a sample looks like text: UTF-8, UTF-16 with a byte order mark, or a single-byte encoding. */
-function isText(sample: Buffer): boolean {
+export function isText(sample: Buffer): boolean {
   if (/^(fffe|feff)/.test(sample.toString("hex", 0, 2))) return true;
   let controls = 0;
   let high = 0;

@@ -4,6 +4,7 @@
  */
 import { isWithin } from "../../model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
+import { keptByAlarms } from "./alarm-retention.js";
 import type { Manifest } from "./manifest.js";
 import { type Policy, policyOf } from "./policy.js";
 
@@ -25,6 +26,10 @@ export function needOf({ pins, holds }: Manifest): (head: Pick<HeadEntry, "path"
 /** Tells whether `manifest` lets the path of a head be forgotten at `nowMs`. */
 export function tombstoneExpiryOf(manifest: Manifest, nowMs: number): (head: HeadEntry) => boolean {
   const isNeeded = needOf(manifest);
+  const isKept = keptByAlarms(manifest);
   return (head) =>
-    head.type === "nothing" && forgetMsOf(policyOf(manifest.policies, head.path), head) <= nowMs && !isNeeded(head);
+    head.type === "nothing" &&
+    forgetMsOf(policyOf(manifest.policies, head.path), head) <= nowMs &&
+    !isNeeded(head) &&
+    !isKept(head.path, head.timeMs);
 }

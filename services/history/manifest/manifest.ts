@@ -116,6 +116,7 @@ const Role = z.discriminatedUnion("is", [
   // Only manifests of version 0.4.0 have `isOver`, which nothing reads.
   z.strictObject({ is: z.literal("precaution"), isOver: z.boolean().optional() }),
   z.strictObject({ is: z.literal("good state"), incident: z.string(), finding: Finding.optional() }),
+  z.strictObject({ is: z.literal("former good state"), incident: z.string(), alarmMs: z.number() }),
 ]);
 
 const StoredSnapshot = z.strictObject({

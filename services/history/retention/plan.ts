@@ -17,9 +17,9 @@ import { MinorChanges } from "./minor-changes.js";
 import { expiredWithMove, livesOn, MoveLinks, withAllTimes } from "./move-links.js";
 import {
   type ExpiredChange,
+  keptFromRetention,
   lifetimesOf,
   packedPath,
-  protectionOf,
   type RevisionRange,
   revisionsIn,
 } from "./retention.js";
@@ -78,7 +78,7 @@ export class RetentionPlan {
     readonly nowMs: number,
     readonly throttle: Throttle,
   ) {
-    this.isProtected = protectionOf(manifest);
+    this.isProtected = keptFromRetention(manifest);
     this.unreadableDeltas = new UnreadableDeltas(dependencies);
     this.moveLinks = new MoveLinks(dependencies, manifest, throttle);
     this.hasTombstoneExpired = tombstoneExpiryOf(manifest, nowMs);

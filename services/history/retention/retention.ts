@@ -10,6 +10,7 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { keptByAlarms } from "../manifest/alarm-retention.js";
 import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
 import type { Lifetime } from "../manifest/policy.js";
 import { type GenerationRange, isInSnapshot } from "../manifest/snapshot-retention.js";
@@ -66,6 +67,13 @@ export function protectionOf(manifest: Manifest): (change: ExpiredChange) => boo
       isInSnapshot(manifest, change)
     );
   };
+}
+
+/** As `protectionOf`, but also with what open alarms keep from retention alone. */
+export function keptFromRetention(manifest: Manifest): (change: ExpiredChange) => boolean {
+  const isProtected = protectionOf(manifest);
+  const isKept = keptByAlarms(manifest);
+  return (change) => isProtected(change) || isKept(change.path, change.untilFoundMs);
 }
 
 /**

@@ -6,7 +6,7 @@ import { changeIn } from "../packs/packed-change.js";
 import { recordSizeOf, revisionRangeOf } from "../writers/new-pack.js";
 import { MinorChanges } from "./minor-changes.js";
 import { expiredWithMove, withAllTimes } from "./move-links.js";
-import { type ExpiredChange, foundMsOf, isMinorChange, lifetimesOf, protectionOf } from "./retention.js";
+import { type ExpiredChange, foundMsOf, isMinorChange, keptFromRetention, lifetimesOf } from "./retention.js";
 
 type Change = { readonly record: OperationRecord };
 
@@ -32,7 +32,7 @@ export function expiredUnpacked<Each extends Change>(
   // Drop nothing if any of the changes is a delta. Its base may be a change of any path, and only a rewrite of packs
   // can remove a base without breaking the delta.
   if ([...paths.values()].some((changes) => changes.some(hasDelta))) return found;
-  const isProtected = protectionOf(manifest);
+  const isProtected = keptFromRetention(manifest);
   for (const [path, changes] of paths) {
     const policy = isWithin(path, tree) && policyOf(manifest.policies, path);
     if (!policy) continue;

@@ -3,7 +3,13 @@
  * "state": its times, and the paths that it could not store (`uncaptured`). This file keeps that list small, by merging
  * old states and evicting trees (docs/internals/captured-states.md).
  */
-import type { CapturedState, CapturedTree, UncapturedPaths } from "../../model/captured-state.js";
+
+import {
+  type CapturedState,
+  type CapturedTree,
+  capturedUntil,
+  type UncapturedPaths,
+} from "../../model/captured-state.js";
 import { isWithin } from "../../model/paths/path.js";
 import {
   bytesWithoutLongLists,
@@ -147,4 +153,13 @@ export function newestState(trees: readonly CapturedTree[], path: string) {
     .filter((tree) => isWithin(path, tree.path))
     .map(({ path, exclude, states }) => ({ path, exclude, ...(states.at(-1) as CapturedState) }))
     .sort((left, right) => right.lastMs - left.lastMs)[0];
+}
+
+/**
+ * The time of the files that a snapshot holds. One that was taken when a capture found losses, and before that stored
+ * them, shows the tree as the previous capture saw it.
+ */
+export function contentTimeOf({ path, timeMs, role }: Snapshot, captures: readonly CapturedTree[] | undefined): number {
+  if (!role || role.is === "restore point") return timeMs;
+  return Math.min(timeMs, newestState(capturedUntil(captures, timeMs) ?? [], path)?.lastMs ?? timeMs);
 }

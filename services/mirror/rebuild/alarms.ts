@@ -38,7 +38,7 @@ export async function noteOwnDifferences(
   await new LossFiles(archive.packs.volume).write(REBUILT, {}, table);
 }
 
-/** Without its details, the command of an alarm would take back the whole captured tree, with any work in it. */
+/** Without its details, the command of an alarm would take back each edit in the captured tree. */
 export async function writeAlarmDetails(volume: Volume, { alarms = [] }: MirrorState): Promise<void> {
   for (const { incident, details } of alarms) await new LossFiles(volume).write(detailsNameOf(incident), details);
 }
@@ -49,7 +49,7 @@ export const alarmLinesOf = ({ manifest, snapshot }: RebuildSelection & { readon
     const isBefore = snapshot && snapshot.id <= good.id && isWithin(good.path, snapshot.path);
     const next = isBefore
       ? `The written snapshot is from before the damage. \`safefile close-incident ${incident}\` ends the alarm.`
-      : `The live files may hold the damage. Start a replica, whose incident may name a smaller tree to restore. To take back all of this one, with any work in it, run \`${restoreCommandOf(good)}\`.`;
+      : `The live files may hold the damage. To take it back, start a replica and run \`${restoreCommandOf(good)}\`.`;
     const what = `${JSON.stringify(good.path || ".")} has an open alarm of ${timeText(finding.timeMs)}`;
     return `ALARM: ${what}, whose good state is the snapshot ${good.name}. ${next}`;
   });

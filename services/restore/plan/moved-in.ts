@@ -12,8 +12,8 @@ const UNKNOWN =
   "It was not deleted, because it may have been moved here from a tree whose history is damaged. Run `safefile verify`, or delete it yourself.";
 
 /**
- * Keeps a restore of part of an alarm's good state from destroying a file that was moved there from another part. The
- * alarm's tree covers the moves before the alarm, but people go on moving files until somebody runs its command.
+ * Keeps a restore of part of an alarm's good state from destroying a file that was moved there from another part. A
+ * rescue needs no such check, since it deletes only ruined copies.
  */
 export async function leavingMovedIn(
   dependencies: RestoreDependencies,

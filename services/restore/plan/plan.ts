@@ -16,6 +16,9 @@ import { RestoreIntents } from "../intents.js";
 import type { Remarks, RestoreJob } from "../job.js";
 import { switchSteps, withSwitchFirst } from "../release-switch.js";
 import { type Reopening, withoutListingErrors } from "../reopening.js";
+import { isPlannedAnew } from "../request.js";
+import { RescuedTree } from "../rescue/rescued-tree.js";
+import { alarmAt } from "../rescue/survey.js";
 import { Fitting } from "../space/fitting.js";
 import { fits, noSpaceForRestore } from "../space/refusal.js";
 import type { DirectoryState, RestorePlan, RestoreStep } from "../step.js";
@@ -129,13 +132,18 @@ export class Planner {
       this.examined = 0;
       last = await this.ofPoint();
     }
-    const { steps, after, drops } = this.job.request.planId ? first : last;
+    const { steps, after, drops } = this.planId ? first : last;
     return { steps: await reopening.applyTo(steps), after, drops };
   }
 
+  /** The dry run whose steps this job takes over. */
+  private get planId(): string | undefined {
+    return isPlannedAnew(this.job.request) ? undefined : this.job.request.planId;
+  }
+
   private async outline(): Promise<Outline> {
-    const { planId, undo, archive } = this.job.request;
-    if (planId) return this.ofDryRun(planId);
+    const { undo, archive } = this.job.request;
+    if (this.planId) return this.ofDryRun(this.planId);
     if (!undo) return archive ? this.ofArchive() : this.ofPoint();
     const { steps, after } = await new Undo(this.dependencies, this.job, undo, this.spill, this.stop).plan(this.onPath);
     const earlier = undo.by === "restore" ? await this.dependencies.jobs.find(undo.id) : undefined;
@@ -150,8 +158,8 @@ export class Planner {
 
   private async ofDryRun(id: string): Promise<Outline> {
     const { jobs } = this.dependencies;
-    const { filesExtra, extraPaths, pointNote } = (await jobs.statusOf(id)).progress;
-    this.remarks = { filesExtra, extraPaths, pointNote };
+    const { filesExtra, extraPaths, pointNote, alarm } = (await jobs.statusOf(id)).progress;
+    this.remarks = { filesExtra, extraPaths, pointNote, alarm };
     return await jobs.readPlan(id);
   }
 
@@ -160,14 +168,20 @@ export class Planner {
     const { request, createTimeMs } = job;
     const { target } = request;
     const point = await restorePointOf(dependencies, request, createTimeMs);
-    const past = new PastTree(dependencies, point, target === undefined, this.directories);
-    const selection = new Selection(past, request, (path) => this.stepless.push(path));
+    const { rescue, alarms = [] } = request;
+    const alarm = await alarmAt(dependencies, alarms, this.stop, request, point, rescue !== undefined);
+    const past = rescue
+      ? new RescuedTree(dependencies, rescue, { spill, stop: this.stop }, point, this.directories)
+      : new PastTree(dependencies, point, target === undefined, this.directories);
+    const selection = new Selection(past, rescue ? { ...request, deleteExtra: true } : request, (path) =>
+      this.stepless.push(path),
+    );
     const logs = new DatabaseLogs(dependencies.files, past, request, (log) =>
       dependencies.rights.allows(job, "read", log),
     );
     const compared = this.compare(mapBatches(selection.run(this.onPath), (batch) => logs.noted(batch)));
     using wanted = await this.stepsOf(withoutNeeded(withoutCovered(spill, compared)));
-    this.remarks = { ...selection.extra, pointNote: noteOn(point) };
+    this.remarks = { ...selection.extra, pointNote: noteOn(point), alarm: alarm?.incident };
     const parents = new Parents(past, request, spill);
     const parentOf = (directory: FilePath) => parents.at(directory);
     const { snapshot } = request;
@@ -219,12 +233,12 @@ export class Planner {
    * applies its plan must report every file that has changed in between.
    */
   private async stepsOf(compared: Items<ComparedPath>): Promise<SpillList<RestoreStep>> {
-    const { dryRun, planId, makeRoom } = this.job.request;
+    const { dryRun, makeRoom } = this.job.request;
     const steps = this.spill.list<RestoreStep>();
     let listed = 0;
     this.unlisted = { files: 0, bytes: 0 };
     for await (const each of compared) {
-      if (dryRun || planId || !needsNothing(each) || ++listed <= UNCHANGED_LISTED.filesMax) {
+      if (dryRun || this.planId || !needsNothing(each) || ++listed <= UNCHANGED_LISTED.filesMax) {
         await steps.push(each.step);
         continue;
       }

@@ -140,6 +140,8 @@ export class Candidates {
       first = originalOf(info) ?? first;
       last ??= first;
       const isNewest = revision === head?.change.revision;
+      // A rescue may restore a revision that is newer than the point.
+      if (revision === cost?.step.sourceRevision) continue;
       if (!isOutside(info) || !this.isAfterPoint(path, info.timeMs, !!then)) continue;
       if (!content || content.link || (isNewest && !cost?.step.change)) continue;
       const drop = { path, revision, operation: record.operation, isNewest, sizeBytes, savedBytes: 0 };
@@ -178,7 +180,8 @@ export class Candidates {
    */
   private isAfterPoint(path: FilePath, writtenMs: number, hadRevision: boolean): boolean {
     const { snapshot, timeMs } = this.point;
-    if (snapshot?.role?.is === "good state" && !snapshot.hasCapture && hadRevision) return true;
+    const isGood = snapshot?.role?.is === "good state" || snapshot?.role?.is === "former good state";
+    if (isGood && !snapshot.hasCapture && hadRevision) return true;
     return writtenMs > timeMs || (snapshot !== undefined && isCaptured(snapshot, path));
   }
 }

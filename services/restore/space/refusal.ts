@@ -22,7 +22,7 @@ export const fits = ({ neededBytes, freeBytes, inodes }: RestoreSpace): boolean 
  * The error for a job that does not fit. `space` is undefined if the volume is too full even to store the job's plan.
  */
 export function noSpaceForRestore(
-  { makeRoom, undo, archive, target }: RestoreRequest,
+  { makeRoom, undo, archive, target, rescue }: RestoreRequest,
   space?: RestoreSpace,
   cause?: unknown,
 ): VolumeFullError {
@@ -35,7 +35,9 @@ export function noSpaceForRestore(
   const metadata: Record<string, string> = mayMakeRoom ? { remedy: "make_room" } : {};
   const size = space ? ` (about ${sizeText(space.neededBytes - space.freeBytes)} or more)` : "";
   const saving = `restore with --make-room --save-to DIRECTORY, which moves what does not fit${size} to another disk, or `;
-  const adviceFor = (amount: string) => `${mayMakeRoom ? saving : ""}free ${amount} and try again`;
+  const exact =
+    rescue && makeRoom ? ", or give --delete-extra in place of --rescue, which may also drop newer files" : "";
+  const adviceFor = (amount: string) => `${mayMakeRoom ? saving : ""}free ${amount} and try again${exact}`;
   if (!space)
     return new VolumeFullError(
       undefined,

@@ -1,4 +1,4 @@
-/** An alarm's command undoes all that the alarm counts, and never half of a move. */
+/** A restore of an alarm's `restorePath` with `deleteExtra` undoes all that the alarm counts, and never half of a move. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
@@ -32,7 +32,7 @@ const AFTER: Record<string, [script: string, file: string]> = {
   "a file renamed and edited": [`mv ${DEAL} x/hit/new; echo the signed contract > x/hit/new`, "new"],
 };
 
-test("I4: the command of an alarm", async (t) => {
+test("I4: an exact restore of an alarm's tree", async (t) => {
   const { root, core, shell, capture, alarmsOf } = await alarmFixture(t, 5);
   const restore = restorerOf(core);
   const stateOf = (tree: string) =>
@@ -61,7 +61,6 @@ test("I4: the command of an alarm", async (t) => {
       await capture(tree, `${scripts.at(-1)}; ${ACCIDENT}`);
       await goBack(tree, below);
       assert.equal(stateOf(tree), good);
-      assert.match((await alarmsOf(tree))[0]!.message, /Outside of \w+\/x\/hit, files seem only edited or moved/);
     });
 
   await check("takes back a move through the service", async (tree) => {

@@ -8,6 +8,8 @@ import { LossFiles } from "../../../services/capture/engine/loss-files.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { Incidents } from "../../../services/monitoring/incidents/incidents.js";
 import { Ledger } from "../../../services/monitoring/incidents/ledger.js";
+import type { RestoreRequest } from "../../../services/restore/request.js";
+import { restorerOf } from "../../restore/space/restorer.js";
 import { type CoreOptions, World } from "../../support/core.js";
 import { all, settle } from "../engine/fixture.js";
 
@@ -26,6 +28,7 @@ export async function alarmFixture(
   const files = new LossFiles(core.volume);
   const incidents = new Incidents(new Ledger(core.volume, 1_000), { incidentsPerMinuteMax: 10 }, assert.ifError);
   const alarms = new Alarms(core.history, incidents, files, () => undefined);
+  let restore: ReturnType<typeof restorerOf> | undefined;
   const clock = { aheadMs: 0 };
   const wallMs = () => Date.now() + clock.aheadMs;
   const limits = { alarmPercent: 20, alarmFilesMin };
@@ -56,5 +59,14 @@ export async function alarmFixture(
     return content ? Buffer.concat(await all(core.store.read(content))) : undefined;
   }
 
-  return { root, core, alarms, captureGuard, clock, shell, capture, alarmsOf, contentIn };
+  /** Runs the command of the alarm whose good state has this name. */
+  async function rescue(name: string, more: Partial<RestoreRequest> = {}) {
+    const good = (await core.history.snapshots()).find((each) => each.name === name)!;
+    const others = (await alarms.scopesAt(good.path)).filter((each) => each.good.id !== good.id);
+    const plain = { deleteExtra: false, keepTimes: true, makeRoom: false };
+    restore ??= restorerOf(core);
+    return await restore(good, { ...plain, rescue: await alarms.scopeOf(good), alarms: others, ...more });
+  }
+
+  return { root, core, rescue, alarms, captureGuard, clock, shell, capture, alarmsOf, contentIn };
 }

@@ -14,6 +14,11 @@ const GC = "git -c gc.reflogExpire=now gc -q";
 const ROWS: Record<string, [before: string, script: string, isLoss: boolean, format?: string]> = {
   "git gc": ["git repack -qd; commit c; git branch side", GC, false],
   "git gc with SHA-256": ["git repack -qd; commit c", GC, false, "sha256"],
+  "git gc of refs below refs/pull and refs/notes": [
+    "git update-ref refs/pull/1/head @; git update-ref refs/notes/refs/a @",
+    GC,
+    false,
+  ],
   "a capture in the middle of git gc": ["git repack -q", "git prune-packed", false],
   "objects deleted beside a later pack": ["pack", LOSE, true],
   "objects deleted beside a new pack": [":", `pack; ${LOSE}`, true],

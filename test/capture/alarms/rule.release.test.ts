@@ -28,7 +28,10 @@ test("alarms", async (t) => {
     assert.deepEqual([await alarmsOf("first"), await alarmsOf("")], [before, []]);
     await alarms.close(before[0]!.id);
     await capture("first");
-    assert.deepEqual([await alarmsOf("first"), fs.readdirSync(`${root}/.safefile/captures/losses`)], [[], []]);
+    assert.deepEqual(
+      [await alarmsOf("first"), fs.readdirSync(`${root}/.safefile/captures/losses`)],
+      [[], [`alarm.${before[0]!.id}`]],
+    );
   });
 
   await t.test("cost a tree without a history no walk, unless it lies below an open alarm", async (t) => {
@@ -92,8 +95,8 @@ test("alarms", async (t) => {
     }
   });
 
-  await t.test("restore the smallest tree with the damage, which grows when that spreads", async () => {
-    const treesOf = async () => (await alarmsOf("wide")).map(({ command }) => command.split(" ")[2]);
+  await t.test("name the smallest tree with the damage, which grows when that spreads", async () => {
+    const treesOf = async () => (await alarmsOf("wide")).map(({ restorePath }) => restorePath);
     await capture("wide", `for d in x/a x/b y; do mkdir -p $d; (cd $d; ${write("1..25", "good work")}); done`);
     await capture("wide", `${scramble("x/a/*")}; echo more good work >> y/1`);
     assert.deepEqual(await treesOf(), ["wide/x/a"]);

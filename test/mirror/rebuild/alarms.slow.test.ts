@@ -32,7 +32,7 @@ test("a rebuild names an open alarm, and its own work raises none", async (t) =>
   assert.equal((await all(client.incidents())).filter(({ alarm }) => alarm).length, 2);
 });
 
-test("the command of an alarm still covers only the damaged tree after a rebuild", async (t) => {
+test("an alarm still names the tree of its losses after a rebuild", async (t) => {
   const origin = await Origin.make(Cleanup.of(t));
   {
     await using served = await origin.serve();
@@ -43,8 +43,8 @@ test("the command of an alarm still covers only the damaged tree after a rebuild
     await mirrored(served.client);
   }
   await using served = await origin.serve((await origin.rebuild({})).root);
-  const { command } = await eventually(
+  const { restorePath } = await eventually(
     async () => (await all(served.client.incidents())).find(({ alarm }) => alarm)?.alarm ?? assert.fail("no alarm yet"),
   );
-  assert.match(command, /^safefile restore top\/hit /);
+  assert.equal(restorePath, "top/hit");
 });

@@ -122,6 +122,12 @@ async function rescue(t: TestContext, { on, percent, attack, fills, kills }: Row
     replica = await start();
     command = `safefile jobs watch ${/^\w{26}(?!.* capture )/m.exec((await run("safefile jobs")).stdout)}`;
   }
+  if (fills) {
+    // A rescue does not drop the junk, which may be somebody's work.
+    assert.match((await run(command)).stderr, /give --delete-extra in place of --rescue/);
+    assert.deepEqual(digestsIn(share), damaged);
+    command = command.replace("--rescue", "--delete-extra");
+  }
   await succeeds(command);
   assert.deepEqual(digestsIn(share), good);
   await succeeds("safefile verify");

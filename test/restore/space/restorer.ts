@@ -25,8 +25,15 @@ export function restorerOf(core: Core) {
     };
     const { job } = await restores.start({ request, asked: {}, requestId: "", traceId: "", groups: [] }, OWN_WORK);
     const entries = await all(restores.watch(job, 0, signal));
-    const failures = entries.flatMap(({ items }) => items.filter(({ error }) => error));
-    return { id: job.id, drops: entries.flatMap(({ drops = [] }) => drops), failures, ...entries.at(-1)!.status };
+    const items = entries.flatMap((each) => each.items);
+    const failures = items.filter(({ error }) => error);
+    return {
+      id: job.id,
+      drops: entries.flatMap(({ drops = [] }) => drops),
+      items,
+      failures,
+      ...entries.at(-1)!.status,
+    };
   };
 }
 

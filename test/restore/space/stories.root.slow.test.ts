@@ -1,4 +1,4 @@
-/** After any mix of work, damage and captures on a tight disk, the alarm's command destroys and hides nothing. */
+/** After any mix of work, damage and captures on a tight disk, a restore to the good state destroys and hides nothing. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
@@ -80,8 +80,7 @@ async function run(t: TestContext, seed: number): Promise<void> {
   const before = await contentsOf(core, root);
   const restore = restorerOf(core);
   // The newest alarm says when an earlier one is open, whose command then follows.
-  for (const [at, { command, message }] of [...alarms.entries()].reverse()) {
-    const [, , tree, , , name] = command.split(" ");
+  for (const [at, { snapshot: name, restorePath: tree = "share", message }] of [...alarms.entries()].reverse()) {
     let done: Awaited<ReturnType<typeof restore>> | undefined;
     for (let freeMib = 0.5 + 4 * random() ** 2; !done?.plan; freeMib += 0.5) {
       check(done && (freeMib > 20 || done.error?.reason !== "VOLUME_FULL") ? [done.error] : [], "it is refused");
@@ -89,12 +88,12 @@ async function run(t: TestContext, seed: number): Promise<void> {
     }
     const { drops, progress, failures } = done;
     const work = drops.filter(({ signs }) => signs === 0);
-    told.push(`${command}: ${drops.length} dropped, ${work.length} as possible work`);
+    told.push(`${tree} to ${name}: ${drops.length} dropped, ${work.length} as possible work`);
     check(failures, "files fail");
     const after = await contentsOf(core, root);
     const inTree = after.filter(({ path, digest }) => path.startsWith(`${tree}/`) && ruined.has(digest));
     // A good state may hold the deletions of an earlier alarm, and with them the copies that have no evidence.
-    const following = message.includes("run both commands, the newer one first") ? alarms.slice(0, at) : [];
+    const following = message.includes("An earlier alarm is still open") ? alarms.slice(0, at) : [];
     const isLeftForLater = (path: string, digest: string) =>
       story.withoutEvidence.has(digest) && following.some(({ restorePath = "share" }) => isWithin(path, restorePath));
     check(

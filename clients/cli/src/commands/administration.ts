@@ -40,7 +40,7 @@ export function addAdministration(program: Command, invocation: Invocation): voi
   program
     .command("close-incident <incident-id>")
     .description(
-      "close an alarm, and delete the snapshot of the good state that it has kept; accept a loss that verify cannot repair; or end the outage of a dead replica",
+      "close an alarm, whose good state then stays for 30 days, and say how many files differ from it; accept a loss that verify cannot repair; or end the outage of a dead replica",
     )
     .action(connected(closeIncident));
   program

@@ -36,6 +36,12 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
     .addOption(excludeFrom())
     .option("--delete-extra", "also delete files that did not exist then")
+    .addOption(
+      new Option(
+        "--rescue",
+        "with an alarm's good state as --snapshot: take back the damage, and keep newer work",
+      ).conflicts(["to", "revision", "deleteExtra", "asOf", "asOfOperation"]),
+    )
     .option("-t, --keep-times", "give files and directories the modification times that they had then")
     .addOption(
       new Option("--overwrite <policy>", "what to do with files that exist")

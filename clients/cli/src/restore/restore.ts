@@ -27,6 +27,7 @@ export interface RestoreFlags extends PointFlags {
   readonly exclude?: string[];
   readonly excludeFrom?: string[];
   readonly deleteExtra?: boolean;
+  readonly rescue?: boolean;
   readonly keepTimes?: boolean;
   readonly overwrite: RestoreOptions["overwrite"];
   readonly allowWriters?: boolean;

@@ -11,7 +11,7 @@ import { agrees } from "../question.js";
 
 /** The options that `proposeMakeRoom` copies into the command that it suggests, by their names in commander. */
 const REPEATED =
-  "snapshot asOf asOfOperation tree include exclude excludeFrom deleteExtra keepTimes allowWriters lockId dryRun";
+  "snapshot asOf asOfOperation tree include exclude excludeFrom deleteExtra rescue keepTimes allowWriters lockId dryRun";
 
 const WARNING = [
   "All dropped contents are gone for good, unless they were saved first, as by --save-to.",

@@ -1,6 +1,8 @@
 /** Dispatches `restore` to a rollback, an undelete or a restore job, depending on the options and the path's state. */
 import { type DeletedEntry, type DeletionSummary, FileType, isReason } from "@safefile/client";
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
+import { isWithin } from "#services/model/paths/path.js";
+import { openAlarms } from "../capture/open-alarms.js";
 import { rollback } from "../change.js";
 import { type CommandContext, count, filePath, volumePath } from "../command-context.js";
 import { asOfFrom } from "../commands/point.js";
@@ -18,6 +20,8 @@ export async function restore(context: CommandContext, typed: string, flags: Fla
   const { client, output, signal } = context;
   if (flags.saveTo !== undefined && !flags.makeRoom)
     throw new CliError("--save-to goes only with --make-room. Nothing was done.", EXIT.usage);
+  if (flags.rescue && flags.snapshot === undefined)
+    throw new CliError("--rescue needs the --snapshot that `safefile incidents` names. Nothing was done.", EXIT.usage);
   if (flags.revision) return await restoreRevision(context, filePath(typed), flags.revision, flags);
   if (asOfFrom(flags)) return await restoreAt(context, typed, flags);
   const path = volumePath(typed);
@@ -38,13 +42,28 @@ export async function restore(context: CommandContext, typed: string, flags: Fla
     if (isDirectory) details.push(`${output.proposal`ls ${path} --deleted`} lists what is gone from it.`);
     if (releaseOf(path, live.linkTarget))
       details.push(`${output.proposal`releases ${path} --back`} switches to the release before.`);
+    const [open] = (await openAlarms(context, path)).filter((each) => isWithin(path, each.path)).reverse();
+    const snapshot = open?.alarm?.snapshot;
+    if (snapshot && !isDirectory && mayRescue(flags)) return await rescue(context, path, snapshot, flags);
+    if (snapshot)
+      details.push(
+        `An alarm is open: ${output.proposal`restore ${path} --snapshot ${snapshot} --rescue --keep-times`} takes back its damage.`,
+      );
     const ways = `${isDirectory ? "" : "--revision, "}--as-of, --as-of-operation or --snapshot`;
     const sentence = `${shownName(path || ".")} exists. Give the point to go back to with ${ways}.`;
     throw new CliError(sentence, EXIT.usage, { details });
   }
   const gone = await deletion();
-  if (gone.file) return await restoreFile(context, gone.file, flags);
+  if (gone.file) return await restoreFile(context, gone.file, gone.soundRevision, flags);
   await restoreDirectory(context, path, gone, flags);
+}
+
+const mayRescue = ({ to, deleteExtra, overwrite = "always" }: Flags): boolean =>
+  to === undefined && !deleteExtra && overwrite === "always";
+
+async function rescue(context: CommandContext, path: string, snapshot: string, flags: Flags): Promise<void> {
+  context.output.note(`An alarm is open, so ${shownName(path)} goes back to its last state before any damage.`);
+  await restoreAt(context, path, { ...flags, snapshot, rescue: true });
 }
 
 async function restoreDirectory(
@@ -54,6 +73,8 @@ async function restoreDirectory(
   flags: Flags,
 ): Promise<void> {
   const { output } = context;
+  if (gone.goodSnapshot && mayRescue(flags))
+    return await rescue(context, path, gone.goodSnapshot, { ...flags, tree: true });
   const pointMs = msOf(gone.restoreTime!);
   output.note(`${shownName(path)} was a directory. It comes back as it was before its deletion.`);
   const failure = await restoreAt(context, path, { ...flags, asOf: new Date(pointMs), tree: true }).catch(
@@ -93,10 +114,20 @@ function commandOf({ output }: CommandContext, path: string, pointMs: number, fl
   return output.proposal(Object.assign(texts, { raw: texts }), path, ...options.map(({ value }) => value));
 }
 
-async function restoreFile(context: CommandContext, { path, last }: DeletedEntry, flags: Flags): Promise<void> {
+async function restoreFile(
+  context: CommandContext,
+  { path, last }: DeletedEntry,
+  sound: bigint,
+  flags: Flags,
+): Promise<void> {
   if (!last) throw new CliError(`No content of ${shownName(path)} is kept. Nothing was changed.`, EXIT.notFound);
-  if (flags.to !== undefined || flags.dryRun || flags.keepTimes)
-    return await restoreRevision(context, path, { number: Number(last.revision) }, flags, true);
+  if (flags.to !== undefined || flags.dryRun || flags.keepTimes) {
+    if (sound)
+      context.output.warn([
+        `Revision ${last.revision} has the damage of an open alarm, so this is revision ${sound}, the last one before the damage.`,
+      ]);
+    return await restoreRevision(context, path, { number: Number(sound || last.revision) }, flags, true);
+  }
   refuseTreeOptions(path, flags);
   await undelete(context, path, flags);
 }

@@ -299,7 +299,7 @@ class StageTiming(_message.Message):
     def __init__(self, stage: _Optional[_Union[Stage, str]] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class MutationResult(_message.Message):
-    __slots__ = ("file", "revision", "backup_revision", "operation_id", "request_id", "trace_id", "stages", "replayed", "validated_only", "owners_not_kept", "warnings", "attributes_not_kept", "modes_widened", "in_place")
+    __slots__ = ("file", "revision", "backup_revision", "operation_id", "request_id", "trace_id", "stages", "replayed", "validated_only", "owners_not_kept", "warnings", "attributes_not_kept", "modes_widened", "in_place", "alarm_id")
     FILE_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     BACKUP_REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -314,6 +314,7 @@ class MutationResult(_message.Message):
     ATTRIBUTES_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     MODES_WIDENED_FIELD_NUMBER: _ClassVar[int]
     IN_PLACE_FIELD_NUMBER: _ClassVar[int]
+    ALARM_ID_FIELD_NUMBER: _ClassVar[int]
     file: FileInfo
     revision: Revision
     backup_revision: int
@@ -328,7 +329,8 @@ class MutationResult(_message.Message):
     attributes_not_kept: int
     modes_widened: int
     in_place: bool
-    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., backup_revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., stages: _Optional[_Iterable[_Union[StageTiming, _Mapping]]] = ..., replayed: _Optional[bool] = ..., validated_only: _Optional[bool] = ..., owners_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., attributes_not_kept: _Optional[int] = ..., modes_widened: _Optional[int] = ..., in_place: _Optional[bool] = ...) -> None: ...
+    alarm_id: str
+    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., backup_revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., stages: _Optional[_Iterable[_Union[StageTiming, _Mapping]]] = ..., replayed: _Optional[bool] = ..., validated_only: _Optional[bool] = ..., owners_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., attributes_not_kept: _Optional[int] = ..., modes_widened: _Optional[int] = ..., in_place: _Optional[bool] = ..., alarm_id: _Optional[str] = ...) -> None: ...
 
 class ContentHeader(_message.Message):
     __slots__ = ("file", "revision", "offset", "size_bytes", "warnings", "point_note", "unsteady_paths", "unsteady_count", "revision_ownership", "default_ownership", "exclude_warnings")

@@ -301,13 +301,17 @@ class GetUsageResponse(_message.Message):
     def __init__(self, usages: _Optional[_Iterable[_Union[PathUsage, _Mapping]]] = ..., store_bytes: _Optional[int] = ..., left_out: _Optional[int] = ..., overhead_bytes: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class DeletionSummary(_message.Message):
-    __slots__ = ("file", "restore_time", "files_deleted_earlier", "earlier_times")
+    __slots__ = ("file", "restore_time", "files_deleted_earlier", "earlier_times", "sound_revision", "good_snapshot")
     FILE_FIELD_NUMBER: _ClassVar[int]
     RESTORE_TIME_FIELD_NUMBER: _ClassVar[int]
     FILES_DELETED_EARLIER_FIELD_NUMBER: _ClassVar[int]
     EARLIER_TIMES_FIELD_NUMBER: _ClassVar[int]
+    SOUND_REVISION_FIELD_NUMBER: _ClassVar[int]
+    GOOD_SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     file: DeletedEntry
     restore_time: _timestamp_pb2.Timestamp
     files_deleted_earlier: int
     earlier_times: _containers.RepeatedCompositeFieldContainer[_timestamp_pb2.Timestamp]
-    def __init__(self, file: _Optional[_Union[DeletedEntry, _Mapping]] = ..., restore_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., files_deleted_earlier: _Optional[int] = ..., earlier_times: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ...) -> None: ...
+    sound_revision: int
+    good_snapshot: str
+    def __init__(self, file: _Optional[_Union[DeletedEntry, _Mapping]] = ..., restore_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., files_deleted_earlier: _Optional[int] = ..., earlier_times: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ..., sound_revision: _Optional[int] = ..., good_snapshot: _Optional[str] = ...) -> None: ...

@@ -276,7 +276,7 @@ class UndoSelector(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., operation_id: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_only: _Optional[bool] = ...) -> None: ...
 
 class StartRestoreRequest(_message.Message):
-    __slots__ = ("volume", "path", "tree", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "make_room", "unsaved_paths")
+    __slots__ = ("volume", "path", "tree", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "make_room", "unsaved_paths", "rescue")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -307,6 +307,7 @@ class StartRestoreRequest(_message.Message):
     FENCING_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
     MAKE_ROOM_FIELD_NUMBER: _ClassVar[int]
     UNSAVED_PATHS_FIELD_NUMBER: _ClassVar[int]
+    RESCUE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     tree: bool
@@ -330,7 +331,8 @@ class StartRestoreRequest(_message.Message):
     fencing_lock_ids: _containers.RepeatedScalarFieldContainer[str]
     make_room: bool
     unsaved_paths: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., make_room: _Optional[bool] = ..., unsaved_paths: _Optional[_Iterable[str]] = ...) -> None: ...
+    rescue: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., make_room: _Optional[bool] = ..., unsaved_paths: _Optional[_Iterable[str]] = ..., rescue: _Optional[bool] = ...) -> None: ...
 
 class StartRestoreResponse(_message.Message):
     __slots__ = ("restore_id", "restore", "request_id", "trace_id")
@@ -922,12 +924,26 @@ class CloseIncidentRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., incident_id: _Optional[str] = ...) -> None: ...
 
 class CloseIncidentResponse(_message.Message):
-    __slots__ = ("incident", "suspects")
+    __slots__ = ("incident", "suspects", "remains")
     INCIDENT_FIELD_NUMBER: _ClassVar[int]
     SUSPECTS_FIELD_NUMBER: _ClassVar[int]
+    REMAINS_FIELD_NUMBER: _ClassVar[int]
     incident: _common_pb2.Incident
     suspects: SuspectSnapshots
-    def __init__(self, incident: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., suspects: _Optional[_Union[SuspectSnapshots, _Mapping]] = ...) -> None: ...
+    remains: AlarmRemains
+    def __init__(self, incident: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., suspects: _Optional[_Union[SuspectSnapshots, _Mapping]] = ..., remains: _Optional[_Union[AlarmRemains, _Mapping]] = ...) -> None: ...
+
+class AlarmRemains(_message.Message):
+    __slots__ = ("files_differing", "files_damaged", "complete", "expire_time")
+    FILES_DIFFERING_FIELD_NUMBER: _ClassVar[int]
+    FILES_DAMAGED_FIELD_NUMBER: _ClassVar[int]
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
+    files_differing: int
+    files_damaged: int
+    complete: bool
+    expire_time: _timestamp_pb2.Timestamp
+    def __init__(self, files_differing: _Optional[int] = ..., files_damaged: _Optional[int] = ..., complete: _Optional[bool] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class ListIncidentsRequest(_message.Message):
     __slots__ = ("volume", "unresolved_only", "page_size", "page_token")

@@ -388,7 +388,7 @@ class RecoveryServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def CloseIncident(self, request, context):
-        """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
+        """Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
         `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
         incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
         still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.

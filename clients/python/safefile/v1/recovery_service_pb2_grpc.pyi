@@ -140,7 +140,7 @@ class RecoveryServiceStub:
     log.
     """
     CloseIncident: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]
-    """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
+    """Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
     `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
     incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
     still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
@@ -258,7 +258,7 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     log.
     """
     CloseIncident: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]  # type: ignore[assignment]
-    """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
+    """Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
     `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
     incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
     still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.
@@ -529,7 +529,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _recovery_service_pb2.CloseIncidentRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.CloseIncidentResponse, _abc.Awaitable[_recovery_service_pb2.CloseIncidentResponse]]:
-        """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
+        """Closes an alarm. Its good state then expires after 30 days. One that is closed already is returned as it is. Needs
         `administer`. Closing a REPLICA_DEAD incident ends that outage. Closing a CORRUPTION
         incident about stored data accepts that loss: the tree counts as safe again, and a lost file that is put back is
         still used. ARGUMENT_INVALID for any other id, and for damage that keeps a verification from going on.

@@ -17,13 +17,15 @@ class SnapshotRole(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     SNAPSHOT_ROLE_RESTORE_POINT: _ClassVar[SnapshotRole]
     SNAPSHOT_ROLE_PRECAUTION: _ClassVar[SnapshotRole]
     SNAPSHOT_ROLE_GOOD_STATE: _ClassVar[SnapshotRole]
+    SNAPSHOT_ROLE_FORMER_GOOD_STATE: _ClassVar[SnapshotRole]
 SNAPSHOT_ROLE_UNSPECIFIED: SnapshotRole
 SNAPSHOT_ROLE_RESTORE_POINT: SnapshotRole
 SNAPSHOT_ROLE_PRECAUTION: SnapshotRole
 SNAPSHOT_ROLE_GOOD_STATE: SnapshotRole
+SNAPSHOT_ROLE_FORMER_GOOD_STATE: SnapshotRole
 
 class Snapshot(_message.Message):
-    __slots__ = ("name", "snapshot_id", "path", "create_time", "expire_time", "identity", "exclude", "captured", "left_out_count", "uncaptured_paths", "path_hidden", "role", "unsteady_count", "suspect")
+    __slots__ = ("name", "snapshot_id", "path", "create_time", "expire_time", "identity", "exclude", "captured", "left_out_count", "uncaptured_paths", "path_hidden", "role", "unsteady_count", "suspect", "content_time")
     NAME_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_ID_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
@@ -38,6 +40,7 @@ class Snapshot(_message.Message):
     ROLE_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_COUNT_FIELD_NUMBER: _ClassVar[int]
     SUSPECT_FIELD_NUMBER: _ClassVar[int]
+    CONTENT_TIME_FIELD_NUMBER: _ClassVar[int]
     name: str
     snapshot_id: str
     path: str
@@ -52,7 +55,8 @@ class Snapshot(_message.Message):
     role: SnapshotRole
     unsteady_count: int
     suspect: bool
-    def __init__(self, name: _Optional[str] = ..., snapshot_id: _Optional[str] = ..., path: _Optional[str] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., captured: _Optional[bool] = ..., left_out_count: _Optional[int] = ..., uncaptured_paths: _Optional[_Iterable[str]] = ..., path_hidden: _Optional[bool] = ..., role: _Optional[_Union[SnapshotRole, str]] = ..., unsteady_count: _Optional[int] = ..., suspect: _Optional[bool] = ...) -> None: ...
+    content_time: _timestamp_pb2.Timestamp
+    def __init__(self, name: _Optional[str] = ..., snapshot_id: _Optional[str] = ..., path: _Optional[str] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., captured: _Optional[bool] = ..., left_out_count: _Optional[int] = ..., uncaptured_paths: _Optional[_Iterable[str]] = ..., path_hidden: _Optional[bool] = ..., role: _Optional[_Union[SnapshotRole, str]] = ..., unsteady_count: _Optional[int] = ..., suspect: _Optional[bool] = ..., content_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class CreateSnapshotRequest(_message.Message):
     __slots__ = ("volume", "path", "name", "lifetime", "exclude", "skip_capture", "request_id", "lock_id")

@@ -288,6 +288,10 @@ pub struct MutationResult {
     /// the file, `warnings` says why. False for all other calls, and for `validated_only`.
     #[prost(bool, tag="72")]
     pub in_place: bool,
+    /// Set if RollbackFile, UndeleteFile or CopyFile has brought back a revision that has the damage of an open alarm: the
+    /// id of that incident. `warnings` says so, too.
+    #[prost(string, tag="80")]
+    pub alarm_id: ::prost::alloc::string::String,
 }
 /// The first message of a download: describes the content that follows.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -426,14 +430,14 @@ pub struct Alarm {
     /// The capture that has found it. Empty for the capture of a snapshot, and if the volume was too full for a job.
     #[prost(string, tag="5")]
     pub capture_id: ::prost::alloc::string::String,
-    /// The name of the snapshot that has the last good state. It is kept while the incident is open.
+    /// The name of the snapshot that has the last good state. It is kept while the incident is open, and for 30 days more.
     #[prost(string, tag="6")]
     pub snapshot: ::prost::alloc::string::String,
     /// The end of the last complete capture before that snapshot, or else when it was made.
     #[prost(message, optional, tag="7")]
     pub snapshot_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// The command that goes back, quoted for a shell: a restore of the tree from `snapshot` with `delete_extra` and
-    /// `keep_times`.
+    /// The command that goes back, quoted for a shell: a restore of the incident's path from `snapshot` with `rescue`
+    /// and `keep_times`.
     #[prost(string, tag="8")]
     pub command: ::prost::alloc::string::String,
     /// What tells the damage from ordinary work. Empty if only the counts do, for an alarm that was stored without it, and
@@ -444,8 +448,8 @@ pub struct Alarm {
     /// part of the damage. It is kept while the incident is open.
     #[prost(string, tag="10")]
     pub later_snapshot: ::prost::alloc::string::String,
-    /// The tree that `command` restores. It holds the losses, and both ends of each move. Empty means the path of the
-    /// incident.
+    /// The tree that holds the losses that the alarm has counted, and both ends of each move. Empty means the path of the
+    /// incident. Later damage may lie outside of it.
     #[prost(string, tag="11")]
     pub restore_path: ::prost::alloc::string::String,
 }
@@ -926,8 +930,9 @@ pub enum ErrorReason {
     /// A job has ended without doing all that was asked. No RPC fails so: this is the `incomplete_error` in a job's
     /// progress. FAILED_PRECONDITION, without an outcome: what the job has done stays. The metadata has `job_id`, and as
     /// `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `no_room` (a dry
-    /// run that does not fit), `paths_failed`, `paths_left`, `hard_links_not_kept`, `link_only` (the snapshot lacks the
-    /// release of a deployed path), `nothing_selected`. The last four apply only to restores, undos and imports.
+    /// run that does not fit), `paths_failed`, `inside_damage` (the point has the damage of an open alarm),
+    /// `paths_left`, `hard_links_not_kept`, `link_only` (the snapshot lacks the release of a deployed path),
+    /// `nothing_selected`. The last five apply only to restores, undos and imports.
     JobIncomplete = 66,
     /// The index in Redis does not answer. Nothing is lost, because it can be rebuilt from the volume. UNAVAILABLE with
     /// RetryInfo. Repeat with the same request_id.
@@ -4027,6 +4032,14 @@ pub struct DeletionSummary {
     /// restore each of these times in this order, with the policy NEVER. At most five.
     #[prost(message, repeated, tag="4")]
     pub earlier_times: ::prost::alloc::vec::Vec<::prost_types::Timestamp>,
+    /// Set if the last content of `file` has the damage of an open alarm: the last revision before that damage, which is
+    /// the one that UndeleteFile brings back.
+    #[prost(int64, tag="20")]
+    pub sound_revision: i64,
+    /// Set if `restore_time` lies inside the damage of an open alarm: the name of its good state. A restore from it with
+    /// `rescue` brings the directory back as it was before the damage.
+    #[prost(string, tag="21")]
+    pub good_snapshot: ::prost::alloc::string::String,
 }
 /// How a path differs between two points.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -4783,7 +4796,8 @@ pub struct UndeleteFileRequest {
     /// Options of the change. Unset means the defaults of MutationOptions.
     #[prost(message, optional, tag="3")]
     pub options: ::core::option::Option<MutationOptions>,
-    /// The revision to bring back. Zero means the newest one with content. Negative is INVALID_ARGUMENT.
+    /// The revision to bring back. Zero means the newest one with content. If that has the damage of an open alarm, it means
+    /// the last one before the damage, and `warnings` says so. Negative is INVALID_ARGUMENT.
     #[prost(int64, tag="4")]
     pub revision: i64,
 }
@@ -4929,6 +4943,12 @@ pub struct StartRestoreRequest {
     /// replica which would ignore this field refuses the call.
     #[prost(string, repeated, tag="61")]
     pub unsaved_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Takes back the damage of an alarm, and keeps the work since. `as_of_snapshot` must name its good state. The job
+    /// compares the tree when it runs, and gives each damaged or deleted file its last sound revision, also a file that is
+    /// newer than the snapshot. It deletes only ruined copies of such files. A file in doubt is reported as LEFT. Not with
+    /// target_path, delete_extra or a policy other than ALWAYS.
+    #[prost(bool, tag="80")]
+    pub rescue: bool,
     /// The point to go back to. INVALID_ARGUMENT when it is not set.
     #[prost(oneof="start_restore_request::Point", tags="4, 5, 16, 17, 20")]
     pub point: ::core::option::Option<start_restore_request::Point>,
@@ -4954,7 +4974,7 @@ pub mod start_restore_request {
         Undo(super::UndoSelector),
         /// The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed
         /// since is reported as LEFT. Beside it, only `volume`, `request_id`, the locks, `make_room` and `unsaved_paths` may
-        /// be set.
+        /// be set. A `rescue` without `make_room` is the exception: it compares the tree anew.
         #[prost(string, tag="17")]
         PlanId(::prost::alloc::string::String),
         /// The name of a snapshot, as in Point. Paths that it excludes stay as they are. With delete_extra, so do files that it
@@ -5844,6 +5864,25 @@ pub struct CloseIncidentResponse {
     /// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored.
     #[prost(message, optional, tag="30")]
     pub suspects: ::core::option::Option<SuspectSnapshots>,
+    /// How the tree differs from the good state. Unset if this call has not closed an alarm.
+    #[prost(message, optional, tag="40")]
+    pub remains: ::core::option::Option<AlarmRemains>,
+}
+/// What a tree was like when its alarm was closed. Only files and links that the caller may read are counted.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AlarmRemains {
+    /// How many files are new, changed or missing since the good state.
+    #[prost(int64, tag="1")]
+    pub files_differing: i64,
+    /// How many of them seem damaged, or are in doubt. A restore with `rescue` mends or names them.
+    #[prost(int64, tag="2")]
+    pub files_damaged: i64,
+    /// False if the comparison has failed, or has not ended within ten seconds. The counts are then lower bounds.
+    #[prost(bool, tag="3")]
+    pub complete: bool,
+    /// When the snapshot of the good state expires.
+    #[prost(message, optional, tag="4")]
+    pub expire_time: ::core::option::Option<::prost_types::Timestamp>,
 }
 /// The incidents to list.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6317,6 +6356,10 @@ pub struct Snapshot {
     /// closed. The mark outlasts the alarm.
     #[prost(bool, tag="30")]
     pub suspect: bool,
+    /// The time of the files that it holds. For a snapshot that was made when a capture found losses, such as a good state,
+    /// this is the end of the capture before. Otherwise it equals `create_time`.
+    #[prost(message, optional, tag="31")]
+    pub content_time: ::core::option::Option<::prost_types::Timestamp>,
 }
 /// What to make a snapshot of.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6498,8 +6541,10 @@ pub enum SnapshotRole {
     RestorePoint = 1,
     /// The state before a capture that found many changes. It goes by itself unless an alarm follows.
     Precaution = 2,
-    /// A state before the damage of an open alarm. It goes only when the alarm is closed.
+    /// A state before the damage of an open alarm. It cannot be deleted.
     GoodState = 3,
+    /// The good state of an alarm that is closed. It expires after 30 days, and can be deleted sooner.
+    FormerGoodState = 4,
 }
 impl SnapshotRole {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -6512,6 +6557,7 @@ impl SnapshotRole {
             Self::RestorePoint => "SNAPSHOT_ROLE_RESTORE_POINT",
             Self::Precaution => "SNAPSHOT_ROLE_PRECAUTION",
             Self::GoodState => "SNAPSHOT_ROLE_GOOD_STATE",
+            Self::FormerGoodState => "SNAPSHOT_ROLE_FORMER_GOOD_STATE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -6521,6 +6567,7 @@ impl SnapshotRole {
             "SNAPSHOT_ROLE_RESTORE_POINT" => Some(Self::RestorePoint),
             "SNAPSHOT_ROLE_PRECAUTION" => Some(Self::Precaution),
             "SNAPSHOT_ROLE_GOOD_STATE" => Some(Self::GoodState),
+            "SNAPSHOT_ROLE_FORMER_GOOD_STATE" => Some(Self::FormerGoodState),
             _ => None,
         }
     }

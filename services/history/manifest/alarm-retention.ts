@@ -1,0 +1,24 @@
+/**
+ * While an alarm is open, its rescue needs the last sound revision of each file, also of one that is newer than the good
+ * state. Retention cannot tell which one that is. So it keeps each revision that another program has replaced or deleted
+ * since the good state. A purge and `--make-room` may still remove them.
+ */
+import { isWithin } from "../../model/paths/path.js";
+import { openAlarmsIn } from "../../model/snapshot.js";
+import type { Manifest } from "./manifest.js";
+
+/**
+ * Losses that are found later than this after an alarm get no protection from it, or an alarm that nobody closes would
+ * end all retention in its tree. If they are many, they get an alarm of their own.
+ */
+const LATER_MS_MAX = 30 * 24 * 3_600_000;
+
+/** Returns a predicate: whether an open alarm keeps a content of `path` whose loss was found at `foundMs`. */
+export function keptByAlarms({ snapshots = [] }: Manifest): (path: string, foundMs: number | undefined) => boolean {
+  const alarms = openAlarmsIn(snapshots);
+  return (path, foundMs = 0) =>
+    alarms.some(
+      ({ good, finding }) =>
+        good.timeMs <= foundMs && foundMs <= finding.timeMs + LATER_MS_MAX && isWithin(path, good.path),
+    );
+}

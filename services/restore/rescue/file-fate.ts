@@ -1,0 +1,204 @@
+import { TRANSIENT } from "../../capture/verdicts/verdict.js";
+import type { AlarmScope } from "../../model/alarm-scope.js";
+import { sameBytes } from "../../model/content.js";
+import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
+import { hasContent } from "../../model/link.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
+import type { PastDependencies } from "../../past/dependencies.js";
+import { ignoreUnknown } from "../../past/past-tree.js";
+import { isOutside } from "../../read/query/timeline.js";
+import { ContentCorruptError } from "../../storage/objects/store.js";
+import { sampleLive } from "../../volume/scan/sample.js";
+import { type Bytes, type ContentChange, changeBetween, looksRandom, sampleOf, storedBytes } from "./content-change.js";
+
+/** How many of a file's newest revisions are judged. The oldest of them is compared with the good state. */
+const REVISIONS_MAX = 64;
+
+/**
+ * What a state of a file is, compared with its last sound content.
+ *
+ *     sound       it is work, or the file is absent by a deletion through the service
+ *     touched     only its attributes differ, and they changed during the accident
+ *     doubtful    it may be work or damage
+ *     suspect     the same, but it is one of the losses of the alarm, or a change of their kind in their tree
+ *     damaged     it shows evidence of damage
+ *     deleted     another program has deleted it, or anybody after its damage
+ */
+export type Condition = "sound" | "touched" | "doubtful" | "suspect" | "damaged" | "deleted";
+
+/** One content of the file. */
+interface State {
+  readonly link: Uint8Array | undefined;
+  readonly bytes: Bytes;
+  readonly timeMs: number;
+}
+
+/**
+ * What has become of one file since the good state of an alarm. Each of its states is compared with the last sound one
+ * before it, and not with its predecessor: an edit of a ruined file looks harmless.
+ */
+export class FileFate {
+  /** The condition of the newest state. */
+  condition: Condition = "sound";
+  /** The last sound revision with a content. */
+  sound: RevisionInfo | undefined;
+  /** The first and the last content since the good state. `last` may be that of the good state itself. */
+  first: RevisionInfo | undefined;
+  last: RevisionInfo | undefined;
+  /** The file of the good state. */
+  good: RevisionInfo | undefined;
+  /** Whether the file is absent by a change through the service. */
+  isRemoved = false;
+  /** Whether a state was not sound, and no caller has written the file since. */
+  isHurt = false;
+  /** Whether a caller has written the file. */
+  isWritten = false;
+  private readonly conditions = new Map<number, Condition>();
+  /** The contents that were not sound. They stay so if a restore brings them back. */
+  private readonly unsound: { readonly sha256: Uint8Array; readonly condition: Condition }[] = [];
+
+  private constructor(
+    private readonly parts: PastDependencies,
+    private readonly alarm: AlarmScope,
+    readonly path: FilePath,
+  ) {}
+
+  /** Judges the revisions of `path`. `goodRevision` is the one that the good state has, if the caller knows it. */
+  static async of(parts: PastDependencies, alarm: AlarmScope, path: FilePath, goodRevision?: number) {
+    const { revisions } = parts;
+    const fate = new FileFate(parts, alarm, path);
+    const since = goodRevision ?? (await revisions.numberIn(alarm.good, path));
+    const newestFirst: RevisionInfo[] = [];
+    let good: RevisionInfo | undefined;
+    for await (const info of revisions.back(path, await revisions.head(path))) {
+      if (info.revision === since) good = info;
+      if (info.revision <= since || newestFirst.push(info) === REVISIONS_MAX) break;
+    }
+    if (since > 0) good ??= await revisions.find(path, since).catch(ignoreUnknown);
+    if (good?.content) Object.assign(fate, { good, sound: good, last: good });
+    for (const info of newestFirst.reverse()) {
+      await fate.addRevision(info);
+      fate.conditions.set(info.revision, fate.condition);
+    }
+    return fate;
+  }
+
+  get isOld(): boolean {
+    return this.good !== undefined;
+  }
+
+  get hasDamage(): boolean {
+    return [...this.conditions.keys()].some((revision) => this.hasDamageIn(revision));
+  }
+
+  /** The newest revision after `sound` whose content may be work. */
+  get possibleWork(): number | undefined {
+    const inDoubt = [...this.conditions].filter(([, each]) => each === "doubtful" || each === "suspect");
+    return inDoubt.findLast(([revision]) => revision > (this.sound?.revision ?? 0))?.[0];
+  }
+
+  get isInTree(): boolean {
+    return isWithin(this.path, this.alarm.tree);
+  }
+
+  /** Whether a restore of this revision would bring back damage. A deletion elsewhere may well be work. */
+  hasDamageIn(revision: number): boolean {
+    const condition = this.conditions.get(revision);
+    return (
+      condition === "damaged" || condition === "suspect" || (condition === "deleted" && this.isOld && this.isInTree)
+    );
+  }
+
+  /** Adds what is at the path now, which the history may not have yet. */
+  async addLive(live: FileInfo | undefined): Promise<this> {
+    if (!live || !hasContent(live.type)) {
+      if (this.last && !this.isRemoved) this.set("deleted");
+      return this;
+    }
+    if (live.revision > 0) return this;
+    const timeMs = live.ctimeNs ? Number(live.ctimeNs / 1_000_000n) : Date.now();
+    const judge = (bytes: Bytes) => this.judged({ link: live.link, bytes, timeMs }, false);
+    const condition = live.link
+      ? await judge({ sizeBytes: 0, read: async () => Buffer.alloc(0) })
+      : await sampleLive(this.parts.volume, this.path, (read, sizeBytes) => judge({ read, sizeBytes }));
+    this.isRemoved = false;
+    this.set(condition ?? this.inDoubt("edited", timeMs));
+    return this;
+  }
+
+  private set(condition: Condition): void {
+    this.condition = condition;
+    this.isHurt ||= condition !== "sound" && condition !== "touched";
+  }
+
+  private async addRevision(info: RevisionInfo): Promise<void> {
+    const { content, kind, timeMs } = info;
+    if (kind === "LOST") return this.set("doubtful");
+    const isOwn = !isOutside(info);
+    if (!content) {
+      if (!this.last || this.isRemoved) return;
+      this.isRemoved = isOwn && !(this.isHurt && this.sound);
+      return this.set(this.isRemoved ? "sound" : "deleted");
+    }
+    if (this.isRemoved) this.sound = undefined;
+    this.isRemoved = false;
+    // A move or a copy passes on bytes that another program may have written.
+    const isWritten = isOwn && kind !== "MOVE" && kind !== "COPY";
+    const state = { link: content.link, bytes: storedBytes(this.parts.store, content), timeMs };
+    const known = this.unsound.find(({ sha256 }) => sameBytes(sha256, content.sha256))?.condition;
+    const isTrusted = this.condition === "sound" && (isWritten || (isOwn && this.sound !== undefined));
+    const condition = known ?? (isTrusted ? "sound" : await this.judged(state, isWritten));
+    this.first ??= info;
+    this.last = info;
+    this.set(condition);
+    if (condition === "sound") this.sound = info;
+    else if (condition !== "touched" && !known) this.unsound.push({ sha256: content.sha256, condition });
+    if (condition === "sound" && isWritten && kind !== "ROLLBACK") Object.assign(this, { isHurt: false, isWritten });
+  }
+
+  private async judged({ link, bytes, timeMs }: State, isWritten: boolean): Promise<Condition> {
+    const before = this.isRemoved ? undefined : this.sound?.content;
+    try {
+      if (!before)
+        return link || isWritten || !looksRandom((await sampleOf(this.path, bytes)).bytes) ? "sound" : "doubtful";
+      const change =
+        link || before.link
+          ? changeOfLink(before.link, link)
+          : await changeBetween(this.path, storedBytes(this.parts.store, before), bytes);
+      // A caller's append to a ruined file does not mend it, but any other content of a caller does.
+      if (isWritten) return change === "ruined" ? "damaged" : "sound";
+      return this.conditionOf(change, bytes, timeMs);
+    } catch (error) {
+      if (!(error instanceof ContentCorruptError)) ignoreUnknown(error);
+      return this.inDoubt("edited", timeMs);
+    }
+  }
+
+  private conditionOf(change: ContentChange, { sizeBytes }: Bytes, timeMs: number): Condition {
+    const { kinds } = this.alarm;
+    switch (change) {
+      case "same":
+        return this.isInTree && timeMs <= this.alarm.timeMs ? "touched" : "sound";
+      case "appended":
+        return "sound";
+      case "text edited":
+        return kinds.includes("edited") ? this.inDoubt("edited", timeMs) : "sound";
+      case "edited":
+        return this.inDoubt(change, timeMs);
+      case "replaced":
+        if (!this.isInTree && sizeBytes === 0 && TRANSIENT.test(this.path)) return "sound";
+        return kinds.includes(change) ? "damaged" : this.inDoubt(change, timeMs);
+      case "emptied":
+      case "ruined":
+        return "damaged";
+    }
+  }
+
+  private inDoubt(kind: "edited" | "replaced", timeMs: number): Condition {
+    const isCounted = timeMs <= this.alarm.timeMs || this.alarm.kinds.includes(kind);
+    return this.isOld && this.isInTree && isCounted ? "suspect" : "doubtful";
+  }
+}
+
+const changeOfLink = (before: Uint8Array | undefined, after: Uint8Array | undefined): ContentChange =>
+  before && after && sameBytes(before, after) ? "same" : "edited";

@@ -1,0 +1,59 @@
+/** What a rescue does with each kind of change since the good state. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { alarmFixture } from "./fixture.js";
+
+const TOOLS = `text() { yes "the report $1" | head -100; }; ruin() { { printf '\\234\\1'; head -c 2000 /dev/urandom; } > $1; }
+  is() { text $2 | cmp - $1; }`;
+const FILL = "mkdir hit calm; for n in {1..10}; do text $n > hit/$n; done; text plan > calm/plan";
+const ACCIDENT = "for n in {1..10}; do ruin hit/$n; done";
+
+/** The scripts after the alarm, with a capture between them. Then what must hold after the rescue, and what it names. */
+const ROWS: Record<string, [scripts: string[], check: string, ...named: string[]]> = {
+  "a later wave elsewhere": [["ruin calm/plan"], "is calm/plan plan"],
+  "work, and then its damage": [["text new >> calm/plan", "ruin calm/plan"], "grep -q new calm/plan"],
+  "a newer file that is ruined twice": [["text a > a", "ruin a", "ruin a"], "is a a"],
+  "a newer file that is deleted": [["text a > a", "rm a"], "is a a"],
+  "a ruined copy of a newer file": [["text a > a", "ruin a.locked; rm a"], "is a a; test ! -e a.locked"],
+  "a newer file that no capture saw sound": [["ruin a"], "test -e a", "a"],
+  "new files and edits": [["text a > hit/a; sed -i 1d calm/plan"], "is hit/a a; test $(wc -l < calm/plan) = 99"],
+  "a ruined file that somebody has written anew": [["text again > hit/1"], "is hit/1 again"],
+  "a move": [["mv calm/plan hit"], "is hit/plan plan; test ! -e calm/plan"],
+  "a move, and then damage": [["mv calm/plan hit", "ruin hit/plan"], "is hit/plan plan; test ! -e calm/plan"],
+  "a text that is replaced by another": [["echo pay > calm/plan"], "grep -q pay calm/plan", "calm/plan"],
+};
+
+test("I4: a rescue", async (t) => {
+  const { shell, capture, alarmsOf, rescue } = await alarmFixture(t, 10);
+  let count = 0;
+  for (const [name, [scripts, check, ...named]] of Object.entries(ROWS))
+    for (const act of [shell, capture])
+      await t.test(`after ${name}${act === capture ? ", captured" : ""}`, async () => {
+        const tree = `tree${count++}`;
+        for (const script of [FILL, ACCIDENT, ...scripts.slice(0, -1)]) await capture(tree, `${TOOLS}; ${script}`);
+        await act(tree, `${TOOLS}; ${scripts.at(-1)}`);
+        const [{ snapshot } = assert.fail("no alarm")] = await alarmsOf(tree);
+        const { progress, items } = await rescue(snapshot);
+        assert.equal(progress.state, "SUCCEEDED");
+        assert.deepEqual(
+          items.flatMap(({ action, path }) => (action === "LEFT" ? path : [])),
+          named.map((path) => `${tree}/${path}`),
+        );
+        shell(tree, `${TOOLS}; for n in {2..10}; do is hit/$n $n; done; ${check}`);
+      });
+});
+
+test("a small tree opens an alarm if it is wholly ruined, and none for edits or a part", async (t) => {
+  const { capture, alarmsOf } = await alarmFixture(t, 100);
+  const rows = [
+    ["for n in {1..12}; do ruin $n.locked; rm $n; done", 1],
+    ["for n in {1..12}; do ruin $n; done", 1],
+    ["for n in {1..10}; do ruin $n; done", 0],
+    ["sed -i 1d *", 0],
+  ] as const;
+  for (const [at, [script, alarms]] of rows.entries()) {
+    await capture(`small${at}`, `${TOOLS}; for n in {1..12}; do text $n > $n; done`);
+    await capture(`small${at}`, `${TOOLS}; ${script}`);
+    assert.equal((await alarmsOf(`small${at}`)).length, alarms, script);
+  }
+});
