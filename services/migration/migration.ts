@@ -8,6 +8,7 @@ import { assertCurrent, leastOf } from "../history/manifest/evidence.js";
 import { beginHistory } from "../history/manifest/first-manifest.js";
 import { EMPTY, type Manifest } from "../history/manifest/manifest.js";
 import { HISTORY, Manifests } from "../history/manifest/manifests.js";
+import { withRootRights } from "../history/manifest/root-rights.js";
 import { sharingAmong } from "../history/manifest/sharing.js";
 import { assertKeys } from "../history/store/locked-packs.js";
 import { until } from "../model/async/waiting.js";
@@ -88,7 +89,9 @@ export async function migrate(volume: Volume, on: MigrationDependencies): Promis
       await pack([...ended, ...silent]);
     }
     // An old replica that a full volume has kept from registering fails at this manifest.
-    await manifests.update((now) => ({ ...now, epochFloor: now.epochFloor ?? clockEpoch() }));
+    await manifests.update((now) =>
+      withRootRights(volume, { ...now, epochFloor: now.epochFloor ?? clockEpoch(), oldParentsAfter: "" }),
+    );
   });
   const { volumeId, features } = await openFormat(volume);
   const kept = features.filter((each) => each === HISTORY_ROOT);

@@ -103,6 +103,11 @@ export interface PathChange {
   /** The previous mode and rights, if a MAKE_DIRECTORY has changed an existing directory in place. */
   readonly directoryBefore?: { readonly mode: number; readonly rights: DirectoryRights } | undefined;
   /**
+   * The rights of the directories above the path, in their stored form (stored-parents.ts). Few readers need them, so
+   * they are decoded only on demand.
+   */
+  readonly parents?: Uint8Array | undefined;
+  /**
    * Marks a placeholder for lost records: the revisions after `baseRevision`, up to `revision`, are unknown. Such a
    * change exists only in memory.
    */
@@ -169,7 +174,8 @@ const OBJECTS_BYTES = 768;
 /** About how much memory a record takes. */
 export function memoryOf({ changes }: OperationRecord): number {
   let sizeBytes = OBJECTS_BYTES * (1 + changes.length);
-  for (const { content, external } of changes) {
+  for (const { content, external, parents } of changes) {
+    sizeBytes += parents?.length ?? 0;
     if (content) sizeBytes += bytesInRecord(content) + xattrBytes(content.systemXattrs);
     if (external?.deleted === false) sizeBytes += bytesInRecord(external.content);
   }

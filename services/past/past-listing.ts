@@ -8,7 +8,7 @@ import { noteOn } from "./lacking.js";
 import { PackedHeads } from "./packed-heads.js";
 import { PastTree } from "./past-tree.js";
 import { hasEntries } from "./reader-walk.js";
-import { directoryState, isEntry, type PastState, pastStateOf, ROOT } from "./state.js";
+import { directoryState, isEntry, type PastState, pastStateOf, rootState } from "./state.js";
 import { type Child, positionIn, type TreeWalk } from "./tree-walk.js";
 
 /**
@@ -72,7 +72,7 @@ export class PastListing {
   private searched = 0;
 
   constructor(
-    parts: PastDependencies,
+    private readonly parts: PastDependencies,
     private readonly walk: TreeWalk,
     private readonly point: Point,
     private readonly reader: Reader,
@@ -197,7 +197,7 @@ export class PastListing {
   }
 
   private async ownOf(node: PathNode): Promise<PastState | undefined> {
-    return node.path === "" ? ROOT : (await this.ownsOf([node], false))[0];
+    return node.path === "" ? await rootState(this.parts.volume) : (await this.ownsOf([node], false))[0];
   }
 
   /** The state of each path, regardless of its descendants. Undefined also for a path that the caller may not read. */

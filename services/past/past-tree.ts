@@ -24,6 +24,7 @@ import { FoundDirectories } from "./found-directories.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
 import { liveStampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
+import { ParentsThen } from "./parents-then.js";
 import { fileOf, NOTHING, type PastContent, type PastPath, plainOf, type SourceRevision } from "./past-content.js";
 import { orThrow, type ReadAhead, readAhead, revisionAt, revisionsAt } from "./revisions-at.js";
 import { type ScopeRequest, scopeWalk } from "./scope-walk.js";
@@ -72,6 +73,7 @@ interface WalkedPath {
  */
 export class PastTree {
   private readonly moved: MovedDirectories;
+  private readonly parents: ParentsThen | undefined;
   /** The paths that captures have missed in the tree that `within` walks. */
   private leftOut: readonly string[] = [];
 
@@ -87,6 +89,7 @@ export class PastTree {
     private readonly directories = new FoundDirectories(parts),
   ) {
     this.moved = new MovedDirectories(parts.volume, point?.timeMs ?? Number.POSITIVE_INFINITY);
+    this.parents = point && new ParentsThen(parts, point);
   }
 
   get snapshot(): Point["snapshot"] {
@@ -104,6 +107,7 @@ export class PastTree {
    */
   async *within(scope: ScopeRequest["scope"], onPath?: () => void): AsyncGenerator<PastPath[]> {
     const { parts, point, isInPlace } = this;
+    this.parents?.copy(scope.path);
     this.leftOut = await leftOutIn(scope.path, point);
     if (!scope.tree) return yield await this.of([scope.path as FilePath]);
     const walk = scopeWalk(parts, this.directories, { scope, point, isInPlace, leftOut: this.leftOut, onPath });
@@ -311,10 +315,21 @@ export class PastTree {
     const isSeen = whole !== undefined && !isWrittenSince(then.revision, whole);
     const recorded = this.point && directoryThen(then, { timeMs: this.point.timeMs, isSeen }, isParent, isThere);
     // If a revision follows the point, the live directory is not the one from then, so use only what was recorded.
-    if (live?.type !== "directory" || then.next || !(recorded || isParent)) return recorded;
+    if (!(recorded || isParent) || (isThere && then.next && this.isInPlace)) return recorded;
+    if (live?.type !== "directory" || then.next) {
+      const capturedMs = !isSeen ? undefined : "foundMs" in whole ? whole.foundMs : this.point?.timeMs;
+      return await this.parents?.ofGone(
+        path,
+        recorded,
+        then,
+        this.snapshot?.hasCapture === false ? undefined : capturedMs,
+      );
+    }
     const source = await this.liveDirectory({ ...live, path }, then, recorded?.timeMs ?? 0);
     if ((await this.sinceMs(live, then)) !== undefined) return source;
-    return recorded && (await this.hadRecordedRights(live, then)) ? recorded : { ...source, mtimeNs: undefined };
+    if (recorded && (await this.hadRecordedRights(live, then))) return recorded;
+    const changed = { ...source, mtimeNs: undefined };
+    return this.parents && !this.isInPlace ? await this.parents.ofLive(changed) : changed;
   }
 
   /**

@@ -1,3 +1,4 @@
+import { CLOSED_MODE } from "../model/attributes/directory-access.js";
 import { shownAttributesOf, shownRightsOf } from "../model/attributes/file-metadata.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { storedHardLinkId } from "../model/hard-link.js";
@@ -5,9 +6,10 @@ import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
 import { etagOf, externalEtagOf } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
+import type { Volume } from "../volume/volume.js";
 import type { SourceRevision } from "./past-content.js";
 import { isUnknown, type PastPath } from "./past-tree.js";
-import { rightsOf } from "./stored-rights.js";
+import { rightsOf, storedRights } from "./stored-rights.js";
 
 /** A file, link or directory that a path held. */
 export interface PastEntry {
@@ -51,14 +53,26 @@ const PLAIN = {
 };
 
 export function directoryState(path: FilePath | "", directory: SourceRevision | undefined): PastState {
-  const { mode = 0o755, mtimeNs, rights, timeMs = 0 } = directory ?? {};
+  const { mode = CLOSED_MODE, mtimeNs, rights, timeMs = 0 } = directory ?? {};
   const known = rightsOf(rights);
   const owner = known?.owner;
   const file = { ...PLAIN, path, type: "directory" as const, mode, mtimeNs: mtimeNs ?? 0n, owner };
   return { path, file: { ...file, ...shownRightsOf(mode, known) }, timeMs, isDated: mtimeNs !== undefined, directory };
 }
 
-export const ROOT = directoryState("", undefined);
+/** The root has no revisions, so it has its present rights at every point. */
+export async function rootState(volume: Pick<Volume, "accessOf">): Promise<PastState> {
+  const found = await volume.accessOf("");
+  const plain = {
+    type: "directory",
+    path: "" as FilePath,
+    revision: 0,
+    timeMs: 0,
+    sizeBytes: 0,
+    sha256: undefined,
+  } as const;
+  return directoryState("", found && { ...plain, mode: found.mode, rights: storedRights(found.rights)! });
+}
 
 /**
  * Converts an answer of `PastTree`. Rethrows errors that are not specific to the path, such as a failure of the volume.

@@ -84,6 +84,7 @@ export class BackgroundWork {
       "the guard of the store": () => components.guard.check(),
       "the search for foreign names": (signal) => components.guard.searchForeign(signal),
       "the search for lost schedules": () => capturing.lostSchedules.check(),
+      "the capture of old parents": async (signal) => (await engine.captures.oldParents.step(signal)) && BEHIND,
       "the incidents of ended replicas": () => leftIncidents.check(),
       "cleaning of archives": () => imports.clean(restores),
       "cleaning of uploads": () => this.cleanUploads(),

@@ -1,15 +1,18 @@
 /**
- * Recreates missing parent directories for a rollback or an undo. Unlike a restore, these do not refer to a point in
- * time, so each directory gets the mode and rights that were last recorded for it.
+ * Recreates missing parent directories for a rollback, an undo or an import. Unlike a restore, these do not refer to a
+ * point in time, so each directory gets the mode and rights that were last recorded for it.
  */
 
 import { AlreadyExistsError } from "../errors/index.js";
-import type { DirectoryRights } from "../model/attributes/acl.js";
+import { CLOSED_MODE, UNKNOWN_RIGHTS } from "../model/attributes/directory-access.js";
 import type { Intent } from "../model/operation-request.js";
 import { ancestorsOf, type FilePath } from "../model/paths/path.js";
 import { changeOf } from "../model/record.js";
-import type { Files } from "../read/query/files.js";
-import type { Revisions } from "../read/query/revisions.js";
+import { Warnings } from "../model/warnings.js";
+import type { PastParts } from "../past/dependencies.js";
+import { lastAccessOf, type OwnAccess } from "../past/last-access.js";
+import { SeenParents, THOROUGH } from "../past/seen-parents.js";
+import { storedRights } from "../past/stored-rights.js";
 
 /**
  * The most revisions that are searched for a directory's rights. They are nearly always in one of the newest two,
@@ -20,43 +23,72 @@ const REVISIONS_MAX = 64;
 const ATTEMPTS_MAX = 16;
 const precondition = { etag: undefined, ifRevision: undefined };
 
-/** The mode and the rights that were last recorded for a directory; undefined if there are none. */
-export async function lastRightsOf(
-  revisions: Pick<Revisions, "head" | "back">,
-  path: FilePath,
-): Promise<{ mode: number; rights: DirectoryRights | undefined } | undefined> {
-  let count = 0;
-  for await (const { record } of revisions.back(path, await revisions.head(path))) {
-    const change = changeOf(record, path);
-    if (change && (change.kind === "MAKE_DIRECTORY" || change.directoryMode))
-      return { mode: change.directoryMode, rights: change.directoryRights };
-    if (++count === REVISIONS_MAX) break;
+/** The mode and the rights that were last recorded for directories. `wanted` are paths that the caller brings back. */
+export class RecordedParents {
+  private readonly seen: SeenParents;
+
+  constructor(
+    private readonly parts: PastParts,
+    wanted?: readonly FilePath[],
+  ) {
+    this.seen = new SeenParents(parts, Number.POSITIVE_INFINITY, THOROUGH, wanted);
   }
-  return undefined;
+
+  /** Undefined if there are none. */
+  async at(path: FilePath): Promise<OwnAccess | undefined> {
+    const seen = await this.seen.at(path);
+    return lastAccessOf(this.parts.archive.manifests.known.manifest, path, await this.ownOf(path), seen);
+  }
+
+  /** As `at`, for the step of a plan. */
+  async storedAt(path: FilePath) {
+    const last = await this.at(path);
+    return last && { mode: last.mode, rights: storedRights(last.rights) };
+  }
+
+  private async ownOf(path: FilePath): Promise<OwnAccess | undefined> {
+    const { revisions } = this.parts;
+    let count = 0;
+    for await (const { record } of revisions.back(path, await revisions.head(path))) {
+      const change = changeOf(record, path);
+      if (change && (change.kind === "MAKE_DIRECTORY" || change.directoryMode))
+        return { mode: change.directoryMode, rights: change.directoryRights, timeMs: record.timeMs };
+      if (++count === REVISIONS_MAX) break;
+    }
+    return undefined;
+  }
 }
 
 /**
  * Calls `submit` with `intents`, plus intents that recreate the missing parents of rollbacks with their last recorded
- * rights.
+ * rights. `warnings` names the parents whose rights are unknown.
  */
 export async function withRecordedParents<Result>(
-  files: Pick<Files, "peek">,
-  revisions: Pick<Revisions, "head" | "back">,
+  parts: PastParts,
   intents: readonly Intent[],
   submit: (all: readonly Intent[]) => Promise<Result>,
-): Promise<Result> {
+): Promise<[result: Result, warnings: string[]]> {
+  const wanted = intents.flatMap(({ kind, path }) => (kind === "ROLLBACK" ? path : []));
+  const recorded = new RecordedParents(parts, wanted);
   for (let attempt = 1; ; attempt++) {
     const seen = new Set(intents.map(({ path }) => path));
     const parents: Intent[] = [];
-    for (const intent of intents.filter(({ kind }) => kind === "ROLLBACK"))
-      for (const path of ancestorsOf(intent.path)) {
-        if (seen.size === seen.add(path).size || (await files.peek(path))) break;
-        const last = await lastRightsOf(revisions, path);
-        const made = { path, source: undefined, createOnly: true, isParent: true, precondition };
-        if (last) parents.push({ ...made, ...last, kind: "MAKE_DIRECTORY" });
+    const warnings = new Warnings();
+    for (const each of wanted) {
+      const missing: FilePath[] = [];
+      for (const path of ancestorsOf(each)) {
+        if (seen.size === seen.add(path).size || (await parts.files.peek(path))) break;
+        missing.unshift(path);
       }
+      for (const path of missing) {
+        const last = await recorded.at(path);
+        if (!last) warnings.add(`${path} ${UNKNOWN_RIGHTS}.`);
+        const made = { path, source: undefined, createOnly: true, isParent: true, precondition };
+        parents.push({ ...made, kind: "MAKE_DIRECTORY", mode: last?.mode ?? CLOSED_MODE, rights: last?.rights });
+      }
+    }
     try {
-      return await submit([...intents, ...parents]);
+      return [await submit([...intents, ...parents]), warnings.sentences];
     } catch (error) {
       const isMade = error instanceof AlreadyExistsError && parents.some(({ path }) => path === error.metadata.path);
       if (!isMade || attempt === ATTEMPTS_MAX) throw error;

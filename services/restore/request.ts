@@ -41,7 +41,13 @@ export interface RestoreRequest {
   /** The id of a dry run whose plan this job carries out. The other fields are copied from the dry run's request. */
   readonly planId?: string;
   /** Makes the job an import into `path`. `name` is the file below `.safefile/` that holds the archive. */
-  readonly archive?: { readonly name: string; readonly sha256: string; readonly keepOwners: boolean };
+  readonly archive?: {
+    readonly name: string;
+    readonly sha256: string;
+    readonly keepOwners: boolean;
+    /** The mode with which `path` is made, if the archive has one for it only in stripped names. */
+    readonly topMode?: number | undefined;
+  };
   /**
    * Set for a deployed path, which is a symbolic link to a numbered release directory. `path` is then the directory of
    * `release`, and the job ends by pointing `link` to it.

@@ -184,6 +184,11 @@ export const PERIODIC = {
     isDuty: true,
   },
   "the search for lost schedules": { does: "reports those whose files another program has deleted", ...beat },
+  "the capture of old parents": {
+    does: "records, once after a migration, the rights of the directories above old revisions",
+    ...beat,
+    isDuty: true,
+  },
   "the incidents of ended replicas": { does: "resolves those whose cause is gone", ...beat },
   "cleaning of archives": { does: "removes those that no import needs", ...beat },
   "cleaning of uploads": {

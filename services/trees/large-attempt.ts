@@ -121,7 +121,7 @@ export class LargeAttempt {
     const survey = new TreeSurvey(volume, intents, bases, targetDirs);
     const sources = new ContentSources(dependencies, change);
     const staging = new Staging(dependencies, operation, sources, targetDirs, BigInt(header.timeMs) * 1_000_000n);
-    const packing = new Packing(dependencies, manifest, drafts, `${home}/copy`, signal);
+    const packing = new Packing(dependencies, manifest, drafts, targetDirs, `${home}/copy`, signal);
     await eachOf(intents.checks, PATHS_PARALLEL, (check) => survey.check(check));
     const execution = new Execution(intents, workDir, dependencies, { bases, targetDirs, survey, staging, packing });
     await execution.run(async (doneCount) => {

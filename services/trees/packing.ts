@@ -31,6 +31,7 @@ import { HeadDeltas } from "./head-deltas.js";
 import type { FileSource } from "./sources.js";
 import type { StagedEntry } from "./staging.js";
 import { asIntent, type CheckedPath, type Unit } from "./survey.js";
+import type { TargetDirectories } from "./target-directories.js";
 
 /** A unit with its new file, which has been staged under a temporary name. */
 export interface StagedUnit {
@@ -75,6 +76,7 @@ export class Packing {
     /** The manifest as read after all earlier changes of the transaction's paths were packed. */
     private readonly manifest: Manifest,
     private readonly drafts: Drafts,
+    private readonly targetDirs: Pick<TargetDirectories, "parentsFor">,
     /** The path of a temporary copy, for a live file that changes while it is packed. */
     private readonly scratch: string,
     private readonly signal: AbortSignal,
@@ -273,6 +275,7 @@ export class Packing {
       backupRevision: kept || (base.isHead && head) ? before : 0,
       directoryMode: directoryBefore?.mode ?? 0,
       directoryRights: directoryBefore?.rights,
+      parents: await this.targetDirs.parentsFor(path),
       ...fields,
     };
     const record = { ...header, labels: intent.labels ?? header.labels, changes: [change] };

@@ -2,9 +2,11 @@
  * The directories into which a large transaction writes. New entries are first staged under temporary names. After the
  * commit they are published by a stored plan of renames. A directory's rights are its owner, ACLs and other attributes.
  */
+import { LRUCache } from "lru-cache";
 import { AlreadyExistsError } from "../errors/index.js";
 import type { ObservedEntry, PlanWriter } from "../history/claims/work-dir.js";
 import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/attributes/acl.js";
+import type { DirectoryAccess } from "../model/attributes/directory-access.js";
 import {
   hasDirectoryRights,
   lacksAttributes,
@@ -12,12 +14,14 @@ import {
   sameDirectoryRights,
 } from "../model/attributes/file-metadata.js";
 import { NO_XATTRS } from "../model/attributes/xattrs.js";
+import { entriesAtMost } from "../model/cache-limit.js";
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
 import { peekAnew } from "../read/query/tree.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { volumeUser } from "../volume/user.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
+import { parentsFor } from "../write/pipeline/parent-rights.js";
 import { FilePermissions, isUnowned } from "../write/pipeline/rights.js";
 import type { TreeIntents } from "./intents.js";
 import { pathLimitError } from "./loads.js";
@@ -40,6 +44,8 @@ export interface WorkDir {
 
 /** The owner's rwx bits. Every staged directory has them, so that the service can fill, rename and remove it. */
 const OWN_BITS = 0o700;
+/** Paths come roughly in order, so few directories are needed at a time. */
+const KEPT_MAX = 4096;
 
 /**
  * Finds and makes the directories of a transaction. A new directory is staged with all that is in it, so one rename
@@ -58,6 +64,10 @@ export class TargetDirectories {
   readonly stripped = new Set<FilePath>();
   modesWidened = 0;
   private readonly known = new Map<string, Promise<TargetDirectory>>();
+  /** The directories that get no new entry, such as those of a deleted tree. */
+  private readonly untouched = new LRUCache<FilePath, Promise<DirectoryAccess | undefined>>(entriesAtMost(KEPT_MAX));
+  /** The results of `parentsFor`, by directory. */
+  private readonly parents = new LRUCache<string, Promise<Uint8Array | undefined>>(entriesAtMost(KEPT_MAX));
   readonly oldNames: OldNames;
 
   constructor(
@@ -79,6 +89,18 @@ export class TargetDirectories {
       this.known.set(directory, targetDir);
     }
     return targetDir;
+  }
+
+  /** `PathChange.parents` for a path whose change has been staged. It stages no directory. */
+  parentsFor(path: FilePath): Promise<Uint8Array | undefined> {
+    const { known, untouched, volume } = this;
+    const read = (directory: FilePath) =>
+      known.get(directory) ??
+      untouched.get(directory) ??
+      untouched.set(directory, volume.accessOf(directory)).get(directory)!;
+    const parents = this.parents.get(parentOf(path)) ?? parentsFor(path, read);
+    this.parents.set(parentOf(path), parents);
+    return parents;
   }
 
   /**

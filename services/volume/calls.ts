@@ -1,4 +1,4 @@
-import type { DirectoryRights } from "../model/attributes/acl.js";
+import type { DirectoryAccess } from "../model/attributes/directory-access.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { StatInDirectory } from "./stat.js";
 import type { Direction, FileOwner, Inspected, Stat, StatAndBytes, Surveyed, WriteOutcome } from "./volume.js";
@@ -94,10 +94,10 @@ export interface FileCalls {
    */
   examineBeneath(root: number, path: string, name: string, sizeBytes: number): Promise<ExaminedEntry | undefined>;
   /**
-   * Reads the owner and ACLs of a directory. Undefined after a failure, or if the implementation cannot batch these
-   * calls.
+   * Reads the mode, owner and ACLs of a directory. Undefined after a failure, or if the implementation cannot batch
+   * these calls.
    */
-  rightsBeneath(root: number, path: string): Promise<DirectoryRights | undefined>;
+  accessBeneath(root: number, path: string): Promise<DirectoryAccess | undefined>;
   /** True if the permission check `Volume.dryRun` would pass. False proves nothing: the caller must run that check. */
   isChangeable(root: number, path: string, control: number, direction: Direction): Promise<boolean>;
   /** True if a file has neither extended attributes nor an ACL. False proves nothing: the caller must read them. */

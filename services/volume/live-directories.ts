@@ -1,5 +1,6 @@
 import { constants } from "node:fs";
 import { type DirectoryRights, hasEntries } from "../model/attributes/acl.js";
+import type { DirectoryAccess } from "../model/attributes/directory-access.js";
 import { ancestorsOf, baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/paths/path.js";
 import type { FileCalls } from "./calls.js";
 import { deniedAt, naming } from "./denied.js";
@@ -11,7 +12,7 @@ import { HeldName } from "./network/held-name.js";
 import { retryOnEstale, untilFreshAt } from "./network/network-calls.js";
 import { untilFresh } from "./network/stale-names.js";
 import { moveToProject } from "./project-move.js";
-import { giveRights, readRights } from "./rights.js";
+import { giveRights, readAccess } from "./rights.js";
 import { setTimeAt } from "./times.js";
 import {
   codeOf,
@@ -230,9 +231,13 @@ export class LiveDirectories {
   }
 
   async rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {
-    const known = await this.calls.rightsBeneath(this.root, directory || ".");
+    return (await this.accessOf(directory))?.rights;
+  }
+
+  async accessOf(directory: FilePath | ""): Promise<DirectoryAccess | undefined> {
+    const known = await this.calls.accessBeneath(this.root, directory || ".");
     if (known) return known;
-    const reading = this.use(directory, (fd) => readRights(`/proc/self/fd/${fd}`));
+    const reading = this.use(directory, (fd) => readAccess(`/proc/self/fd/${fd}`));
     return await unless(["ENOENT"], reading);
   }
 }

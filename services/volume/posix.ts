@@ -1,6 +1,7 @@
 import { constants, readFileSync } from "node:fs";
 import * as nodePath from "node:path";
 import type { DirectoryRights } from "../model/attributes/acl.js";
+import type { DirectoryAccess } from "../model/attributes/directory-access.js";
 import { type LiveAttributes, NO_ATTRIBUTES } from "../model/attributes/file-metadata.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
 import type { FileCalls } from "./calls.js";
@@ -398,6 +399,10 @@ export class PosixVolume implements Volume {
 
   rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {
     return this.directories.rights(directory);
+  }
+
+  accessOf(directory: FilePath | ""): Promise<DirectoryAccess | undefined> {
+    return this.directories.accessOf(directory);
   }
 
   setRights(name: Name, mode: number, rights: DirectoryRights): Promise<DirectoryRights> {

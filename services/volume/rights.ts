@@ -3,6 +3,7 @@
 import fs, { constants } from "node:fs";
 import { allOf } from "../model/async/each.js";
 import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/attributes/acl.js";
+import type { DirectoryAccess } from "../model/attributes/directory-access.js";
 import { hasDirectoryRights, sameDirectoryRights, sameOwner } from "../model/attributes/file-metadata.js";
 import { withoutGroup } from "../model/attributes/lost-group.js";
 import { hasAnyXattr, hasXattr, isLabel, isSystemXattr } from "../model/attributes/xattrs.js";
@@ -33,15 +34,22 @@ export const toRights = ({ uid, gid, mode }: fs.Stats, { extended, defaultAcl }:
   ...(hasAnyXattr(extended.xattrs) && { xattrs: extended.xattrs }),
 });
 
-/** The rights of the directory that `path` leads to. */
-export async function readRights(path: string): Promise<DirectoryRights> {
+export const toAccess = (stats: fs.Stats, found: FoundXattrs): DirectoryAccess => ({
+  mode: trueMode(stats.mode) & 0o777,
+  rights: toRights(stats, found),
+});
+
+export const readRights = async (path: string): Promise<DirectoryRights> => (await readAccess(path)).rights;
+
+/** The mode and rights of the directory that `path` leads to. */
+export async function readAccess(path: string): Promise<DirectoryAccess> {
   // The trailing slash makes all calls follow a /proc/self/fd link. Unlike "/.", it needs no search permission.
   const at = `${path}/`;
   // If the `user.` attributes cannot be read, read the rights without them. Reading them needs read permission, and a
   // write into a directory that lacks it must not fail here.
   const reading = unless(["EACCES", "ERANGE"], xattrsAt(at)).then((found) => found ?? xattrsAt(at, false));
   const [stats, found] = await allOf([stallDetector.watch(statOf(at)), reading]);
-  return toRights(stats, found);
+  return toAccess(stats, found);
 }
 
 /**

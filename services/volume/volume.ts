@@ -5,6 +5,7 @@
 
 import { errnoName, isRefusal } from "../errors/errno.js";
 import type { DirectoryRights } from "../model/attributes/acl.js";
+import type { DirectoryAccess } from "../model/attributes/directory-access.js";
 import type { FileMetadata, LiveAttributes, PartialMetadata } from "../model/attributes/file-metadata.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { VolumeKind } from "./kind.js";
@@ -381,6 +382,8 @@ export interface Volume {
   isBare?(name: Name): Promise<boolean>;
   /** Owner and ACLs of a live directory ("" is the root); undefined when it is not there. Throws as `locate` does. */
   rights(directory: FilePath | ""): Promise<DirectoryRights | undefined>;
+  /** As `rights`, with the permission bits. */
+  accessOf(directory: FilePath | ""): Promise<DirectoryAccess | undefined>;
   /**
    * Gives permission bits and rights to a directory that no other program knows, as far as this process may. Returns
    * the rights actually set: the setgid bit is dropped if the group could not be set.

@@ -8,6 +8,7 @@ import { packsIn, plant, settle } from "../capture/engine/fixture.js";
 import { CONTENTS } from "../formats/contents.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile, tempDir } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -206,8 +207,12 @@ test("a network volume that began with format 2 tells its past, too", async (t) 
     own,
     await startReplica({ cleanup: own, volume, redis: [(await startRedis({ cleanup: own })).url], config }),
   );
-  const logged = await collect(client.history.operations("", { pageSize: 2 }));
-  assert.equal(logged.length, Object.values(CONTENTS).flat().length);
+  const logged = await eventually(async () => {
+    const all = await collect(client.history.operations("", { pageSize: 2 }));
+    // One more follows the migration, and records the rights of the directories.
+    assert.equal(all.length, Object.values(CONTENTS).flat().length + 1);
+    return all;
+  });
   const first = logged.findLast(({ revisions }) => revisions[0]?.path === "team/notes.txt");
   const base = { operation: first?.operationId ?? "" };
   const listed = await collect(client.history.list("team", base));
@@ -217,5 +222,6 @@ test("a network volume that began with format 2 tells its past, too", async (t) 
     (await collect(client.history.deleted(""))).map(({ path }) => path),
     ["deleted.txt"],
   );
-  assert.equal((await client.history.usage("")).usages[0]?.revisions, BigInt(logged.length));
+  const revisions = logged.flatMap((each) => each.revisions);
+  assert.equal((await client.history.usage("")).usages[0]?.revisions, BigInt(revisions.length));
 });

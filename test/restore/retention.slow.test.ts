@@ -49,5 +49,5 @@ test("a parent whose revision of the point is gone is named, also if the restore
   await client.applyRetention();
   const { lines, items } = await run(client, { path: "top/file", point, keepTimes: true });
   assert.deepEqual([lines, await text("top/file")], [["LEFT top", "RESTORED top/file"], "then"]);
-  assert.match(items[0]?.note ?? "", /does not get the rights or the time/);
+  assert.match(items[0]?.note ?? "", /may not get the rights or the time/);
 });

@@ -379,13 +379,17 @@ export class FakeVolume implements Volume {
   }
 
   async rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {
+    return (await this.accessOf(directory))?.rights;
+  }
+
+  async accessOf(directory: FilePath | "") {
     const found = await unless(
       ["ENOENT"],
       this.step("stat", directory, () => this.directory(directory)),
     );
-    const { uid, gid } = found?.rights ?? {};
+    const { uid, gid, mode = 0 } = found?.rights ?? {};
     if (uid === undefined || gid === undefined) return undefined;
-    return { owner: { uid, gid }, setgid: false, acl: NO_ACL, defaultAcl: NO_ACL, systemXattrs: {} };
+    return { mode, rights: { owner: { uid, gid }, setgid: false, acl: NO_ACL, defaultAcl: NO_ACL, systemXattrs: {} } };
   }
 
   setRights(name: Name, mode: number, rights: DirectoryRights): Promise<DirectoryRights> {

@@ -14,7 +14,7 @@ import { isConditional } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { unknownKind } from "../../model/unknown-kind.js";
-import type { Revisions } from "../../read/query/revisions.js";
+import type { PastParts } from "../../past/dependencies.js";
 import { withRecordedParents } from "../../restore/recorded-parents.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { ANSWER_BYTES_MAX, sizeOf } from "../grpc/answer-size.js";
@@ -96,7 +96,7 @@ async function deliverable(response: ExecuteTransactionResponse): Promise<Execut
 export class ExecuteTransaction {
   constructor(
     private readonly mutations: Mutations,
-    private readonly revisions: Revisions,
+    private readonly past: PastParts,
     private readonly copies: CopySources,
   ) {}
 
@@ -116,11 +116,12 @@ export class ExecuteTransaction {
     const intents = steps.flatMap((step) => step.intents);
     if (intents.length === 0) refuse("operations", "must contain at least one change");
     const checks = distinct(steps.flatMap((step) => step.checks));
-    const finished = await withRecordedParents(this.mutations.files, this.revisions, intents, (all) =>
+    const [finished, closed] = await withRecordedParents(this.past, intents, (all) =>
       this.mutations.finish({ intents: all, checks }, options, context),
     );
     // The overall result describes no path, because each operation gets its own result item below.
-    const result = await this.mutations.resultOf(undefined, finished, context);
+    const overall = await this.mutations.resultOf(undefined, finished, context);
+    const result = { ...overall, warnings: [...(overall.warnings ?? []), ...closed] };
     const { record } = finished.receipt;
     const items = await mapInSlices(steps, (step) => this.itemOf(step, record));
     return await deliverable(create(ExecuteTransactionResponseSchema, { result, items }));
@@ -215,7 +216,7 @@ export class ExecuteTransaction {
     // Validate the revision now, but load its content again when it is needed. Holding the contents of up to 1,000
     // rollbacks could exhaust memory (I14).
     const find = async (): Promise<Content> => {
-      const { content } = await this.revisions.find(path, revision);
+      const { content } = await this.past.revisions.find(path, revision);
       return content ?? refuse(field, `${revision} has no content`, "content");
     };
     const { mode, sizeBytes } = await find();
@@ -223,11 +224,7 @@ export class ExecuteTransaction {
   }
 }
 
-export const executeTransaction = ({
-  mutations,
-  revisions,
-  copies,
-}: ApiDependencies): Handler<"executeTransaction"> => {
-  const transactions = new ExecuteTransaction(mutations, revisions, copies);
+export const executeTransaction = ({ mutations, past, copies }: ApiDependencies): Handler<"executeTransaction"> => {
+  const transactions = new ExecuteTransaction(mutations, past, copies);
   return (request, context) => transactions.run(request, context);
 };

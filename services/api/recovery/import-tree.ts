@@ -54,7 +54,7 @@ async function start(
 
   using drawn = drawFor(rights.permit(caller), "imports");
   const wanted = { path, stripComponents, allowIncomplete, onSize: drawn.resize };
-  const { name, warnings } = await imports.receive(wanted, stream.chunks(), signal);
+  const { name, warnings, topMode } = await imports.receive(wanted, stream.chunks(), signal);
   drawn.resize(0);
   let isNeeded = false;
   try {
@@ -69,7 +69,7 @@ async function start(
       ...shown,
       ...unused,
       overwrite,
-      archive: { name, sha256, keepOwners },
+      archive: { name, sha256, keepOwners, topMode },
       identity: caller.identity,
       lockId,
       fencingLocks,

@@ -20,11 +20,11 @@ export const rollbackFile =
     const damage = await damageIn({ alarms, past }, path, revision);
     const intent = { ...rollbackTo(path, found), mtimeNs: request.keepTimes ? found.mtimeNs : undefined };
     const intents = [{ ...intent, precondition: options.precondition }];
-    const result = await withRecordedParents(mutations.files, revisions, intents, (all) =>
+    const [result, closed] = await withRecordedParents(past, intents, (all) =>
       mutations.runAbout(path, { intents: all }, options, context),
     );
     const logs = await logsBeside(past.files, path, (log) => context.rights.mayRead(log));
-    return { result: withDamage({ ...result, warnings: [...(result.warnings ?? []), ...logs] }, damage) };
+    return { result: withDamage({ ...result, warnings: [...(result.warnings ?? []), ...closed, ...logs] }, damage) };
   };
 
 /** The change that gives `path` the content of one of its revisions again. */

@@ -48,9 +48,10 @@ export const undeleteFile =
     // Identify the request by its arguments, and not by the revision that was found. A retry finds a different newest
     // revision, the one that the first call created, but must count as the same request (I5).
     const asked = ["undelete", path, wanted, precondition];
-    const result = await withRecordedParents(mutations.files, revisions, intents, (all) =>
+    const [done, closed] = await withRecordedParents(past, intents, (all) =>
       mutations.runAbout(path, { intents: all, asked }, options, context),
     );
+    const result = { ...done, warnings: [...done.warnings, ...closed] };
     if (!sound || !damage) return { result: withDamage(result, damage) };
     const note = `Revision ${damage.revision} has the damage of the open alarm ${damage.incident}, so this is revision ${sound.revision}, the last one before the damage.`;
     return { result: { ...result, warnings: [...result.warnings, note] } };

@@ -13,6 +13,7 @@ import type { CaptureDependencies } from "./dependencies.js";
 import type { CaptureDifference } from "./difference.js";
 import { examined } from "./examined.js";
 import { differenceOf, hasLostHead, type Item } from "./item.js";
+import { OldParents } from "./old-parents.js";
 import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary, CompleteState } from "./outcome.js";
 import { knownOf } from "./pairing.js";
 import { CaptureRun } from "./run.js";
@@ -34,11 +35,13 @@ const FOUND_MAX = 16_000;
 export class Captures {
   readonly notifier: WatchNotifier;
   readonly comparison: HeadComparison;
+  readonly oldParents: OldParents;
   private running = 0;
 
   constructor(private readonly dependencies: CaptureDependencies) {
     this.comparison = new HeadComparison(dependencies);
     this.notifier = new WatchNotifier(dependencies);
+    this.oldParents = new OldParents(dependencies, this.comparison, this.notifier);
   }
 
   /**

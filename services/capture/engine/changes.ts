@@ -4,9 +4,12 @@ import { hasExtendedAttributes, metadataOf, NO_ATTRIBUTES } from "../../model/at
 import type { Content } from "../../model/content.js";
 import { linkContent } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { timeAfter } from "../../storage/protocol/clock.js";
 import type { Missing, ScannedEntry } from "../../volume/scan/scanner.js";
+import type { Volume } from "../../volume/volume.js";
+import { parentsFor } from "../../write/pipeline/parent-rights.js";
 import type { Item } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import type { Walked } from "./walk.js";
@@ -33,8 +36,20 @@ export function contentOf({ probed, hardLink }: Item): Content | undefined {
   };
 }
 
+/**
+ * `PathChange.parents` for the changes of a capture: only the directories above its tree. Those in the tree get
+ * revisions of their own.
+ */
+export const parentsOfTree = (volume: Volume, { tree }: CaptureRequest): Promise<Uint8Array | undefined> =>
+  parentsFor(tree as FilePath, (directory) => volume.accessOf(directory));
+
 /** Builds the change record for an item whose verdict is "differs". */
-export function capturedChangeOf(item: Item, epoch: number, content: Content | undefined): PathChange {
+export function capturedChangeOf(
+  item: Item,
+  epoch: number,
+  content: Content | undefined,
+  parents?: Uint8Array,
+): PathChange {
   const { path, head } = item;
   const probed = item.probed as ScannedEntry | Missing;
   const entry = probed.is === "entry" ? probed : undefined;
@@ -56,6 +71,7 @@ export function capturedChangeOf(item: Item, epoch: number, content: Content | u
     backupRevision: head?.type === "file" || head?.type === "link" ? baseRevision : 0,
     directoryMode: entry?.rights ? entry.stat.mode : 0,
     directoryRights: entry?.rights,
+    ...(parents && { parents }),
     captured: {
       sinceMs: sinceMsOf(item, probed),
       ctimeNs: provingCtimeNs(item),

@@ -25,7 +25,7 @@ import { waitForReplica } from "../../scheduler/waits.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { ScannedEntry } from "../../volume/scan/scanner.js";
 import { type CaptureBatch, type CapturedDelta, type ColdItem, PATHS_MAX } from "./batch.js";
-import { capturedChangeOf, captureRecordOf, provingCtimeNs } from "./changes.js";
+import { capturedChangeOf, captureRecordOf, parentsOfTree, provingCtimeNs } from "./changes.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import type { Item } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
@@ -210,12 +210,13 @@ export class ColdCommit {
   }
 
   private async recordsOf(differing: readonly ColdItem[], { epochFloor = 0 }: Manifest): Promise<OperationRecord[]> {
-    const { incarnation, clock } = this.dependencies;
+    const { incarnation, clock, volume } = this.dependencies;
+    const parents = await parentsOfTree(volume, this.request);
     const nowMs = await clock.nowMs();
     const records: OperationRecord[] = [];
     for (let at = 0; at < differing.length; at += OPERATION_PATHS_MAX) {
       const some = differing.slice(at, at + OPERATION_PATHS_MAX);
-      const changes = some.map(({ item, content }) => capturedChangeOf(item, epochFloor, content));
+      const changes = some.map(({ item, content }) => capturedChangeOf(item, epochFloor, content, parents));
       const items = some.map(({ item }) => item);
       records.push(captureRecordOf(incarnation.nextOperation(), this.request, nowMs, items, changes));
       await this.throttle.spend(0);

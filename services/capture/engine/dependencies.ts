@@ -12,7 +12,7 @@ import type { Recover } from "../../write/pipeline/recover.js";
 export interface CaptureDependencies extends HistoryDependencies {
   readonly limits: HistoryLimits & BackupLimits;
   readonly history: Pick<History, "maintain" | "barrier" | "pack" | "retirement" | "emptyCaches">;
-  readonly revisions: Pick<Revisions, "head" | "headsOf">;
+  readonly revisions: Pick<Revisions, "head" | "headsOf" | "back">;
   readonly clock: Pick<Clock, "nowMs">;
   /** When a verification or repair last left damage in the store; 0 if none has. */
   readonly damageLeftMs: () => Promise<number>;

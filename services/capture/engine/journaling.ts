@@ -16,7 +16,7 @@ import { inlineBytesOf } from "../../write/pipeline/backup.js";
 import type { LockedOperation } from "../../write/pipeline/locked-operation.js";
 import type { Plan } from "../../write/pipeline/plan.js";
 import { PATH_BYTES } from "./batch.js";
-import { capturedChangeOf, captureRecordOf, contentOf } from "./changes.js";
+import { capturedChangeOf, captureRecordOf, contentOf, parentsOfTree } from "./changes.js";
 import { type ExamineOptions, type HeadComparison, isStoring } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { type Item, leaveOut, leaveUnpublished, mayLeaveSparse } from "./item.js";
@@ -222,6 +222,7 @@ export class Journaling {
     try {
       const known = await locked.known;
       await attempt.enter(locked, [], (path) => known.heads.get(path));
+      const parents = await parentsOfTree(this.dependencies.volume, this.request);
       const changes: PathChange[] = [];
       const notIndexed: OperationRecord[] = [];
       for (const item of items) {
@@ -235,7 +236,7 @@ export class Journaling {
         for (const each of await stages.backup.chainNotIndexed(path, head, plan, known))
           notIndexed.push(onlyPath(each, path));
         item.head &&= { ...item.head, revision: head?.change.revision ?? 0 };
-        changes.push(capturedChangeOf(item, epoch, await this.contentOf(item, locked, changes.length)));
+        changes.push(capturedChangeOf(item, epoch, await this.contentOf(item, locked, changes.length), parents));
       }
       locked.assertHeld();
       if (changes.length === 0) return await attempt.stop("nothing to capture").then(() => outdated);

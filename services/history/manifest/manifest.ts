@@ -204,6 +204,13 @@ const Manifest = z.strictObject({
   instant: z
     .object({ id: whole, incarnation: z.string(), struck: whole.optional(), spoiled: whole.optional() })
     .optional(),
+  /** The mode and rights of the volume's root when this manifest was written: an encoded `Parents`, in base64. */
+  root: z.string().optional(),
+  /**
+   * Set while directories above the revisions of earlier formats may lack their rights (capture/engine/old-parents.ts).
+   * Those above all paths up to this key of the head tables have them.
+   */
+  oldParentsAfter: z.string().optional(),
   /** Oldest first. */
   snapshots: z.array(StoredSnapshot).optional(),
   /** The complete captures. */

@@ -82,6 +82,8 @@ export class Manifests {
   constructor(
     private readonly volume: Volume,
     private readonly nextOperation: () => OperationId,
+    /** Completes each manifest that `update` writes. */
+    private readonly complete = async (manifest: Manifest): Promise<Manifest> => manifest,
   ) {}
 
   /** The cached manifest, which may be stale. */
@@ -199,7 +201,8 @@ export class Manifests {
         // Make the current pointer durable before writing the next manifest. Otherwise a power cut could leave a
         // manifest file two epochs ahead of the pointer, which would be taken as evidence of a rollback.
         if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");
-        if (next && !(await orFromReserve(() => this.replace(seen.name, next)))) continue;
+        if (next && !(await orFromReserve(() => this.complete(next).then((whole) => this.replace(seen.name, whole)))))
+          continue;
         const { name } = this.seen;
         await this.sync(HISTORY, ".");
         this.synced = name;

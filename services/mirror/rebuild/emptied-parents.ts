@@ -4,7 +4,7 @@ import { ancestorsOf, type FilePath, isWithin, parentOf } from "../../model/path
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 
-type Deletion = Pick<HeadEntry, "path" | "revision" | "timeMs">;
+export type Deletion = Pick<HeadEntry, "path" | "revision" | "timeMs">;
 
 /**
  * Finds empty directories that a rebuild must recreate although they have no revision: a write created them implicitly
@@ -14,7 +14,7 @@ type Deletion = Pick<HeadEntry, "path" | "revision" | "timeMs">;
  */
 export class EmptiedParents {
   /** By directory: the latest deletion of one of its entries. */
-  private readonly deletions = new Map<FilePath, Deletion>();
+  readonly deletions = new Map<FilePath, Deletion>();
 
   constructor(private readonly archive: Archive) {}
 

@@ -5,11 +5,13 @@ import { isDelta, PackDamagedError, type PackedBody, type Piece } from "../../hi
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
 import { Layouts } from "../../history/store/layouts.js";
-import { allOf, batchesOf } from "../../model/async/each.js";
+import { allOf, batchesOf, eachOf } from "../../model/async/each.js";
+import { UNKNOWN_RIGHTS } from "../../model/attributes/directory-access.js";
 import { metadataOf } from "../../model/attributes/file-metadata.js";
 import { type Content, UNSTEADY } from "../../model/content.js";
 import { storedHardLinkId } from "../../model/hard-link.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Filler } from "../../volume/fill/filler.js";
 import type { FillStep } from "../../volume/fill/job.js";
 import type { Attributes } from "../../volume/volume.js";
@@ -21,6 +23,7 @@ import type { RebuildProgress, RebuildReport } from "./report.js";
 /** The size of a "trip": one batch of files for a writer thread. A larger file is sent in parts of this size. */
 const TRIP_BYTES = 2 * 1024 * 1024;
 const TRIP_STEPS_MAX = 256;
+const LOOKUPS_PARALLEL = 16;
 
 interface PackedFile {
   readonly path: FilePath;
@@ -42,7 +45,7 @@ export interface WrittenTree {
   readonly links: number;
   readonly directories: number;
   readonly sizeBytes: number;
-  /** The number of directories that have no revision, and so no recorded permissions. */
+  /** The number of directories that have no recorded rights. */
   readonly unrecorded: number;
   readonly unowned: number;
 }
@@ -97,8 +100,22 @@ export class LiveTree {
       const what = type === "directory" ? "the rights of " : "";
       parts.report.lose(`${what}${JSON.stringify(path)}: the record of revision ${revision} is damaged or missing`);
     }
-    await this.inOrder(directories.rightsSteps((await parts.archive.packs.volume.rights(""))!));
-    return { ...this.counts, links: linked, directories: made, unrecorded: directories.unrecorded };
+    await this.readDeletions();
+    await this.inOrder(directories.rightsSteps((await parts.archive.packs.volume.rights(""))!, this.layouts.manifest));
+    const { unknown } = directories;
+    for (const path of unknown) parts.report.say(`closed: ${JSON.stringify(path)} ${UNKNOWN_RIGHTS}`);
+    return { ...this.counts, links: linked, directories: made, unrecorded: unknown.length };
+  }
+
+  /** Reads the rights of the directories in which the last change was a deletion. */
+  private async readDeletions(): Promise<void> {
+    const { directories, plan, parts } = this;
+    await eachOf(directories.paths, LOOKUPS_PARALLEL, async (directory) => {
+      const last = plan.deletions.get(directory);
+      if (!last || !directories.mayLearnFrom(last.path, last.timeMs)) return;
+      const record = await parts.archive.at(last.path, last.revision).catch(ignoreDamage);
+      if (record) directories.noteParents(changeIn({ record }), record.timeMs);
+    });
   }
 
   /** Runs the steps in order, in batches. Returns how many have succeeded. */
@@ -196,7 +213,8 @@ export class LiveTree {
         const change = changeIn(found);
         const { path, content, mtimeNs } = change;
         entries.delete(path);
-        if (!content) this.directories.note(change);
+        this.directories.noteParents(change, found.record.timeMs);
+        if (!content) this.directories.note(change, found.record.timeMs);
         else if (!content.link) this.assign({ path, content, mtimeNs, body: found.body }, files);
         else
           this.links.push({

@@ -10,7 +10,7 @@ import { isPackedBy, type SnapshotState, SnapshotStates } from "../../past/snaps
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
-import { EmptiedParents } from "./emptied-parents.js";
+import { type Deletion, EmptiedParents } from "./emptied-parents.js";
 import type { RebuildReport } from "./report.js";
 
 const LOOKUPS_PARALLEL = 16;
@@ -30,6 +30,8 @@ export interface RebuildPlan {
   readonly entries: Map<FilePath, PlannedRevision>;
   /** Implicitly created directories, which have no revision and must be created even if they stay empty. */
   readonly emptied: readonly FilePath[];
+  /** By directory, the latest deletion of an entry. Its record may have the last known rights of that directory. */
+  readonly deletions: ReadonlyMap<FilePath, Deletion>;
   /** The number of paths whose revision in the chosen snapshot is not their newest revision (their head). */
   readonly behindHeads: number;
 }
@@ -70,7 +72,7 @@ export async function planRebuild(
   dropReplaced(entries, report);
   for (const above of ancestorsOf(tree as FilePath))
     if (entries.get(above)?.type !== "directory") entries.delete(above);
-  return { entries, emptied: await parents.beside(entries, tree), behindHeads };
+  return { entries, emptied: await parents.beside(entries, tree), deletions: parents.deletions, behindHeads };
 }
 
 /** Plans the paths that may have changed since the snapshot. Returns how many of them have really changed. */

@@ -38,6 +38,7 @@ import {
   timeAskedFor,
   treeAskedFor,
 } from "./request.js";
+import { giveRootRights } from "./root-directory.js";
 import { WrittenPacks } from "./written-packs.js";
 
 export interface RebuildSettings extends Site {
@@ -157,6 +158,7 @@ class Rebuild {
         `That state has nothing at ${JSON.stringify(tree)}. Run the command with other options: it keeps what it has fetched.`,
       );
     await workDir.writeNote(note);
+    await giveRootRights(volume, manifest, report);
     await noteOwnDifferences(archive, selection, plan);
     await using packs = new WrittenPacks(workDir, note);
     const parts = { archive, filler, report, written: note.written, onWritten: packs.add.bind(packs) };

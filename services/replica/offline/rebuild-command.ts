@@ -43,7 +43,7 @@ function summaryOf(rebuilt: RebuiltVolume, root: string, losses: number, tookMs:
       `Wrote ${many(files, "file")} (${sizeText(sizeBytes)}), ${entries.join(" and ")} in ${(tookMs / 1000).toFixed(1)} s.`,
     `The history has ${many(revisions, "revision")}, ${kept.join(", ")} and ${many(manifest.snapshots?.length ?? 0, "snapshot")}.`,
     unrecorded > 0 &&
-      `${many(unrecorded, "directory has", "directories have")} no revision, and got the rights of a new directory.`,
+      `The rights of ${many(unrecorded, "directory", "directories")} are not known: see the lines "closed" above.`,
     unowned > 0 &&
       `${many(unowned, "entry", "entries")} got this user as owner: only root may give files to other users.`,
     snapshot &&

@@ -67,6 +67,7 @@ import { Appending } from "../../write/pipeline/in-place/appending.js";
 import { ExternalDeltas } from "../../write/pipeline/in-place/external-deltas.js";
 import { LogDigests } from "../../write/pipeline/in-place/log-digests.js";
 import { Lock } from "../../write/pipeline/lock.js";
+import { ParentRights } from "../../write/pipeline/parent-rights.js";
 import { type Observer, Pipeline } from "../../write/pipeline/pipeline.js";
 import { Prefills } from "../../write/pipeline/prefills.js";
 import { Prepare } from "../../write/pipeline/prepare.js";
@@ -229,7 +230,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const clientLocks = new ClientLocks(leases, lockRecords, dependents, fence, config);
   const prefills = new Prefills(volume, batons, heads, config.inlineBytesMax);
   const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, config), outcomes);
-  const prepare = new Prepare(prefills, clientLocks, new HeadReadAhead(batons, journals));
+  const parentRights = new ParentRights(volume, config);
+  const prepare = new Prepare(prefills, clientLocks, new HeadReadAhead(batons, journals), parentRights);
   const backups = new StoredHeads(archive, journals, store, () => lastSoundMs(volume));
   const settling = new SingleFlight();
   const digests = new LogDigests(volume, store, archive, () => {
@@ -239,7 +241,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const deltas = new ExternalDeltas(volume, store, digests, config);
   const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config, deltas);
   const appending = new Appending(volume, store, digests, config, contents);
-  const execute = new Execute(volume, store, config, contents, appending);
+  const execute = new Execute(volume, store, config, contents, appending, parentRights);
   const verify = new Verify(volume, contents);
   const clock = new Clock(
     volume,

@@ -5,6 +5,7 @@ import { ColdHeads } from "../../history/coordination/cold-heads.js";
 import { RecordedContents } from "../../history/deltas/revision-contents.js";
 import { assertCurrent } from "../../history/manifest/evidence.js";
 import { Manifests } from "../../history/manifest/manifests.js";
+import { withRootRights } from "../../history/manifest/root-rights.js";
 import { Packs } from "../../history/packs/packs.js";
 import { Archive } from "../../history/store/archive.js";
 import { assertKeys } from "../../history/store/locked-packs.js";
@@ -67,7 +68,11 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     if (!reported.has(String(error))) options.onDamage?.(error);
     reported.set(String(error), true);
   };
-  const manifests = new Manifests(volume, () => incarnation.nextOperation());
+  const manifests = new Manifests(
+    volume,
+    () => incarnation.nextOperation(),
+    (next) => withRootRights(volume, next),
+  );
   const archive = new Archive(manifests, new Packs(volume, options.packs), onDamage);
   const cold = new ColdHeads(volume, archive, incarnation);
   await archive.refresh();

@@ -3,6 +3,7 @@ import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import type { Items } from "../../model/async/sequences.js";
+import { CLOSED_MODE, UNKNOWN_RIGHTS } from "../../model/attributes/directory-access.js";
 import { ancestorsOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import { FoundDirectories } from "../../past/found-directories.js";
 import { isLeftOut } from "../../read/query/listing.js";
@@ -31,12 +32,18 @@ export interface LayoutRules {
   mustStay?(directory: FilePath): Promise<boolean>;
   /**
    * The mode and rights for a missing parent directory. If undefined, the parent gets no step of its own, and is
-   * created implicitly with its first entry.
+   * created implicitly with its first entry. A parent that had rights which are unknown gets `UNKNOWN_PARENT`.
    */
   parentOf?(directory: FilePath): Promise<Parent | undefined>;
 }
 
-type Parent = Pick<StepChange, "mode" | "rights"> & { readonly mtimeNs?: bigint | undefined };
+export type Parent = Pick<StepChange, "mode" | "rights"> & {
+  readonly mtimeNs?: bigint | undefined;
+  /** A warning for the user, which the job reports as a path that was left. */
+  readonly warning?: string;
+};
+
+export const UNKNOWN_PARENT: Parent = { mode: CLOSED_MODE, warning: `It ${UNKNOWN_RIGHTS}.` };
 
 /**
  * A restore plans each path separately. This class makes those steps work together as a tree: it adds steps that remove
@@ -171,10 +178,11 @@ export class TreeLayout {
       if (type === "directory") continue;
       if (type !== "")
         throw new PathNotPlainError({ path: serves, what: type === "symlink" ? type : "not-a-directory" }, OTHER_TYPE);
-      const { mode, rights, mtimeNs } = this.parents.get(path) ?? (await this.rules.parentOf?.(path)) ?? {};
+      const { mode, rights, mtimeNs, warning } = this.parents.get(path) ?? (await this.rules.parentOf?.(path)) ?? {};
       const change = { kind: "MAKE_DIRECTORY" as const, mode, rights, mtimeNs: mtimeNs?.toString() };
       if (mode !== undefined)
         steps.push({ ...blank, path, type: "directory", action: "RESTORED", seen: "", change, serves });
+      if (warning) steps.push({ ...blank, path, type: "directory", action: "LEFT", note: warning });
       makesParent = mode === undefined;
       await this.types.set(path, "directory");
     }

@@ -1,13 +1,13 @@
 import { type Items, mapped } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
-import type { SourceRevision } from "../../past/past-content.js";
 import type { PastTree } from "../../past/past-tree.js";
 import type { Spill, SpillSet } from "../../volume/spill/spill.js";
 import type { RestoreRequest } from "../request.js";
 import { blank, type RestoreStep } from "../step.js";
+import { type Parent, UNKNOWN_PARENT } from "./layout.js";
 
 const UNREAD =
-  "Its history at that point cannot be read, so this directory does not get the rights or the time that it had. See `safefile verify`, and set them by hand.";
+  "Its history at that point cannot be read, so this directory may not get the rights or the time that it had. See `safefile verify`, and set them by hand.";
 
 /**
  * Finds the attributes that the ancestors of restored entries had at the point, even if the restore does not select
@@ -24,10 +24,8 @@ export class Parents {
     this.unread = spill.set();
   }
 
-  /**
-   * The past attributes for `directory`, which is a path at the restore's destination. Undefined if they are unknown.
-   */
-  async at(directory: FilePath): Promise<SourceRevision | undefined> {
+  /** The past attributes for `directory`, which is a path at the restore's destination. Undefined for a new one. */
+  async at(directory: FilePath): Promise<Parent | undefined> {
     const { path, target = path } = this.request;
     // In a restore to another path, the ancestors of the target correspond to no source directory.
     if (this.request.target !== undefined && directory.length < target.length) return undefined;
@@ -37,7 +35,7 @@ export class Parents {
       isUnread = true;
     });
     if (isUnread) await this.unread.add(directory);
-    return found;
+    return found ?? UNKNOWN_PARENT;
   }
 
   /** The directory's mtime at the point. An error is noted for `leftBeside`, and does not fail the restore. */

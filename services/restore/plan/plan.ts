@@ -14,6 +14,7 @@ import { directoriesOf, isReachable, statesBefore } from "../directory-states.js
 import { timesAfter } from "../directory-times.js";
 import { RestoreIntents } from "../intents.js";
 import type { Remarks, RestoreJob } from "../job.js";
+import { RecordedParents } from "../recorded-parents.js";
 import { switchSteps, withSwitchFirst } from "../release-switch.js";
 import { type Reopening, withoutListingErrors } from "../reopening.js";
 import { isPlannedAnew } from "../request.js";
@@ -206,7 +207,11 @@ export class Planner {
       return { target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } };
     });
     using wanted = await this.stepsOf(this.compare(batchesOf(selected, BATCH)));
-    const steps = await this.arrange(wanted, { mayReplace: false });
+    // An archive need not have the directories above its entries.
+    const last = new RecordedParents(this.dependencies);
+    const { topMode: mode } = request.archive ?? {};
+    const parentOf = async (path: FilePath) => (mode && path === request.path ? { mode } : await last.storedAt(path));
+    const steps = await this.arrange(wanted, { mayReplace: false, parentOf });
     const after = await timesAfter(this.dependencies, this.job, this.spill, this.directories, steps, this.times);
     return { steps, after };
   }

@@ -1,6 +1,7 @@
 import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
 import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
+import { CLOSED_MODE, UNKNOWN_RIGHTS } from "../../model/attributes/directory-access.js";
 import { hasContent } from "../../model/link.js";
 import type { OperationId } from "../../model/operation.js";
 import { ancestorsOf, type FilePath, isBelow, isWithin } from "../../model/paths/path.js";
@@ -89,8 +90,7 @@ export class ExportPlan {
         batch.filter((each) => typeof each === "string"),
         PARALLEL,
         async (path) => {
-          const source = await this.past.parentAt(path);
-          if (source) parents.set(path, this.plan(source));
+          parents.set(path, this.plan((await this.past.parentAt(path)) ?? this.closed(path)));
         },
       );
       for (const each of batch) {
@@ -168,6 +168,13 @@ export class ExportPlan {
       if (isDenied(error)) return { ...found, held: { is: "unknown", why: "may not be read by the service" } };
     }
     return found;
+  }
+
+  /** Stands for a directory whose rights are unknown. Without an entry, it would be unpacked open to all. */
+  private closed(path: FilePath): SourceRevision {
+    const { path: tree, archivedPath = tree } = this.request;
+    this.warnings.add(`${archivedPath}${path.slice(tree.length)} ${UNKNOWN_RIGHTS}`);
+    return { type: "directory", path, revision: 0, timeMs: 0, sizeBytes: 0, mode: CLOSED_MODE, sha256: undefined };
   }
 
   private plan(source: SourceRevision, { operation, archivedBytes }: FoundEntry = {}): ExportEntry {

@@ -1,4 +1,5 @@
 import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
+import { isNoWider } from "../../model/attributes/directory-access.js";
 import { hasContent, LINK_MODE, problemOfTarget } from "../../model/link.js";
 import { ancestorsOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { Warnings } from "../../model/warnings.js";
@@ -31,6 +32,8 @@ interface Taken {
 /** Checks one archive as it arrives, and keeps its entries in a spool. */
 export class Reception {
   readonly warnings = new Warnings();
+  /** The permissions that all directories grant which `stripComponents` has removed. */
+  private strippedMode = 0o777;
   /** The accepted entries by path. If a path occurs several times, as after `tar --append`, the last entry wins. */
   private readonly taken: SpillMap<string, Taken>;
   private unpackedBytes = 0;
@@ -42,6 +45,12 @@ export class Reception {
     spill: Spill,
   ) {
     this.taken = spill.map();
+  }
+
+  /** The mode for a missing target directory, if it stands for directories that were closed to some users. */
+  get topMode(): number | undefined {
+    const mode = (this.strippedMode & 0o775) | 0o700;
+    return isNoWider(0o755, mode) ? undefined : mode;
   }
 
   async receive(chunks: AsyncIterator<Uint8Array>, signal: AbortSignal): Promise<void> {
@@ -95,6 +104,7 @@ export class Reception {
   private async take(entry: ReadEntry, signal: AbortSignal): Promise<string | undefined> {
     const { spool, taken } = this;
     const target = this.pathOf(entry.path) as FilePath | undefined;
+    if (target === undefined && entry.type === "directory") this.strippedMode &= entry.mode;
     const isTop = target === this.request.path;
     if (target === undefined || (isTop && target === "" && entry.type === "directory")) return undefined;
     if (entry.type === "special file") return `is a ${entry.type}`;

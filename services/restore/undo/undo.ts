@@ -10,7 +10,6 @@ import type { OperationRecord } from "../../model/record.js";
 import { FoundDirectories } from "../../past/found-directories.js";
 import type { PastContent } from "../../past/past-content.js";
 import { ignoreUnknown } from "../../past/past-tree.js";
-import { storedRights } from "../../past/stored-rights.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
@@ -22,9 +21,9 @@ import { timesAfter } from "../directory-times.js";
 import { RestoreIntents } from "../intents.js";
 import type { RestoreJob } from "../job.js";
 import { HardLinks } from "../plan/hard-links.js";
-import { NOT_EMPTY, TreeLayout } from "../plan/layout.js";
+import { NOT_EMPTY, TreeLayout, UNKNOWN_PARENT } from "../plan/layout.js";
 import { SPARED, Spared } from "../plan/spared.js";
-import { lastRightsOf } from "../recorded-parents.js";
+import { RecordedParents } from "../recorded-parents.js";
 import type { Cause } from "../request.js";
 import { blank, failed, left, marked, type RestorePlan, type RestoreStep, stateOf } from "../step.js";
 import { UndoCapture } from "./undo-capture.js";
@@ -194,7 +193,9 @@ export class Undo {
   /** Arranges the steps. If one end of a move cannot be reverted, arranges them again without the other end. */
   private async arrange(all: Items<RestoreStep>, moves: UndoMoves): Promise<Items<RestoreStep>> {
     const { dependencies, job, spill } = this;
-    const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose, parentOf: this.parentOf };
+    const parents = new RecordedParents(dependencies);
+    const parentOf = async (path: FilePath) => (await parents.storedAt(path)) ?? UNKNOWN_PARENT;
+    const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose, parentOf };
     for (let [wanted, pass] = [all, 1]; ; pass++) {
       using fitted = await spill.listOf(moves.applyTo(wanted));
       using changed = await spill.setOf(fitted, ({ path, change }) => (change ? [path] : []));
@@ -358,11 +359,6 @@ export class Undo {
     const live = await this.dependencies.files.peek(path);
     return live && (await this.oldNames.drop(path)) ? undefined : live;
   }
-
-  private readonly parentOf = async (path: FilePath) => {
-    const last = await lastRightsOf(this.dependencies.revisions, path);
-    return last && { mode: last.mode, rights: storedRights(last.rights) };
-  };
 
   private readonly newest = async (path: FilePath): Promise<number> =>
     (await this.dependencies.revisions.head(path))?.change.revision ?? 0;

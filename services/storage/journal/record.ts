@@ -204,6 +204,8 @@ const decodeChange = (change: stored.PathChange, operation: OperationId): PathCh
   ...(change.movedTo && { movedTo: decodeMoveEnd(change.movedTo) }),
   ...(change.captured && { captured: decodeCaptured(change.captured) }),
   ...(change.inPlace && { inPlace: { offset: Number(change.inPlace.offset), mtimeNs: change.inPlace.mtimeNs } }),
+  // A copy: a view would keep the whole record in memory.
+  ...(change.parents.length > 0 && { parents: new Uint8Array(change.parents) }),
 });
 
 const decodeCaptured = ({ sinceMs, ctimeNs, minor }: stored.Captured): Captured => ({
@@ -225,7 +227,7 @@ const encodeMoveEnd = ({ path, revision, depth }: MoveEnd): stored.MoveEnd => ({
   depth,
 });
 
-const decodeRights = ({
+export const decodeRights = ({
   uid,
   gid,
   setgid,
@@ -244,7 +246,7 @@ const decodeRights = ({
   ...(Object.keys(xattrs).length > 0 && { xattrs }),
 });
 
-const encodeRights = ({
+export const encodeRights = ({
   owner,
   setgid,
   acl,
@@ -283,6 +285,7 @@ export const encodeChange = (change: PathChange): stored.PathChange => ({
   directoryRights: change.directoryRights && encodeRights(change.directoryRights),
   directoryRightsBefore: change.directoryBefore && encodeRights(change.directoryBefore.rights),
   directoryModeBefore: change.directoryBefore?.mode ?? 0,
+  parents: change.parents ?? NO_BYTES,
   movedFrom: change.movedFrom && encodeMoveEnd(change.movedFrom),
   movedTo: change.movedTo && encodeMoveEnd(change.movedTo),
   inPlace: change.inPlace && {

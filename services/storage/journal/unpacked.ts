@@ -56,6 +56,12 @@ export class Unpacked {
     return [...(await this.current()).paths.keys()];
   }
 
+  /** As `paths`, each with the time of its newest such record. */
+  async times(): Promise<[path: FilePath, timeMs: number][]> {
+    const newestOf = (changes: UnpackedChange[]) => changes.reduce((most, { timeMs }) => Math.max(most, timeMs), 0);
+    return Array.from((await this.current()).paths, ([path, changes]) => [path, newestOf(changes)]);
+  }
+
   /** The timestamps of the records that are neither packed nor aborted, and change a path that `selects` accepts. */
   async operations(selects: (path: FilePath) => boolean): Promise<Map<OperationId, number>> {
     const { paths, aborted } = await this.current();

@@ -12,8 +12,11 @@ const LOCK_AT_ONCE = 2 | 4;
 export const namesInTarget = async (directory: string): Promise<string[] | undefined> =>
   (await unless(["ENOENT"], readdir(directory)))?.filter((name) => name !== "lost+found").sort();
 
-/** Creates the directory, but not its parents: a missing parent points to a mistyped path or a missing mount. */
-export const makeTarget = (directory: string): Promise<boolean> => succeeded(mkdir(directory, 0o755), ["EEXIST"]);
+/**
+ * Creates the directory, but not its parents: a missing parent points to a mistyped path or a missing mount. It is
+ * closed to others until the rebuild knows its rights.
+ */
+export const makeTarget = (directory: string): Promise<boolean> => succeeded(mkdir(directory, 0o700), ["EEXIST"]);
 
 /** Locks a file until it is released or this process ends. Undefined while another process holds it. */
 export async function lockFile({ at }: Name): Promise<AsyncDisposable | undefined> {

@@ -22,11 +22,11 @@ import { mappedWriteSync } from "./mapped-write.js";
 import { isOpenForWritingSync } from "./open-writers.js";
 import { listSync, surveySync } from "./survey.js";
 import {
+  accessOfOpenSync,
   fillSync,
   inspectSync,
   readAtSync,
   releaseSync,
-  rightsOfOpenSync,
   statIfExistsSync,
   statOfSync,
   withDirectorySync,
@@ -98,7 +98,7 @@ const KERNEL: Implementations = {
   },
   examineBeneath: (root: number, path: string, name: string, sizeBytes: number) =>
     withDirectorySync(root, path, (directory) => examine(`/proc/self/fd/${directory}/${name}`, sizeBytes)),
-  rightsBeneath: (root: number, path: string) => withDirectorySync(root, path, rightsOfOpenSync),
+  accessBeneath: (root: number, path: string) => withDirectorySync(root, path, accessOfOpenSync),
   isBare: isBareSync,
   isChangeable: (root: number, path: FilePath, control: number, direction: Direction) =>
     withDirectorySync(root, parentOf(path) || ".", (directory) =>

@@ -7,7 +7,7 @@ import { dataIn } from "../holes.js";
 import { beginWriteBackSync, OPEN_PLAIN, openBeneathSync } from "../native.js";
 import { onDisk } from "../on-disk.js";
 import { ABSENT_CODES, NOT_GIVEN, some } from "../pool.js";
-import { toRights } from "../rights.js";
+import { toAccess } from "../rights.js";
 import { toStat } from "../stat.js";
 import { setTimeSync } from "../times.js";
 import { codeOf, DurabilityError, type Inspected, type Stat } from "../volume.js";
@@ -132,7 +132,7 @@ export function fillSync(fd: number, { bytes, mode, mtimeNs, owner }: FileFill):
   return { ...found, stat: statOfSync(fd) };
 }
 
-export function rightsOfOpenSync(directory: number) {
+export function accessOfOpenSync(directory: number) {
   const found = tryXattrsOfSync(directory);
-  return found && toRights(fs.fstatSync(directory), found);
+  return found && toAccess(fs.fstatSync(directory), found);
 }

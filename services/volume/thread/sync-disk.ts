@@ -8,10 +8,10 @@ import { onDisk, spelledNamesSync } from "../on-disk.js";
 import type { Direction, Inspected, Name, Stat } from "../volume.js";
 import { isOpenForWritingSync } from "./open-writers.js";
 import {
+  accessOfOpenSync,
   durably,
   fillSync,
   releaseSync,
-  rightsOfOpenSync,
   statIfExistsSync,
   statOfSync,
   unlessCode,
@@ -158,7 +158,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive, SyncHeld>, Disposable 
 
   rights(directory: FilePath | "") {
     const parent = this.enter(directory);
-    parent.rights ??= rightsOfOpenSync(parent.directory);
+    parent.rights ??= accessOfOpenSync(parent.directory)?.rights;
     return parent.rights;
   }
 

@@ -38,7 +38,7 @@ const SEVERAL: ReadonlySet<SentCall[0]> = new Set([
   "statBeneath",
   "findBeneath",
   "examineBeneath",
-  "rightsBeneath",
+  "accessBeneath",
   "readPiece",
   "survey",
   "listAll",
@@ -258,7 +258,7 @@ export const thread: FileCalls = {
       : calls.call("examineBeneath", root, path, name, sizeBytes),
   isChangeable: on("isChangeable"),
   isBare: on("isBare"),
-  rightsBeneath: on("rightsBeneath"),
+  accessBeneath: on("accessBeneath"),
   readPiece: (path, sizeBytes, position) =>
     sizeBytes > PIECE_BYTES_MAX
       ? readInPool(path, sizeBytes, position)

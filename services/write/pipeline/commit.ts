@@ -144,6 +144,7 @@ export class Commit {
     const changes = base.paths.map((path, part): PathChange => {
       const file = verified.files[part];
       const made = verified.directories[part];
+      const parents = verified.parents?.[part];
       const { intent, head, external } = path;
       return {
         path: intent.path,
@@ -161,6 +162,7 @@ export class Commit {
         backupRevision: path.content ? path.revision : 0,
         directoryMode: made?.mode ?? (intent.kind === "REMOVE_DIRECTORY" ? (intent.mode ?? 0) : 0),
         directoryRights: made?.rights,
+        ...(parents && { parents }),
         ...(file?.inPlace && { inPlace: file.inPlace }),
         ...(made?.before && { directoryBefore: made.before }),
       };

@@ -22,6 +22,7 @@ import type { Appending } from "./in-place/appending.js";
 import { RestartAppend } from "./in-place/restart-append.js";
 import { KeptInodes } from "./kept-inodes.js";
 import type { LockedOperation } from "./locked-operation.js";
+import type { ParentRights } from "./parent-rights.js";
 import type { Prefilled } from "./prefilled.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
 import { type FillSource, type ResolvedSource, replacedFile, resolveSource } from "./resolved-source.js";
@@ -73,6 +74,7 @@ export class Execute {
     },
     private readonly contents: Contents | undefined,
     private readonly appending: Appending,
+    private readonly parentRights: ParentRights,
   ) {
     this.rights = new FilePermissions(volume);
     this.deltaPlanner = new DeltaPlanner(store, limits);
@@ -80,6 +82,14 @@ export class Execute {
   }
 
   async run(locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
+    const staged = await this.stage(locked, prepared, base);
+    const intents = base.paths.map(({ intent }) => intent);
+    const { madeDirectories } = locked.attempt;
+    const parents = await this.parentRights.of(prepared.parents, intents, staged.directories, madeDirectories);
+    return { ...staged, parents };
+  }
+
+  private async stage(locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
     const timeMs = Math.max(locked.timeMs, ...base.paths.map(({ head }) => (head?.record.timeMs ?? 0) + 1));
     const [first] = base.paths;
     if (first?.intent.inPlace) return { files: [await this.appending.stage(locked, first, timeMs)], directories: [] };

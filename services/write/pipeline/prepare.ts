@@ -11,6 +11,7 @@ import { type PathProbe, takesPrefill } from "../../storage/protocol/fast-path/j
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import type { HeadReadAhead } from "./head-read-ahead.js";
 import type { LockedOperation } from "./locked-operation.js";
+import type { ParentReadings, ParentRights } from "./parent-rights.js";
 import type { Plan } from "./plan.js";
 import { Prefilled } from "./prefilled.js";
 import type { Prefills } from "./prefills.js";
@@ -32,6 +33,8 @@ export interface Prepared {
    * changes any of the paths, so the probes cannot have seen a competitor's change.
    */
   readonly areProbesProven: boolean;
+  /** The rights of the directories above the first path. They may still be being read. */
+  readonly parents?: ParentReadings;
 }
 
 /**
@@ -44,6 +47,7 @@ export class Prepare {
     private readonly prefills: Prefills,
     private readonly clientLocks: ClientLocks,
     private readonly readAhead: HeadReadAhead,
+    private readonly parentRights: ParentRights,
   ) {}
 
   async run({ operation }: Plan, locked: LockedOperation): Promise<Prepared> {
@@ -61,6 +65,7 @@ export class Prepare {
         ({ heads }) => heads.get(path),
         () => undefined,
       );
+    const parents = this.parentRights.begin(intents[0]?.path);
     const { files, probes, isStillStaged, written } = await locked.attempt
       .enter(locked, prefills, indexed)
       .catch((error: unknown) => {
@@ -82,6 +87,6 @@ export class Prepare {
       const prefill = prefills[part]?.lacksRights || (probe && takesPrefill(probe)) ? prefills[part] : undefined;
       return { file: handle && new Prefilled(handle, prefill, probe?.filled ?? written[part]), probe };
     });
-    return { paths, areProbesProven: isStillStaged };
+    return { paths, areProbesProven: isStillStaged, parents };
   }
 }

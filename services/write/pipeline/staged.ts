@@ -50,4 +50,6 @@ export interface Staged {
   readonly files: readonly (StagedFile | undefined)[];
   /** The mode and rights of each directory that is created or removed, indexed like the operation's paths. */
   readonly directories: readonly (NewDirectory | undefined)[];
+  /** `PathChange.parents` for each of the operation's paths. */
+  readonly parents?: readonly (Uint8Array | undefined)[];
 }

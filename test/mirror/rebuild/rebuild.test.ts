@@ -140,9 +140,8 @@ test("I22: a rebuilt volume has the live files with their attributes, and the hi
   assert.equal(await rebuild.exited, 0, rebuild.output());
   const [, upTo] = /is rebuilt\. It has all that was acknowledged before (\S+)\.\n$/.exec(rebuild.output()) ?? [];
   assert.ok(Date.parse(upTo!) >= seen.lastMs, rebuild.output());
-  assert.match(rebuild.output(), /\n5 directories have no revision/);
-  const recorded = /^(?!(bulk|bulk\/y)$)/;
-  assert.deepEqual(onlyWhere(await liveTreeOf(root), recorded), onlyWhere(seen.last, recorded));
+  assert.doesNotMatch(rebuild.output(), /closed/);
+  assert.deepEqual(await liveTreeOf(root), seen.last);
   const [old, rebuilt] = [origin.root, root].map((each) => fs.statSync(`${each}/old/closed`, { bigint: true }));
   assert.equal(rebuilt?.mtimeNs, old?.mtimeNs);
   assert.ok(fs.statSync(`${root}/old/sparse`).blocks * 512 < MIB, "zeros are holes");

@@ -366,7 +366,9 @@ type PathChange struct {
 	// format 3.
 	Captured *Captured `protobuf:"bytes,32,opt,name=captured,proto3" json:"captured,omitempty"`
 	// Set for an APPEND that is published by a write into the live file `inode`. Only with the feature lean-commits.
-	InPlace       *InPlace `protobuf:"bytes,33,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
+	InPlace *InPlace `protobuf:"bytes,33,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
+	// An encoded Parents: the directories above the path when the change was made. Only in format 4.
+	Parents       []byte `protobuf:"bytes,34,opt,name=parents,proto3" json:"parents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -555,6 +557,123 @@ func (x *PathChange) GetInPlace() *InPlace {
 	return nil
 }
 
+func (x *PathChange) GetParents() []byte {
+	if x != nil {
+		return x.Parents
+	}
+	return nil
+}
+
+// The directories above a path, from the top down and without the root. The list ends early where the rest is not known.
+type Parents struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each stands for one or more directories.
+	Runs          []*ParentRun `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Parents) Reset() {
+	*x = Parents{}
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Parents) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Parents) ProtoMessage() {}
+
+func (x *Parents) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Parents.ProtoReflect.Descriptor instead.
+func (*Parents) Descriptor() ([]byte, []int) {
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Parents) GetRuns() []*ParentRun {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+// Nested directories that have the same rights.
+type ParentRun struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many they are.
+	Count uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// Their permission bits.
+	Mode uint32 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
+	// Their owner and ACLs, without `xattrs`. An ACL without entries is left out.
+	Rights        *DirectoryRights `protobuf:"bytes,3,opt,name=rights,proto3" json:"rights,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ParentRun) Reset() {
+	*x = ParentRun{}
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ParentRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ParentRun) ProtoMessage() {}
+
+func (x *ParentRun) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ParentRun.ProtoReflect.Descriptor instead.
+func (*ParentRun) Descriptor() ([]byte, []int) {
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ParentRun) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *ParentRun) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *ParentRun) GetRights() *DirectoryRights {
+	if x != nil {
+		return x.Rights
+	}
+	return nil
+}
+
 // The live file as an append in place found it. All records of a group have the same values.
 type InPlace struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -568,7 +687,7 @@ type InPlace struct {
 
 func (x *InPlace) Reset() {
 	*x = InPlace{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[3]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +699,7 @@ func (x *InPlace) String() string {
 func (*InPlace) ProtoMessage() {}
 
 func (x *InPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[3]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +712,7 @@ func (x *InPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InPlace.ProtoReflect.Descriptor instead.
 func (*InPlace) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{3}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *InPlace) GetOffset() int64 {
@@ -627,7 +746,7 @@ type Captured struct {
 
 func (x *Captured) Reset() {
 	*x = Captured{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +758,7 @@ func (x *Captured) String() string {
 func (*Captured) ProtoMessage() {}
 
 func (x *Captured) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +771,7 @@ func (x *Captured) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Captured.ProtoReflect.Descriptor instead.
 func (*Captured) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{4}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Captured) GetSinceMs() int64 {
@@ -691,7 +810,7 @@ type MoveEnd struct {
 
 func (x *MoveEnd) Reset() {
 	*x = MoveEnd{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +822,7 @@ func (x *MoveEnd) String() string {
 func (*MoveEnd) ProtoMessage() {}
 
 func (x *MoveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +835,7 @@ func (x *MoveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveEnd.ProtoReflect.Descriptor instead.
 func (*MoveEnd) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{5}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MoveEnd) GetPath() string {
@@ -766,7 +885,7 @@ type DirectoryRights struct {
 
 func (x *DirectoryRights) Reset() {
 	*x = DirectoryRights{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +897,7 @@ func (x *DirectoryRights) String() string {
 func (*DirectoryRights) ProtoMessage() {}
 
 func (x *DirectoryRights) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +910,7 @@ func (x *DirectoryRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRights.ProtoReflect.Descriptor instead.
 func (*DirectoryRights) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{6}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DirectoryRights) GetUid() uint32 {
@@ -861,7 +980,7 @@ type SystemXattrs struct {
 
 func (x *SystemXattrs) Reset() {
 	*x = SystemXattrs{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +992,7 @@ func (x *SystemXattrs) String() string {
 func (*SystemXattrs) ProtoMessage() {}
 
 func (x *SystemXattrs) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +1005,7 @@ func (x *SystemXattrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemXattrs.ProtoReflect.Descriptor instead.
 func (*SystemXattrs) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{7}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SystemXattrs) GetValues() map[string][]byte {
@@ -947,7 +1066,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1078,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1091,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{8}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Content) GetSha256() []byte {
@@ -1154,7 +1273,7 @@ type RevisionId struct {
 
 func (x *RevisionId) Reset() {
 	*x = RevisionId{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1285,7 @@ func (x *RevisionId) String() string {
 func (*RevisionId) ProtoMessage() {}
 
 func (x *RevisionId) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1298,7 @@ func (x *RevisionId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionId.ProtoReflect.Descriptor instead.
 func (*RevisionId) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{9}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RevisionId) GetOperationId() string {
@@ -1219,7 +1338,7 @@ type Loan struct {
 
 func (x *Loan) Reset() {
 	*x = Loan{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1350,7 @@ func (x *Loan) String() string {
 func (*Loan) ProtoMessage() {}
 
 func (x *Loan) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1363,7 @@ func (x *Loan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loan.ProtoReflect.Descriptor instead.
 func (*Loan) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{10}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Loan) GetLender() *RevisionId {
@@ -1288,7 +1407,7 @@ type ExternalChange struct {
 
 func (x *ExternalChange) Reset() {
 	*x = ExternalChange{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1419,7 @@ func (x *ExternalChange) String() string {
 func (*ExternalChange) ProtoMessage() {}
 
 func (x *ExternalChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1432,7 @@ func (x *ExternalChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalChange.ProtoReflect.Descriptor instead.
 func (*ExternalChange) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{11}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExternalChange) GetDeleted() bool {
@@ -1364,7 +1483,7 @@ type AbortRecord struct {
 
 func (x *AbortRecord) Reset() {
 	*x = AbortRecord{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1376,7 +1495,7 @@ func (x *AbortRecord) String() string {
 func (*AbortRecord) ProtoMessage() {}
 
 func (x *AbortRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1389,7 +1508,7 @@ func (x *AbortRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRecord.ProtoReflect.Descriptor instead.
 func (*AbortRecord) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{12}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AbortRecord) GetOperationId() string {
@@ -1432,7 +1551,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[13]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1563,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[13]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1576,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{13}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Checkpoint) GetSegment() uint32 {
@@ -1534,7 +1653,7 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\fchange_count\x18\x02 \x01(\rR\vchangeCount\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x14\n" +
-	"\x05trees\x18\x04 \x03(\tR\x05trees\"\x86\b\n" +
+	"\x05trees\x18\x04 \x03(\tR\x05trees\"\xa0\b\n" +
 	"\n" +
 	"PathChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
@@ -1561,7 +1680,14 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"moved_from\x18\x18 \x01(\v2\x1c.safefile.storage.v1.MoveEndR\tmovedFrom\x127\n" +
 	"\bmoved_to\x18\x19 \x01(\v2\x1c.safefile.storage.v1.MoveEndR\amovedTo\x129\n" +
 	"\bcaptured\x18  \x01(\v2\x1d.safefile.storage.v1.CapturedR\bcaptured\x127\n" +
-	"\bin_place\x18! \x01(\v2\x1c.safefile.storage.v1.InPlaceR\ainPlace\"<\n" +
+	"\bin_place\x18! \x01(\v2\x1c.safefile.storage.v1.InPlaceR\ainPlace\x12\x18\n" +
+	"\aparents\x18\" \x01(\fR\aparents\"=\n" +
+	"\aParents\x122\n" +
+	"\x04runs\x18\x01 \x03(\v2\x1e.safefile.storage.v1.ParentRunR\x04runs\"s\n" +
+	"\tParentRun\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\rR\x04mode\x12<\n" +
+	"\x06rights\x18\x03 \x01(\v2$.safefile.storage.v1.DirectoryRightsR\x06rights\"<\n" +
 	"\aInPlace\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x19\n" +
 	"\bmtime_ns\x18\x02 \x01(\x03R\amtimeNs\"V\n" +
@@ -1676,54 +1802,58 @@ func file_safefile_storage_v1_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_storage_v1_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_safefile_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_safefile_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_safefile_storage_v1_storage_proto_goTypes = []any{
 	(ChangeKind)(0),         // 0: safefile.storage.v1.ChangeKind
 	(*OperationRecord)(nil), // 1: safefile.storage.v1.OperationRecord
 	(*ReceiptPart)(nil),     // 2: safefile.storage.v1.ReceiptPart
 	(*PathChange)(nil),      // 3: safefile.storage.v1.PathChange
-	(*InPlace)(nil),         // 4: safefile.storage.v1.InPlace
-	(*Captured)(nil),        // 5: safefile.storage.v1.Captured
-	(*MoveEnd)(nil),         // 6: safefile.storage.v1.MoveEnd
-	(*DirectoryRights)(nil), // 7: safefile.storage.v1.DirectoryRights
-	(*SystemXattrs)(nil),    // 8: safefile.storage.v1.SystemXattrs
-	(*Content)(nil),         // 9: safefile.storage.v1.Content
-	(*RevisionId)(nil),      // 10: safefile.storage.v1.RevisionId
-	(*Loan)(nil),            // 11: safefile.storage.v1.Loan
-	(*ExternalChange)(nil),  // 12: safefile.storage.v1.ExternalChange
-	(*AbortRecord)(nil),     // 13: safefile.storage.v1.AbortRecord
-	(*Checkpoint)(nil),      // 14: safefile.storage.v1.Checkpoint
-	nil,                     // 15: safefile.storage.v1.OperationRecord.LabelsEntry
-	nil,                     // 16: safefile.storage.v1.DirectoryRights.XattrsEntry
-	nil,                     // 17: safefile.storage.v1.SystemXattrs.ValuesEntry
-	nil,                     // 18: safefile.storage.v1.Content.XattrsEntry
+	(*Parents)(nil),         // 4: safefile.storage.v1.Parents
+	(*ParentRun)(nil),       // 5: safefile.storage.v1.ParentRun
+	(*InPlace)(nil),         // 6: safefile.storage.v1.InPlace
+	(*Captured)(nil),        // 7: safefile.storage.v1.Captured
+	(*MoveEnd)(nil),         // 8: safefile.storage.v1.MoveEnd
+	(*DirectoryRights)(nil), // 9: safefile.storage.v1.DirectoryRights
+	(*SystemXattrs)(nil),    // 10: safefile.storage.v1.SystemXattrs
+	(*Content)(nil),         // 11: safefile.storage.v1.Content
+	(*RevisionId)(nil),      // 12: safefile.storage.v1.RevisionId
+	(*Loan)(nil),            // 13: safefile.storage.v1.Loan
+	(*ExternalChange)(nil),  // 14: safefile.storage.v1.ExternalChange
+	(*AbortRecord)(nil),     // 15: safefile.storage.v1.AbortRecord
+	(*Checkpoint)(nil),      // 16: safefile.storage.v1.Checkpoint
+	nil,                     // 17: safefile.storage.v1.OperationRecord.LabelsEntry
+	nil,                     // 18: safefile.storage.v1.DirectoryRights.XattrsEntry
+	nil,                     // 19: safefile.storage.v1.SystemXattrs.ValuesEntry
+	nil,                     // 20: safefile.storage.v1.Content.XattrsEntry
 }
 var file_safefile_storage_v1_storage_proto_depIdxs = []int32{
 	3,  // 0: safefile.storage.v1.OperationRecord.changes:type_name -> safefile.storage.v1.PathChange
-	15, // 1: safefile.storage.v1.OperationRecord.labels:type_name -> safefile.storage.v1.OperationRecord.LabelsEntry
+	17, // 1: safefile.storage.v1.OperationRecord.labels:type_name -> safefile.storage.v1.OperationRecord.LabelsEntry
 	2,  // 2: safefile.storage.v1.OperationRecord.large:type_name -> safefile.storage.v1.ReceiptPart
 	0,  // 3: safefile.storage.v1.PathChange.kind:type_name -> safefile.storage.v1.ChangeKind
-	9,  // 4: safefile.storage.v1.PathChange.content:type_name -> safefile.storage.v1.Content
-	12, // 5: safefile.storage.v1.PathChange.external:type_name -> safefile.storage.v1.ExternalChange
-	7,  // 6: safefile.storage.v1.PathChange.directory_rights:type_name -> safefile.storage.v1.DirectoryRights
-	7,  // 7: safefile.storage.v1.PathChange.directory_rights_before:type_name -> safefile.storage.v1.DirectoryRights
-	6,  // 8: safefile.storage.v1.PathChange.moved_from:type_name -> safefile.storage.v1.MoveEnd
-	6,  // 9: safefile.storage.v1.PathChange.moved_to:type_name -> safefile.storage.v1.MoveEnd
-	5,  // 10: safefile.storage.v1.PathChange.captured:type_name -> safefile.storage.v1.Captured
-	4,  // 11: safefile.storage.v1.PathChange.in_place:type_name -> safefile.storage.v1.InPlace
-	16, // 12: safefile.storage.v1.DirectoryRights.xattrs:type_name -> safefile.storage.v1.DirectoryRights.XattrsEntry
-	8,  // 13: safefile.storage.v1.DirectoryRights.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
-	17, // 14: safefile.storage.v1.SystemXattrs.values:type_name -> safefile.storage.v1.SystemXattrs.ValuesEntry
-	18, // 15: safefile.storage.v1.Content.xattrs:type_name -> safefile.storage.v1.Content.XattrsEntry
-	8,  // 16: safefile.storage.v1.Content.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
-	11, // 17: safefile.storage.v1.Content.loan:type_name -> safefile.storage.v1.Loan
-	10, // 18: safefile.storage.v1.Loan.lender:type_name -> safefile.storage.v1.RevisionId
-	9,  // 19: safefile.storage.v1.ExternalChange.content:type_name -> safefile.storage.v1.Content
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	11, // 4: safefile.storage.v1.PathChange.content:type_name -> safefile.storage.v1.Content
+	14, // 5: safefile.storage.v1.PathChange.external:type_name -> safefile.storage.v1.ExternalChange
+	9,  // 6: safefile.storage.v1.PathChange.directory_rights:type_name -> safefile.storage.v1.DirectoryRights
+	9,  // 7: safefile.storage.v1.PathChange.directory_rights_before:type_name -> safefile.storage.v1.DirectoryRights
+	8,  // 8: safefile.storage.v1.PathChange.moved_from:type_name -> safefile.storage.v1.MoveEnd
+	8,  // 9: safefile.storage.v1.PathChange.moved_to:type_name -> safefile.storage.v1.MoveEnd
+	7,  // 10: safefile.storage.v1.PathChange.captured:type_name -> safefile.storage.v1.Captured
+	6,  // 11: safefile.storage.v1.PathChange.in_place:type_name -> safefile.storage.v1.InPlace
+	5,  // 12: safefile.storage.v1.Parents.runs:type_name -> safefile.storage.v1.ParentRun
+	9,  // 13: safefile.storage.v1.ParentRun.rights:type_name -> safefile.storage.v1.DirectoryRights
+	18, // 14: safefile.storage.v1.DirectoryRights.xattrs:type_name -> safefile.storage.v1.DirectoryRights.XattrsEntry
+	10, // 15: safefile.storage.v1.DirectoryRights.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
+	19, // 16: safefile.storage.v1.SystemXattrs.values:type_name -> safefile.storage.v1.SystemXattrs.ValuesEntry
+	20, // 17: safefile.storage.v1.Content.xattrs:type_name -> safefile.storage.v1.Content.XattrsEntry
+	10, // 18: safefile.storage.v1.Content.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
+	13, // 19: safefile.storage.v1.Content.loan:type_name -> safefile.storage.v1.Loan
+	12, // 20: safefile.storage.v1.Loan.lender:type_name -> safefile.storage.v1.RevisionId
+	11, // 21: safefile.storage.v1.ExternalChange.content:type_name -> safefile.storage.v1.Content
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_safefile_storage_v1_storage_proto_init() }
@@ -1731,19 +1861,19 @@ func file_safefile_storage_v1_storage_proto_init() {
 	if File_safefile_storage_v1_storage_proto != nil {
 		return
 	}
-	file_safefile_storage_v1_storage_proto_msgTypes[8].OneofWrappers = []any{
+	file_safefile_storage_v1_storage_proto_msgTypes[10].OneofWrappers = []any{
 		(*Content_Inline)(nil),
 		(*Content_Object)(nil),
 		(*Content_Own)(nil),
 	}
-	file_safefile_storage_v1_storage_proto_msgTypes[11].OneofWrappers = []any{}
+	file_safefile_storage_v1_storage_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_storage_v1_storage_proto_rawDesc), len(file_safefile_storage_v1_storage_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

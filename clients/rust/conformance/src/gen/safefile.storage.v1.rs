@@ -126,6 +126,29 @@ pub struct PathChange {
     /// Set for an APPEND that is published by a write into the live file `inode`. Only with the feature lean-commits.
     #[prost(message, optional, tag="33")]
     pub in_place: ::core::option::Option<InPlace>,
+    /// An encoded Parents: the directories above the path when the change was made. Only in format 4.
+    #[prost(bytes="bytes", tag="34")]
+    pub parents: ::prost::bytes::Bytes,
+}
+/// The directories above a path, from the top down and without the root. The list ends early where the rest is not known.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Parents {
+    /// Each stands for one or more directories.
+    #[prost(message, repeated, tag="1")]
+    pub runs: ::prost::alloc::vec::Vec<ParentRun>,
+}
+/// Nested directories that have the same rights.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ParentRun {
+    /// How many they are.
+    #[prost(uint32, tag="1")]
+    pub count: u32,
+    /// Their permission bits.
+    #[prost(uint32, tag="2")]
+    pub mode: u32,
+    /// Their owner and ACLs, without `xattrs`. An ACL without entries is left out.
+    #[prost(message, optional, tag="3")]
+    pub rights: ::core::option::Option<DirectoryRights>,
 }
 /// The live file as an append in place found it. All records of a group have the same values.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/storage/v1/storage.proto.
  */
 export const file_safefile_storage_v1_storage: GenFile = /*@__PURE__*/
-  fileDesc("CiFzYWZlZmlsZS9zdG9yYWdlL3YxL3N0b3JhZ2UucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEi+gIKD09wZXJhdGlvblJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCRIWCg5yZXF1ZXN0X3NoYTI1NhgDIAEoDBIPCgd0aW1lX21zGAQgASgDEjAKB2NoYW5nZXMYBSADKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhdGhDaGFuZ2USQAoGbGFiZWxzGAYgAygLMjAuc2FmZWZpbGUuc3RvcmFnZS52MS5PcGVyYXRpb25SZWNvcmQuTGFiZWxzRW50cnkSEAoIdHJhY2VfaWQYByABKAwSEAoIaWRlbnRpdHkYCCABKAkSHAoUY2Fycmllcl9vcGVyYXRpb25faWQYCSABKAkSLwoFbGFyZ2UYECABKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlJlY2VpcHRQYXJ0Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiVAoLUmVjZWlwdFBhcnQSDAoEcGFydBgBIAEoDRIUCgxjaGFuZ2VfY291bnQYAiABKA0SEgoKc2l6ZV9ieXRlcxgDIAEoBBINCgV0cmVlcxgEIAMoCSL+BQoKUGF0aENoYW5nZRIMCgRwYXRoGAEgASgJEi0KBGtpbmQYAiABKA4yHy5zYWZlZmlsZS5zdG9yYWdlLnYxLkNoYW5nZUtpbmQSDQoFZXBvY2gYAyABKAQSGQoRYmFzZV9vcGVyYXRpb25faWQYBCABKAkSFQoNYmFzZV9yZXZpc2lvbhgFIAEoAxIQCghyZXZpc2lvbhgGIAEoAxItCgdjb250ZW50GAcgASgLMhwuc2FmZWZpbGUuc3RvcmFnZS52MS5Db250ZW50EjUKCGV4dGVybmFsGAggASgLMiMuc2FmZWZpbGUuc3RvcmFnZS52MS5FeHRlcm5hbENoYW5nZRITCgtjcmVhdGVfb25seRgJIAEoCBINCgVpbm9kZRgKIAEoBBIQCghtdGltZV9ucxgLIAEoAxIXCg9zb3VyY2VfcmV2aXNpb24YDCABKAMSFwoPYmFja3VwX3JldmlzaW9uGA0gASgDEhYKDmRpcmVjdG9yeV9tb2RlGA4gASgNEj4KEGRpcmVjdG9yeV9yaWdodHMYDyABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIRCgltdGltZV9lcmEYECABKBISRQoXZGlyZWN0b3J5X3JpZ2h0c19iZWZvcmUYESABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIdChVkaXJlY3RvcnlfbW9kZV9iZWZvcmUYEiABKA0SMAoKbW92ZWRfZnJvbRgYIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuTW92ZUVuZBIuCghtb3ZlZF90bxgZIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuTW92ZUVuZBIvCghjYXB0dXJlZBggIAEoCzIdLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ2FwdHVyZWQSLgoIaW5fcGxhY2UYISABKAsyHC5zYWZlZmlsZS5zdG9yYWdlLnYxLkluUGxhY2UiKwoHSW5QbGFjZRIOCgZvZmZzZXQYASABKAMSEAoIbXRpbWVfbnMYAiABKAMiPQoIQ2FwdHVyZWQSEAoIc2luY2VfbXMYASABKAMSEAoIY3RpbWVfbnMYAiABKAMSDQoFbWlub3IYAyABKAgiOAoHTW92ZUVuZBIMCgRwYXRoGAEgASgJEhAKCHJldmlzaW9uGAIgASgDEg0KBWRlcHRoGAMgASgNIpgCCg9EaXJlY3RvcnlSaWdodHMSCwoDdWlkGAEgASgNEgsKA2dpZBgCIAEoDRIOCgZzZXRnaWQYAyABKAgSCwoDYWNsGAQgASgMEhMKC2RlZmF1bHRfYWNsGAUgASgMEg4KBnN0aWNreRgGIAEoCBJACgZ4YXR0cnMYByADKAsyMC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cy5YYXR0cnNFbnRyeRI4Cg1zeXN0ZW1feGF0dHJzGAggASgLMiEuc2FmZWZpbGUuc3RvcmFnZS52MS5TeXN0ZW1YYXR0cnMaLQoLWGF0dHJzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgMOgI4ASJ8CgxTeXN0ZW1YYXR0cnMSPQoGdmFsdWVzGAEgAygLMi0uc2FmZWZpbGUuc3RvcmFnZS52MS5TeXN0ZW1YYXR0cnMuVmFsdWVzRW50cnkaLQoLVmFsdWVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgMOgI4ASLkAwoHQ29udGVudBIOCgZzaGEyNTYYASABKAwSEgoKc2l6ZV9ieXRlcxgCIAEoAxIMCgRtb2RlGAMgASgNEhAKBmlubGluZRgEIAEoDEgAEhAKBm9iamVjdBgFIAEoCUgAEg0KA293bhgRIAEoDEgAEjgKBnhhdHRycxgGIAMoCzIoLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudC5YYXR0cnNFbnRyeRILCgN1aWQYByABKA0SCwoDZ2lkGAggASgNEgsKA2FjbBgJIAEoDBITCgtsaW5rX3RhcmdldBgKIAEoDBI4Cg1zeXN0ZW1feGF0dHJzGAsgASgLMiEuc2FmZWZpbGUuc3RvcmFnZS52MS5TeXN0ZW1YYXR0cnMSEwoLYmxvY2tfYnl0ZXMYDiABKA0SFAoMYmxvY2tfY3JjMzJjGA8gASgMEicKBGxvYW4YECABKAsyGS5zYWZlZmlsZS5zdG9yYWdlLnYxLkxvYW4SFAoMc3BlY2lhbF9iaXRzGBIgASgNEhAKCHVuc3RlYWR5GBMgASgIEhEKCWhhcmRfbGluaxgUIAEoBBotCgtYYXR0cnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAw6AjgBQgYKBGJvZHkiQgoKUmV2aXNpb25JZBIUCgxvcGVyYXRpb25faWQYASABKAkSDAoEcGF0aBgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAyJcCgRMb2FuEi8KBmxlbmRlchgBIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUmV2aXNpb25JZBIVCg1sZW5kZXJfc2hhMjU2GAIgASgMEgwKBHJ1bnMYAyADKAQimAEKDkV4dGVybmFsQ2hhbmdlEg8KB2RlbGV0ZWQYASABKAgSLQoHY29udGVudBgCIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudBIPCgd0aW1lX21zGAMgASgDEhUKCG10aW1lX25zGAQgASgDSACIAQESEQoJbXRpbWVfZXJhGAUgASgSQgsKCV9tdGltZV9ucyIzCgtBYm9ydFJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSDgoGcmVhc29uGAIgASgJIpMBCgpDaGVja3BvaW50Eg8KB3NlZ21lbnQYASABKA0SDgoGb2Zmc2V0GAIgASgEEhAKCGlzX2ZpbmFsGAMgASgIEhYKDmZvcmVpZ25fYWJvcnRzGAQgAygJEg8KB2JhcnJpZXIYBSABKAQSDwoHaW5zdGFudBgGIAEoBBIYChBpbnN0YW50X3NlcXVlbmNlGAcgASgEKsQCCgpDaGFuZ2VLaW5kEhsKF0NIQU5HRV9LSU5EX1VOU1BFQ0lGSUVEEAASFQoRQ0hBTkdFX0tJTkRfV1JJVEUQARIWChJDSEFOR0VfS0lORF9ERUxFVEUQAhIYChRDSEFOR0VfS0lORF9ST0xMQkFDSxADEhcKE0NIQU5HRV9LSU5EX1JFU1RPUkUQBBIUChBDSEFOR0VfS0lORF9NT1ZFEAUSFAoQQ0hBTkdFX0tJTkRfQ09QWRAGEhYKEkNIQU5HRV9LSU5EX0FQUEVORBAHEhUKEUNIQU5HRV9LSU5EX1BBVENIEAgSGgoWQ0hBTkdFX0tJTkRfQVRUUklCVVRFUxAJEh4KGkNIQU5HRV9LSU5EX01BS0VfRElSRUNUT1JZEAoSIAocQ0hBTkdFX0tJTkRfUkVNT1ZFX0RJUkVDVE9SWRALYgZwcm90bzM");
+  fileDesc("CiFzYWZlZmlsZS9zdG9yYWdlL3YxL3N0b3JhZ2UucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEi+gIKD09wZXJhdGlvblJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCRIWCg5yZXF1ZXN0X3NoYTI1NhgDIAEoDBIPCgd0aW1lX21zGAQgASgDEjAKB2NoYW5nZXMYBSADKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhdGhDaGFuZ2USQAoGbGFiZWxzGAYgAygLMjAuc2FmZWZpbGUuc3RvcmFnZS52MS5PcGVyYXRpb25SZWNvcmQuTGFiZWxzRW50cnkSEAoIdHJhY2VfaWQYByABKAwSEAoIaWRlbnRpdHkYCCABKAkSHAoUY2Fycmllcl9vcGVyYXRpb25faWQYCSABKAkSLwoFbGFyZ2UYECABKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlJlY2VpcHRQYXJ0Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiVAoLUmVjZWlwdFBhcnQSDAoEcGFydBgBIAEoDRIUCgxjaGFuZ2VfY291bnQYAiABKA0SEgoKc2l6ZV9ieXRlcxgDIAEoBBINCgV0cmVlcxgEIAMoCSKPBgoKUGF0aENoYW5nZRIMCgRwYXRoGAEgASgJEi0KBGtpbmQYAiABKA4yHy5zYWZlZmlsZS5zdG9yYWdlLnYxLkNoYW5nZUtpbmQSDQoFZXBvY2gYAyABKAQSGQoRYmFzZV9vcGVyYXRpb25faWQYBCABKAkSFQoNYmFzZV9yZXZpc2lvbhgFIAEoAxIQCghyZXZpc2lvbhgGIAEoAxItCgdjb250ZW50GAcgASgLMhwuc2FmZWZpbGUuc3RvcmFnZS52MS5Db250ZW50EjUKCGV4dGVybmFsGAggASgLMiMuc2FmZWZpbGUuc3RvcmFnZS52MS5FeHRlcm5hbENoYW5nZRITCgtjcmVhdGVfb25seRgJIAEoCBINCgVpbm9kZRgKIAEoBBIQCghtdGltZV9ucxgLIAEoAxIXCg9zb3VyY2VfcmV2aXNpb24YDCABKAMSFwoPYmFja3VwX3JldmlzaW9uGA0gASgDEhYKDmRpcmVjdG9yeV9tb2RlGA4gASgNEj4KEGRpcmVjdG9yeV9yaWdodHMYDyABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIRCgltdGltZV9lcmEYECABKBISRQoXZGlyZWN0b3J5X3JpZ2h0c19iZWZvcmUYESABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIdChVkaXJlY3RvcnlfbW9kZV9iZWZvcmUYEiABKA0SMAoKbW92ZWRfZnJvbRgYIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuTW92ZUVuZBIuCghtb3ZlZF90bxgZIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuTW92ZUVuZBIvCghjYXB0dXJlZBggIAEoCzIdLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ2FwdHVyZWQSLgoIaW5fcGxhY2UYISABKAsyHC5zYWZlZmlsZS5zdG9yYWdlLnYxLkluUGxhY2USDwoHcGFyZW50cxgiIAEoDCI3CgdQYXJlbnRzEiwKBHJ1bnMYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhcmVudFJ1biJeCglQYXJlbnRSdW4SDQoFY291bnQYASABKA0SDAoEbW9kZRgCIAEoDRI0CgZyaWdodHMYAyABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cyIrCgdJblBsYWNlEg4KBm9mZnNldBgBIAEoAxIQCghtdGltZV9ucxgCIAEoAyI9CghDYXB0dXJlZBIQCghzaW5jZV9tcxgBIAEoAxIQCghjdGltZV9ucxgCIAEoAxINCgVtaW5vchgDIAEoCCI4CgdNb3ZlRW5kEgwKBHBhdGgYASABKAkSEAoIcmV2aXNpb24YAiABKAMSDQoFZGVwdGgYAyABKA0imAIKD0RpcmVjdG9yeVJpZ2h0cxILCgN1aWQYASABKA0SCwoDZ2lkGAIgASgNEg4KBnNldGdpZBgDIAEoCBILCgNhY2wYBCABKAwSEwoLZGVmYXVsdF9hY2wYBSABKAwSDgoGc3RpY2t5GAYgASgIEkAKBnhhdHRycxgHIAMoCzIwLnNhZmVmaWxlLnN0b3JhZ2UudjEuRGlyZWN0b3J5UmlnaHRzLlhhdHRyc0VudHJ5EjgKDXN5c3RlbV94YXR0cnMYCCABKAsyIS5zYWZlZmlsZS5zdG9yYWdlLnYxLlN5c3RlbVhhdHRycxotCgtYYXR0cnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAw6AjgBInwKDFN5c3RlbVhhdHRycxI9CgZ2YWx1ZXMYASADKAsyLS5zYWZlZmlsZS5zdG9yYWdlLnYxLlN5c3RlbVhhdHRycy5WYWx1ZXNFbnRyeRotCgtWYWx1ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAw6AjgBIuQDCgdDb250ZW50Eg4KBnNoYTI1NhgBIAEoDBISCgpzaXplX2J5dGVzGAIgASgDEgwKBG1vZGUYAyABKA0SEAoGaW5saW5lGAQgASgMSAASEAoGb2JqZWN0GAUgASgJSAASDQoDb3duGBEgASgMSAASOAoGeGF0dHJzGAYgAygLMiguc2FmZWZpbGUuc3RvcmFnZS52MS5Db250ZW50LlhhdHRyc0VudHJ5EgsKA3VpZBgHIAEoDRILCgNnaWQYCCABKA0SCwoDYWNsGAkgASgMEhMKC2xpbmtfdGFyZ2V0GAogASgMEjgKDXN5c3RlbV94YXR0cnMYCyABKAsyIS5zYWZlZmlsZS5zdG9yYWdlLnYxLlN5c3RlbVhhdHRycxITCgtibG9ja19ieXRlcxgOIAEoDRIUCgxibG9ja19jcmMzMmMYDyABKAwSJwoEbG9hbhgQIAEoCzIZLnNhZmVmaWxlLnN0b3JhZ2UudjEuTG9hbhIUCgxzcGVjaWFsX2JpdHMYEiABKA0SEAoIdW5zdGVhZHkYEyABKAgSEQoJaGFyZF9saW5rGBQgASgEGi0KC1hhdHRyc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoDDoCOAFCBgoEYm9keSJCCgpSZXZpc2lvbklkEhQKDG9wZXJhdGlvbl9pZBgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDIlwKBExvYW4SLwoGbGVuZGVyGAEgASgLMh8uc2FmZWZpbGUuc3RvcmFnZS52MS5SZXZpc2lvbklkEhUKDWxlbmRlcl9zaGEyNTYYAiABKAwSDAoEcnVucxgDIAMoBCKYAQoORXh0ZXJuYWxDaGFuZ2USDwoHZGVsZXRlZBgBIAEoCBItCgdjb250ZW50GAIgASgLMhwuc2FmZWZpbGUuc3RvcmFnZS52MS5Db250ZW50Eg8KB3RpbWVfbXMYAyABKAMSFQoIbXRpbWVfbnMYBCABKANIAIgBARIRCgltdGltZV9lcmEYBSABKBJCCwoJX210aW1lX25zIjMKC0Fib3J0UmVjb3JkEhQKDG9wZXJhdGlvbl9pZBgBIAEoCRIOCgZyZWFzb24YAiABKAkikwEKCkNoZWNrcG9pbnQSDwoHc2VnbWVudBgBIAEoDRIOCgZvZmZzZXQYAiABKAQSEAoIaXNfZmluYWwYAyABKAgSFgoOZm9yZWlnbl9hYm9ydHMYBCADKAkSDwoHYmFycmllchgFIAEoBBIPCgdpbnN0YW50GAYgASgEEhgKEGluc3RhbnRfc2VxdWVuY2UYByABKAQqxAIKCkNoYW5nZUtpbmQSGwoXQ0hBTkdFX0tJTkRfVU5TUEVDSUZJRUQQABIVChFDSEFOR0VfS0lORF9XUklURRABEhYKEkNIQU5HRV9LSU5EX0RFTEVURRACEhgKFENIQU5HRV9LSU5EX1JPTExCQUNLEAMSFwoTQ0hBTkdFX0tJTkRfUkVTVE9SRRAEEhQKEENIQU5HRV9LSU5EX01PVkUQBRIUChBDSEFOR0VfS0lORF9DT1BZEAYSFgoSQ0hBTkdFX0tJTkRfQVBQRU5EEAcSFQoRQ0hBTkdFX0tJTkRfUEFUQ0gQCBIaChZDSEFOR0VfS0lORF9BVFRSSUJVVEVTEAkSHgoaQ0hBTkdFX0tJTkRfTUFLRV9ESVJFQ1RPUlkQChIgChxDSEFOR0VfS0lORF9SRU1PVkVfRElSRUNUT1JZEAtiBnByb3RvMw");
 
 /**
  * The payload of an OPERATION frame of the journal. It has everything to publish the operation again, and to decide
@@ -307,6 +307,13 @@ export type PathChange = Message<"safefile.storage.v1.PathChange"> & {
    * @generated from field: safefile.storage.v1.InPlace in_place = 33;
    */
   inPlace?: InPlace | undefined;
+
+  /**
+   * An encoded Parents: the directories above the path when the change was made. Only in format 4.
+   *
+   * @generated from field: bytes parents = 34;
+   */
+  parents: Uint8Array;
 };
 
 /**
@@ -315,6 +322,62 @@ export type PathChange = Message<"safefile.storage.v1.PathChange"> & {
  */
 export const PathChangeSchema: GenMessage<PathChange> = /*@__PURE__*/
   messageDesc(file_safefile_storage_v1_storage, 2);
+
+/**
+ * The directories above a path, from the top down and without the root. The list ends early where the rest is not known.
+ *
+ * @generated from message safefile.storage.v1.Parents
+ */
+export type Parents = Message<"safefile.storage.v1.Parents"> & {
+  /**
+   * Each stands for one or more directories.
+   *
+   * @generated from field: repeated safefile.storage.v1.ParentRun runs = 1;
+   */
+  runs: ParentRun[];
+};
+
+/**
+ * Describes the message safefile.storage.v1.Parents.
+ * Use `create(ParentsSchema)` to create a new message.
+ */
+export const ParentsSchema: GenMessage<Parents> = /*@__PURE__*/
+  messageDesc(file_safefile_storage_v1_storage, 3);
+
+/**
+ * Nested directories that have the same rights.
+ *
+ * @generated from message safefile.storage.v1.ParentRun
+ */
+export type ParentRun = Message<"safefile.storage.v1.ParentRun"> & {
+  /**
+   * How many they are.
+   *
+   * @generated from field: uint32 count = 1;
+   */
+  count: number;
+
+  /**
+   * Their permission bits.
+   *
+   * @generated from field: uint32 mode = 2;
+   */
+  mode: number;
+
+  /**
+   * Their owner and ACLs, without `xattrs`. An ACL without entries is left out.
+   *
+   * @generated from field: safefile.storage.v1.DirectoryRights rights = 3;
+   */
+  rights?: DirectoryRights | undefined;
+};
+
+/**
+ * Describes the message safefile.storage.v1.ParentRun.
+ * Use `create(ParentRunSchema)` to create a new message.
+ */
+export const ParentRunSchema: GenMessage<ParentRun> = /*@__PURE__*/
+  messageDesc(file_safefile_storage_v1_storage, 4);
 
 /**
  * The live file as an append in place found it. All records of a group have the same values.
@@ -342,7 +405,7 @@ export type InPlace = Message<"safefile.storage.v1.InPlace"> & {
  * Use `create(InPlaceSchema)` to create a new message.
  */
 export const InPlaceSchema: GenMessage<InPlace> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 3);
+  messageDesc(file_safefile_storage_v1_storage, 5);
 
 /**
  * What a capture knows of a change that it found.
@@ -379,7 +442,7 @@ export type Captured = Message<"safefile.storage.v1.Captured"> & {
  * Use `create(CapturedSchema)` to create a new message.
  */
 export const CapturedSchema: GenMessage<Captured> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 4);
+  messageDesc(file_safefile_storage_v1_storage, 6);
 
 /**
  * The other end of a move.
@@ -414,7 +477,7 @@ export type MoveEnd = Message<"safefile.storage.v1.MoveEnd"> & {
  * Use `create(MoveEndSchema)` to create a new message.
  */
 export const MoveEndSchema: GenMessage<MoveEnd> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 5);
+  messageDesc(file_safefile_storage_v1_storage, 7);
 
 /**
  * Owner and ACLs of a directory.
@@ -485,7 +548,7 @@ export type DirectoryRights = Message<"safefile.storage.v1.DirectoryRights"> & {
  * Use `create(DirectoryRightsSchema)` to create a new message.
  */
 export const DirectoryRightsSchema: GenMessage<DirectoryRights> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 6);
+  messageDesc(file_safefile_storage_v1_storage, 8);
 
 /**
  * Extended attributes outside of the namespace `user`, without POSIX ACLs.
@@ -506,7 +569,7 @@ export type SystemXattrs = Message<"safefile.storage.v1.SystemXattrs"> & {
  * Use `create(SystemXattrsSchema)` to create a new message.
  */
 export const SystemXattrsSchema: GenMessage<SystemXattrs> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 7);
+  messageDesc(file_safefile_storage_v1_storage, 9);
 
 /**
  * Bytes and attributes of a file, or of a symbolic link.
@@ -660,7 +723,7 @@ export type Content = Message<"safefile.storage.v1.Content"> & {
  * Use `create(ContentSchema)` to create a new message.
  */
 export const ContentSchema: GenMessage<Content> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 8);
+  messageDesc(file_safefile_storage_v1_storage, 10);
 
 /**
  * Names a revision.
@@ -695,7 +758,7 @@ export type RevisionId = Message<"safefile.storage.v1.RevisionId"> & {
  * Use `create(RevisionIdSchema)` to create a new message.
  */
 export const RevisionIdSchema: GenMessage<RevisionId> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 9);
+  messageDesc(file_safefile_storage_v1_storage, 11);
 
 /**
  * What a content takes from an earlier revision.
@@ -731,7 +794,7 @@ export type Loan = Message<"safefile.storage.v1.Loan"> & {
  * Use `create(LoanSchema)` to create a new message.
  */
 export const LoanSchema: GenMessage<Loan> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 10);
+  messageDesc(file_safefile_storage_v1_storage, 12);
 
 /**
  * What another program had done to a path without the service. It is kept as the revision base_revision + 1.
@@ -781,7 +844,7 @@ export type ExternalChange = Message<"safefile.storage.v1.ExternalChange"> & {
  * Use `create(ExternalChangeSchema)` to create a new message.
  */
 export const ExternalChangeSchema: GenMessage<ExternalChange> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 11);
+  messageDesc(file_safefile_storage_v1_storage, 13);
 
 /**
  * The payload of an ABORT frame. The operation did not commit, even if a journal has its OperationRecord.
@@ -809,7 +872,7 @@ export type AbortRecord = Message<"safefile.storage.v1.AbortRecord"> & {
  * Use `create(AbortRecordSchema)` to create a new message.
  */
 export const AbortRecordSchema: GenMessage<AbortRecord> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 12);
+  messageDesc(file_safefile_storage_v1_storage, 14);
 
 /**
  * The payload of the only frame in `checkpoints/<incarnation>`, a CHECKPOINT frame. The frame's sequence is that of the
@@ -875,7 +938,7 @@ export type Checkpoint = Message<"safefile.storage.v1.Checkpoint"> & {
  * Use `create(CheckpointSchema)` to create a new message.
  */
 export const CheckpointSchema: GenMessage<Checkpoint> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 13);
+  messageDesc(file_safefile_storage_v1_storage, 15);
 
 /**
  * The kind of change that made a revision.
