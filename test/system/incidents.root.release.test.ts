@@ -5,6 +5,7 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
+  AdminService,
   EventSeverity,
   type Incident,
   IncidentKind,
@@ -86,6 +87,9 @@ test("I7: a killed replica is one incident, however many replicas survive, and e
     const victim = await start();
     const { client } = connect(cleanup, victim);
     await client.write(`victim-${round}.txt`, Buffer.from("written"));
+    // A replica publishes in the background that it serves. Until then, its death is no outage.
+    const report = () => clients[0].call(AdminService.method.getReport, {});
+    await until(async () => (await report()).availability?.replicasServing === survivors.length + 1);
     await victim.kill();
     killed.push(victim.incarnation);
     const isThis = ({ subjectIncarnation }: Incident) => subjectIncarnation === victim.incarnation;

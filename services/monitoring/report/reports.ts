@@ -160,7 +160,8 @@ export class Reports {
       const seenMs = Math.min(status.timeMs, diedMs.get(incarnation) ?? status.timeMs);
       const reported = { incarnation, status, seenMs, state: status.state, isSilent: false };
       if (status.state === "STOPPED") return reported;
-      if (open.has(incarnation)) return { ...reported, isSilent: isOverdue };
+      // A death is recorded before its incarnation is closed.
+      if (open.has(incarnation) && !diedMs.has(incarnation)) return { ...reported, isSilent: isOverdue };
       // The incarnation is closed, but its status is not STOPPED. Either it died, or it is shutting down cleanly and
       // has yet to write its final status. Assume the latter, unless a death was recorded or the status is overdue.
       return { ...reported, state: diedMs.has(incarnation) || isOverdue ? "DEAD" : "DRAINING" };
