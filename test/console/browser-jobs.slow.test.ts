@@ -52,6 +52,7 @@ test("in the console of a cluster, a person", { skip: whyNoBrowser, timeout: 300
     assert.equal(await page.getByRole("button", { name: "Break…" }).count(), 0);
     await tab.press("Sign out");
     await tab.signIn(await site.jwtOf({ sub: "amy", groups: ["staff"] }));
+    await tab.follow("Locks");
     await tab.press("Break…");
     await page.getByLabel("Reason").fill("It hangs");
     await tab.press("Break the lock");
