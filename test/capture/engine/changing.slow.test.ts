@@ -69,7 +69,7 @@ for (const baseSettleMs of [0, 60_000])
           return real.openRead(name);
         },
         openFollowed(real, live) {
-          rewrite();
+          if (live.at.endsWith("/state")) rewrite();
           return real.openFollowed(live);
         },
       },
