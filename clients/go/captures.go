@@ -87,7 +87,7 @@ func (c *Captures) Status(
 	return streamOnce(ctx, c.client.conn, c.stub.GetStatus, inVolume(c.client, request))
 }
 
-// Schedule has a path captured at an interval, in place of any earlier schedule for it.
+// Schedule has a path captured at an interval. An earlier schedule keeps what the request leaves unset.
 func (c *Captures) Schedule(
 	ctx context.Context, request *safefilev1.SetCaptureScheduleRequest,
 ) (*safefilev1.CaptureSchedule, error) {

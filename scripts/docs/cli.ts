@@ -31,8 +31,8 @@ export async function cliPage(): Promise<Page> {
     ),
     "## Options of every command",
     tableOf("option |", rowsOf(program)),
-    "## Options of changes",
-    "Commands that change files share these options. Each command's section lists the ones that it has.",
+    "## Shared options",
+    "Several commands have these options. Each command's section lists the ones that it has.",
     tableOf("option |", shared),
     ...commands.map((each) => sectionOf(each, shared)),
   ];
@@ -57,7 +57,7 @@ function sectionOf(command: Command, shared: readonly string[]): string {
     `\`${usageOf(command)}\``,
     escaped(sentenceOf(command.description())),
     own.length > 0 && tableOf("option |", own),
-    others.length > 0 && `[Options of changes](#options-of-changes): ${others.join(", ")}.`,
+    others.length > 0 && `[Shared options](#shared-options): ${others.join(", ")}.`,
     notes && `\`\`\`text\n${notes}\n\`\`\``,
   ]
     .filter(Boolean)

@@ -145,7 +145,11 @@ async function keysOf(
   servers: KeyServers,
 ): Promise<JWTVerifyGetKey> {
   const refuse = (problem: string, cause?: unknown) =>
-    new NamedFileError("identityFile", `the keys of issuer ${name}: ${keys} ${problem}`, cause);
+    new NamedFileError(
+      "identityFile",
+      `the keys of issuer ${name}: ${keys.includes("://") ? "their URL" : keys} ${problem}`,
+      cause,
+    );
   if (/^https:/i.test(keys)) {
     if (!URL.canParse(keys)) throw refuse("is no address");
     const ca = keysCaFile && (await readAuthorities(read, ["identityFile", path.resolve(directory, keysCaFile)]));

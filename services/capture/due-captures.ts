@@ -70,7 +70,7 @@ export class DueCaptures {
     for (const stored of all) {
       const { name, schedule, runs } = stored;
       if (!schedule) {
-        const problem = `The schedule ${schedules.fileOf(name)} is damaged, so its tree is not captured. Store the schedule again, or remove that file.`;
+        const problem = `The schedule ${schedules.fileOf(name)} is damaged, so its tree is not captured. Store the schedule again with --replace, or remove that file.`;
         this.failed(name, runs.at(-1) ?? 0, "", problem);
         continue;
       }

@@ -25,12 +25,12 @@ interface Trial {
   readonly glob: string;
   readonly alone: TreeGlobs;
   /**
-   * The same glob as `safefile sync` would read it, with .gitignore semantics. Users may expect that meaning here too.
+   * The same glob as a line of a .gitignore, which is how the command reads it. Users may expect that meaning here too.
    * Undefined for a negated glob, and for a line that already comes from a .gitignore file.
    */
-  readonly inSync: TreeGlobs | undefined;
+  readonly asLine: TreeGlobs | undefined;
   hasMatched: boolean;
-  /** An example of a file that `safefile sync` would exclude by this glob, but that a capture does not exclude. */
+  /** An example of a file that this glob would exclude as a line of a .gitignore, but does not exclude. */
   missed?: string;
 }
 
@@ -52,22 +52,28 @@ export class ExcludeCheck {
     return all.flat().slice(0, WARNINGS_MAX);
   }
 
-  async warningsOf(tree: FilePath | "", exclude: readonly string[], signal: AbortSignal): Promise<string[]> {
+  /** `expected` has lines of a .gitignore that should each match something. */
+  async warningsOf(
+    tree: FilePath | "",
+    exclude: readonly string[],
+    expected: readonly string[],
+    signal: AbortSignal,
+  ): Promise<string[]> {
     const globsOf = (some: readonly string[]) => new TreeGlobs({ path: tree, tree: true, include: [], exclude: some });
     const root = { path: tree, hostRoot: this.hostRoot };
     const trials: Trial[] = [];
     for (const glob of exclude.filter(isPlainGlob)) {
-      const inSync = isNegated(glob) ? undefined : globsOf([GITIGNORE + glob]);
-      trials.push({ glob, alone: globsOf([glob]), inSync, hasMatched: false });
+      const asLine = isNegated(glob) ? undefined : globsOf([GITIGNORE + glob]);
+      trials.push({ glob, alone: globsOf([glob]), asLine, hasMatched: false });
     }
-    // It is normal for a .gitignore line to match nothing, and that deserves no warning. So test only the lines that
-    // seem to be written relative to the wrong directory.
+    // It is normal for a .gitignore line to match nothing, and that deserves no warning. So test only the expected lines,
+    // and those that seem to be written relative to the wrong directory.
     const lines = exclude.map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? text.split("\n") : []));
-    for (const glob of lines.filter((line) => behindTree(root, line)).slice(0, LINES_MAX))
+    for (const glob of new Set([...expected, ...lines.filter((line) => behindTree(root, line)).slice(0, LINES_MAX)]))
       trials.push({
         glob,
         alone: globsOf([GITIGNORE + glob.replace(/\/$/, "")]),
-        inSync: undefined,
+        asLine: undefined,
         hasMatched: false,
       });
     const all = globsOf(exclude);
@@ -82,7 +88,7 @@ export class ExcludeCheck {
       seen.selected += Number(isSelectedFile);
       for (const trial of trials) {
         trial.hasMatched ||= !(await trial.alone.selects(path));
-        if (isSelectedFile && !trial.missed && trial.inSync && !(await trial.inSync.selects(path))) trial.missed = path;
+        if (isSelectedFile && !trial.missed && trial.asLine && !(await trial.asLine.selects(path))) trial.missed = path;
       }
     }
     const whole = seen.hasUnlisted ? "the part of the tree that could be listed" : "the tree";
@@ -133,14 +139,14 @@ function warningOf(
   where: string,
   hasPlain: boolean,
 ): string | undefined {
-  const subject = `The glob ${JSON.stringify(glob)}`;
+  const subject = `The pattern ${JSON.stringify(glob)}`;
   if (isNegated(glob) && hasPlain)
-    return `${subject} leaves out everything else, and makes no exception as it would in sync. Use --exclude-from for exceptions.`;
+    return `${subject} leaves out everything else, and makes no exception as it would in a .gitignore.`;
   if (missed) {
     const advice = /\/./.test(glob)
       ? `End it with /** for all below.`
       : `Write ${JSON.stringify(`**/${glob}`)} for any depth, or ${JSON.stringify(`/${glob}`)} for the top only.`;
-    return `${subject} does not leave out ${missed}, as it would in sync. ${advice}`;
+    return `${subject} does not leave out ${missed}, as it would in a .gitignore. ${advice}`;
   }
   const advice = meant ? ` Excludes count from the top of the tree: write ${JSON.stringify(meant)}.` : "";
   return hasMatched ? undefined : `${subject} matches nothing in ${where}.${advice}`;

@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { decodeTime } from "ulid";
-import { LimitExceededError, SafeOperationError } from "../errors/index.js";
+import { ArgumentInvalidError, LimitExceededError, SafeOperationError } from "../errors/index.js";
 import { hasEnded } from "../jobs/job.js";
 import { ignoreDamagedJob, JobDamagedError } from "../jobs/job-files.js";
 import { isJobId, type JobStore } from "../jobs/job-store.js";
@@ -102,6 +102,19 @@ export class ScheduleStore {
   /** Returns the schedule of `path`. Undefined if there is none, or if its file is damaged. */
   of(path: string): Promise<Schedule | undefined> {
     return this.jobs.files.find<Schedule>(`${DIRECTORY}/${nameOf(path)}`).catch(ignoreDamagedJob);
+  }
+
+  /** Like `of`, but throws if the file is damaged: a change would then drop excludes that nobody knows. */
+  async toChange(path: string): Promise<Schedule | undefined> {
+    try {
+      return await this.jobs.files.find<Schedule>(`${DIRECTORY}/${nameOf(path)}`);
+    } catch (error) {
+      if (!(error instanceof JobDamagedError)) throw error;
+      throw new ArgumentInvalidError({
+        field: "replace",
+        problem: "must be set, with all excludes and rules, because the stored schedule is damaged",
+      });
+    }
   }
 
   /**

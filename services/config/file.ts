@@ -11,6 +11,7 @@ import {
   parseDocument,
   type YAMLError,
 } from "yaml";
+import { mayHoldSecret } from "./secret-urls.js";
 import { FALSE_BLANK, TextError, textOf } from "./text.js";
 import { type RawSetting, shown } from "./value.js";
 
@@ -100,7 +101,8 @@ function settingsIn(text: string, file: string): ReadonlyMap<string, RawSetting>
   const problems: string[] = [];
   const settings = new Map<string, RawSetting>();
   for (const { key, value } of contents.items) {
-    const name = isScalar(key) ? String(key.value) : String(key);
+    const typed = isScalar(key) ? String(key.value) : String(key);
+    const name = mayHoldSecret(typed) ? "…" : typed;
     const node = isAlias(value) ? value.resolve(document) : value;
     const written = isSeq<Node>(node) ? node.items.map(textIn) : textIn(node);
     const isWhole = Array.isArray(written) ? !written.includes(undefined) : written !== undefined;
@@ -120,7 +122,11 @@ function textIn(node: unknown): string | undefined {
 }
 
 /** Explains an error of the YAML parser, with advice where the parser gives none. */
-function said({ code, message }: YAMLError, line: string): string {
+function said({ code, message: own }: YAMLError, line: string): string {
+  // The parser's messages quote the text that it does not understand.
+  const message = mayHoldSecret(line + own)
+    ? "is not valid YAML: close all brackets, and put a URL in single quotes"
+    : own;
   if (FALSE_BLANK.test(line)) return `${message}. There is a no-break space, or one like it: type an ordinary one`;
   if (code === "DUPLICATE_KEY") return "is there twice: take one of them out";
   if (code === "TAB_AS_INDENT") return "begins with a tab: use blanks, or none";

@@ -31,7 +31,7 @@ const NO_SECRETS =
 export function parseMirrorUrl(text: string): DirectoryLocation | S3Location {
   // Look for credentials before parsing. A secret key may contain slashes, so the URL parser would mistake parts of the
   // key for the host and the path.
-  if (/^s3:\/\/[^/?]*:.*@/i.test(text)) throw new RangeError(NO_SECRETS);
+  if (/^s3:\/\/.*(:.*@|[&;][\w-]*(secret|password|token)[\w-]*=)/is.test(text)) throw new RangeError(NO_SECRETS);
   const url = /^(file|s3):\/\//i.test(text) ? URL.parse(text) : null;
   if (!url) throw new RangeError(FORMS);
   if (text.includes("#")) throw new RangeError("must have no #; write %23 for one in a name");
@@ -60,7 +60,7 @@ function bucketOf({ username, host, hostname, pathname, searchParams }: URL): S3
   const server = endpoint === undefined ? undefined : URL.parse(endpoint);
   if (server !== undefined && (!server || !/^https?:$/.test(server.protocol) || server.search !== ""))
     throw new RangeError("needs an endpoint of the form https://HOST:PORT");
-  if (server?.username || server?.password) throw new RangeError(NO_SECRETS);
+  if (endpoint?.includes("@")) throw new RangeError(NO_SECRETS);
   if (![undefined, "true", "false"].includes(pathStyle?.toLowerCase()))
     throw new RangeError("needs true or false for path-style");
   const prefix = decodeURIComponent(pathname)

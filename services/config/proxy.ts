@@ -3,6 +3,7 @@ import { once } from "node:events";
 import http, { type IncomingMessage } from "node:http";
 import https, { type AgentOptions, type RequestOptions } from "node:https";
 import { BlockList, isIP } from "node:net";
+import { parseServerUrl } from "./secret-urls.js";
 
 /** The hosts that are never reached through a proxy. A proxy would take a loopback address to mean its own host. */
 const ALWAYS_DIRECT = "localhost,127.0.0.0/8,::1";
@@ -19,9 +20,11 @@ export function proxyFor(url: URL, env = process.env): URL | undefined {
   if (entries.some((entry) => covers(entry, host, port))) return undefined;
   // Validate the proxy's URL here instead of leaving that to Node. Node ignores a URL without a scheme, and its error
   // for a malformed URL would include the password.
-  const proxy = URL.parse(named.includes("://") ? named : `http://${named}`);
+  const proxy = parseServerUrl(named.includes("://") ? named : `http://${named}`);
   if (proxy && /^https?:$/.test(proxy.protocol)) return proxy;
-  throw new Error(`${name} must have the form http://HOST:PORT or https://HOST:PORT`);
+  throw new Error(
+    `${name} must have the form http://HOST:PORT or https://HOST:PORT, with / ? # and % in a password percent-encoded`,
+  );
 }
 
 const bare = (host: string): string => host.replace(/^\[|[\].]$/g, "");

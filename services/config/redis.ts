@@ -1,13 +1,16 @@
 /** The settings that say where Redis is, and how a replica logs in there. */
 import { z } from "zod";
-import { groupOf, isTlsUrl, problemOfRedisUrl, withHostsJoined } from "../errors/index.js";
+import { groupOf, isTlsUrl, problemOfRedisUrl, problemOfRedisUrls, withHostsJoined } from "../errors/index.js";
 import { file, list, text } from "./fields.js";
 
 export const redisSettings = {
   redisUrls: list
     .overwrite(withHostsJoined)
     .default(["redis://127.0.0.1:6379"])
-    .refine((urls) => urls.length % 2 === 1, "must be an odd number of servers: an even one splits its vote")
+    .refine(
+      (urls) => urls.length % 2 === 1,
+      "must be an odd number of servers: an even one splits its vote. Write a comma in a password as %2C",
+    )
     .describe(
       "Independent Redis servers that vote on leases: 1, 3 or 5. `redis+sentinel://HOST,HOST/NAME` names one by its sentinels, and `redis+cluster://HOST,HOST` a cluster. `rediss` in place of `redis` speaks TLS.",
     ),
@@ -44,6 +47,8 @@ export function redisProblems(settings: RedisSettings): [keyof RedisSettings, st
     const problem = problemOfRedisUrl(url);
     if (problem) problems.push([at < redisUrls.length ? "redisUrls" : "indexUrl", problem]);
   }
+  const ofList = problemOfRedisUrls(redisUrls);
+  if (ofList) problems.push(["redisUrls", ofList]);
   const sentinels = urls
     .flatMap((url) => (problemOfRedisUrl(url) ? [] : (groupOf(url) ?? [])))
     .filter((each) => each.name);

@@ -1,5 +1,6 @@
 /** Turns the text of a setting into its value, and explains values and names that are refused. */
 import type { z } from "zod";
+import { mayHoldSecret } from "./secret-urls.js";
 
 /** A setting as it is written in the file or a variable. */
 export interface RawSetting {
@@ -38,9 +39,9 @@ export function toWholeNumber(value: unknown): unknown {
   return text === "" || AMBIGUOUS.test(text) || !Number.isInteger(number) ? value : number;
 }
 
-/** The value for a message: quoted, shortened, and without the user and password of a URL (I15). */
+/** The value for a message: quoted, shortened, and only up to the name of its setting if it may hold a secret. */
 export function shown(text: string): string {
-  const open = text.replace(/(password=)(?:(?!,\s*redis).)*/gi, "$1…").replace(/\/\/(?:(?!:\/\/).)*@/g, "//…@");
+  const open = mayHoldSecret(text) ? `${/^\w+: /.exec(text)?.[0] ?? ""}…` : text;
   return JSON.stringify(open.length > SHOWN_CHARS_MAX ? `${open.slice(0, SHOWN_CHARS_MAX)}…` : open);
 }
 
@@ -59,7 +60,8 @@ function insteadOf(key: string, value: string): string {
 /** Explains a refused setting in one line: its name, what it must be, its value, and where that is written. */
 export function settingProblemOf(key: string, written: RawSetting | undefined, issue: z.core.$ZodIssue): string {
   const value = typeof written?.value === "string" ? written.value : written?.value.join(",");
-  const at = written === undefined ? "" : ` (${shown(value ?? "")} in ${written.where})`;
+  const quoted = /Urls?$/.test(key) ? "" : `${shown(value ?? "")} `;
+  const at = written === undefined ? "" : ` (${quoted}in ${written.where})`;
   return `${key}: ${said(key, value ?? "", issue)}${at}`;
 }
 

@@ -1,5 +1,6 @@
 /**
- * The URLs that name sentinels or the nodes of a cluster. All other URLs name one server, and ioredis reads them.
+ * Checks the URLs of Redis, and parses those that name sentinels or the nodes of a cluster. All other URLs name one
+ * server, and ioredis reads them.
  *
  *     redis[s]+sentinel://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]…]/NAME[/DB][?sentinelUser=…&sentinelPassword=…]
  *     redis[s]+cluster://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]…]
@@ -33,6 +34,9 @@ const GROUP = /^redis(s?)\+(sentinel|cluster):\/\/(?:([^/?#]*)@)?([^/?#]*)([^?#]
 const HOST = /^(?:\[([0-9a-f:.]+)\]|([\w.-]+))(?::([0-9]{1,5}))?$/i;
 const PORTS = { sentinel: 26379, cluster: 6379 };
 const PORT_MAX = 65_535;
+const SERVER_FORM =
+  "must have the form redis://USER:PASSWORD@HOST:PORT/DB. In a password, write / as %2F, ? as %3F, # as %23 and a comma as %2C";
+const PERCENT = "must have a % in a password or name as %25";
 
 /** Whether `url` should be parsed as a `RedisGroup`: it has a scheme other than `redis` or `rediss`. */
 export const isGroupUrl = (url: string): boolean => /^[\w+.-]+:\/\//.test(url) && !/^rediss?:/i.test(url);
@@ -52,8 +56,42 @@ export function groupOf(url: string): RedisGroup | undefined {
 
 /** Says what is wrong with a URL. The message never quotes the URL, which may hold a password. */
 export function problemOfRedisUrl(url: string): string | undefined {
-  const found = isGroupUrl(url) ? parse(url) : undefined;
+  if (/^[^?]*password=/i.test(url)) return "must have a ? before its options";
+  const found = isGroupUrl(url) ? parse(url) : problemOfServerUrl(url);
   return typeof found === "string" ? found : undefined;
+}
+
+/**
+ * Says what is wrong with a list of URLs as a whole. A comma in a password splits its URL, and the pieces would pass
+ * for the names of servers, which are logged.
+ */
+export function problemOfRedisUrls(urls: readonly string[]): string | undefined {
+  const isPiece = (url: string): boolean => !/^[\w+.-]+:\/\/|^\/[^@]*$/.test(url);
+  const isSplit = urls.length > 1 && urls.some((url) => /@|password=/i.test(url)) && urls.some(isPiece);
+  return isSplit ? "must each begin with redis:// or rediss://, and have a comma in a password as %2C" : undefined;
+}
+
+/**
+ * Checks the URL of a single server, in each form that ioredis takes. ioredis would quote a malformed URL in its error,
+ * and take the parts of a password with / ? or # for a host and a port, which are logged.
+ */
+function problemOfServerUrl(url: string): string | undefined {
+  if (/^\/(?!\/)/.test(url)) return /^[^?]*:.*@/.test(url) ? SERVER_FORM : undefined;
+  const parsed = URL.parse(`redis://${url.replace(/^(rediss?:)?\/\//i, "")}`);
+  if (!parsed || url.includes("#") || !/^([\w.-]*|\[.*\])$/.test(parsed.hostname)) return SERVER_FORM;
+  const { username, password, pathname, searchParams } = parsed;
+  const isStray = ([name, value]: [string, string]): boolean =>
+    name.includes("@") ||
+    (value.includes("@") && !/^(username|password|path)$/.test(name)) ||
+    (name !== "password" && /password=/i.test(value));
+  if (!/^(\/\d*\/?)?$/.test(pathname) || [...searchParams].some(isStray)) return SERVER_FORM;
+  try {
+    credentials(username, password);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof URIError)) throw error;
+    return PERCENT;
+  }
 }
 
 function parse(url: string): RedisGroup | string {
@@ -76,7 +114,7 @@ function parse(url: string): RedisGroup | string {
     const sentinel = credentials(options.get("sentinelUser"), options.get("sentinelPassword"));
     return { kind, isTls: tls === "s", seeds, name: decodeURIComponent(name), db: Number(db), ...own, sentinel };
   } catch {
-    return "must have a % in a password or name as %25";
+    return PERCENT;
   }
 }
 

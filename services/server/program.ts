@@ -8,6 +8,7 @@ import { type Config, loadConfig } from "../config/config.js";
 import { readConfigFile } from "../config/file.js";
 import { treeRebuildCommand } from "../config/rebuild-command.js";
 import { redisSettings } from "../config/redis.js";
+import { withoutSecrets } from "../config/secret-urls.js";
 import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
 import { VERSION } from "../model/version.js";
@@ -62,6 +63,8 @@ function settings(directory: string | undefined, options: Options): Config {
  */
 function assertExists(directory: string, rebuild?: string): void {
   if (existsSync(directory)) return;
+  if (directory.includes("://"))
+    throw new StartError("The volume must be a directory, and not a URL. --help says more.");
   throw new StartError(
     `${JSON.stringify(directory)} does not exist, or this user cannot reach it. Create or mount the directory first.` +
       (rebuild ? ` If the volume is lost, run ${rebuild}.` : ""),
@@ -81,6 +84,7 @@ export const program: Command = new Command("safefile-server")
   .option("--config <FILE>", "the file of settings (default: ./safefile.yaml, if it exists)", exact)
   .version(VERSION)
   .addHelpText("after", "\nArguments win over SAFEFILE_* variables, and those over the file. SIGTERM drains.")
+  .configureOutput({ outputError: (message, write) => write(withoutSecrets(message, process.argv.slice(2))) })
   .configureHelp({ showGlobalOptions: true })
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CONFIG))
   .action(serve);

@@ -300,7 +300,6 @@ test("a schedule keeps restore points and its excludes, and a tree that is gone 
   );
   const schedule = ["capture", "up/app", "--every", "1s", "--keep-last", "2", "--exclude-from", `${volume}/up/ignored`];
   const reported = await run(0, ...schedule, "--exclude", ".env", "--exclude", "tpm");
-  assert.match(reported, /".env" does not leave out up\/app\/api\/.env.*"\*\*\/.env"/);
   assert.match(reported, /"tpm" matches nothing/);
   const points = async () =>
     (await client.snapshots.list("up/app")).filter(({ role }) => role === SnapshotRole.RESTORE_POINT);
@@ -312,16 +311,12 @@ test("a schedule keeps restore points and its excludes, and a tree that is gone 
     return seen.size > 2;
   });
   await run(0, "status", "up/app/api", "--check");
-  assert.match(
-    await run(0, "snapshot", "create", "up", "all"),
-    /a schedule excludes: .*3 patterns of a file in up\/app/,
-  );
+  assert.match(await run(0, "snapshot", "create", "up", "all"), /a schedule excludes: .*keep.log.* tpm in up\/app/);
   const listed = await run(0, "ls", "-r", "up", "--snapshot", "all");
-  assert.deepEqual(listed.match(/[\w.]+\.(log|c|env)$|\.env$|out$/gm), [".env", "keep.log", "main.c"]);
-  assert.match(
-    await run(0, "status", "up", "--exclude", "*.log", "--exclude", "!x"),
-    /"!x" leaves out everything else/,
-  );
+  assert.deepEqual(listed.match(/[\w.]+\.(log|c|env)$|\.env$|out$/gm), ["keep.log", "main.c"]);
+  const ofGlobs = (await client.captures.checkExcludes("up/app", [".env", "!x"])).join();
+  assert.match(ofGlobs, /"!x" leaves out everything else/);
+  assert.match((await client.captures.checkExcludes("up/app", [".env"])).join(), /not leave out up\/app\/api\/.env/);
 
   shell("up", "mv app moved");
   await until(async () => (await alarmsOf("up/app")).length > 0);
@@ -330,7 +325,7 @@ test("a schedule keeps restore points and its excludes, and a tree that is gone 
   await run(3, "snapshot", "create", "up/app", "empty");
   assert.equal((await points()).length, 2);
   const [{ alarm } = assert.fail()] = await alarmsOf("up/app");
-  assert.deepEqual([alarm?.gone, alarm?.filesDeleted], [true, 3n]);
+  assert.deepEqual([alarm?.gone, alarm?.filesDeleted], [true, 2n]);
   await run(0, "unschedule", "up/app");
   await run(2, "capture", "up", "--keep-last", "2");
   await assert.rejects(client.captures.schedule("up", 1_000, { keep: { hourly: 501 } }), /500 restore points/);

@@ -3,12 +3,14 @@ import { execSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "node:test";
-import { excludesFor } from "../../services/model/patterns/exclude.js";
+import { deflatedExclude, excludesFor } from "../../services/model/patterns/exclude.js";
 import { Gitignore } from "../../services/model/patterns/gitignore.js";
+import { gitignoreIn } from "../../services/read/query/parsed-gitignores.js";
 import { TreeGlobs } from "../../services/read/query/tree-globs.js";
 import { Spared } from "../../services/restore/plan/spared.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { fc } from "../support/properties.js";
 
 const globsOf = (path: string, exclude: readonly string[]) => new TreeGlobs({ path, tree: true, include: [], exclude });
 
@@ -112,4 +114,31 @@ test("a line of any length is applied", () => {
   const matching = [`${deep}*`, `${"**/".repeat(9_000)}a`, `[${"b-c".repeat(9_000)}a]`, `${"*".repeat(9_000)}a`];
   for (const line of matching) assert(new Gitignore(line).has(deep, false), line.slice(0, 20));
   for (const line of ["[".repeat(50_000), "?".repeat(50_000)]) assert(!new Gitignore(`${line}*`).has("a", false));
+});
+
+test("a long list decides as its lines do one by one", () => {
+  const piece = fc.constantFrom("a", "b", "ab", "long-name", "/", "/", "*", "**", "?", "[ab]", "[!]a]", "[", "]", "\\");
+  const text = (among: fc.Arbitrary<string>) =>
+    fc.array(among, { minLength: 1, maxLength: 5 }).map((all) => all.join(""));
+  const name = text(fc.constantFrom("a", "b", "long-name", "[ab]", "]", "\\"));
+  const path = fc.array(name, { minLength: 1, maxLength: 3 }).map((names) => names.join("/"));
+  const line = fc.tuple(fc.constantFrom("", "", "!"), text(piece)).map((parts) => parts.join(""));
+  const others = Array.from({ length: 100 }, (_, at) => `other-${at}*`);
+  fc.assert(
+    fc.property(fc.array(line, { maxLength: 8 }), fc.array(path, { minLength: 20 }), (lines, paths) => {
+      const [short, long] = [lines, [...others, ...lines]].map((all) => new Gitignore(all.join("\n")));
+      for (const each of paths) assert.equal(long!.has(each, false), short!.has(each, false), each);
+    }),
+    { numRuns: 500 },
+  );
+});
+
+test("the work for a path does not grow with the number of lines, nor with the number of matchers", () => {
+  const lines = Array.from({ length: 20_000 }, (_, at) => `**/cache/*-project-${at}-*`).join("\n");
+  const rules = new Gitignore(lines);
+  assert(rules.has("a/cache/x-project-19999-y", false));
+  // The matcher yields once for each pattern that it has tried in vain.
+  assert([...rules.excludes("a/cache/x-project-x-y", false)].length < 100);
+  const stored = deflatedExclude(`gitignore://${lines}`);
+  assert.equal(gitignoreIn(stored), gitignoreIn(stored));
 });

@@ -127,7 +127,7 @@ test("a restore and an undo do not delete what an exclude was meant to spare", a
   assert.deepEqual(filesIn("site"), ["index.html"]);
 
   for (const name of ["d/x.log", "extra.txt"]) await client.write(`site/${name}`, "", { labels: { by: "job" } });
-  await ends(7, "undo site --label by=job --exclude *.log");
+  await ends(0, "undo site --label by=job --exclude *.log");
   assert.deepEqual(filesIn("site"), ["d/x.log", "index.html"]);
 });
 
@@ -153,7 +153,7 @@ test("a long .gitignore serves a snapshot, a restore and a schedule with many re
   await assert.rejects(client.captures.checkExcludes("long", ["deflated://damaged"]), { reason: "ARGUMENT_INVALID" });
 });
 
-test("a path of the host outside the volume does not become one inside it without a word", async () => {
+test("a path of the host outside the volume does not become one inside it", async () => {
   await client.write("docs/a", "");
   const steps = write(`${dir}/tx.json`, JSON.stringify([{ action: "write", path: `${dir}/c`, text: "" }]));
   for (const line of [
@@ -162,7 +162,7 @@ test("a path of the host outside the volume does not become one inside it withou
     `tx ${steps}`,
     "cp docs/a ~/a",
   ])
-    assert.match(await ends(0, line), /a path in the volume, not the host's/);
+    assert.match(await ends(2, line), /lies outside the volume.*\n.*For that path in the volume, write/);
   assert.doesNotMatch(await ends(0, "cp docs/a /only-in-the-volume/a"), /host/);
 });
 

@@ -48,7 +48,7 @@ test("a path of the host that lies in the volume means that file, in each place 
   assert.deepEqual([await text("host/absolute"), await text("host/old")], ["new", "host/a"]);
   assert.equal(await ends(0, `ls ${volume}`), "host/\n");
   assert.equal(await ends(0, "cat shortcut/a"), "new");
-  assert.match(await ends(3, "cat shortcut/never"), /this means \S+\/shortcut\/never, not /);
+  assert.match(await ends(2, "cat shortcut/never"), /never means \S+\/shortcut\/never, not /);
   assert.match(await ends(3, `cat ${dir}/new`), /from the root of the volume, and on this host \S+ lies in no volume/);
 });
 
@@ -58,35 +58,36 @@ test("a name that needs a spelling is found by the path of the host, and draws n
   assert.equal(await ends(0, "cat host/e\ufffdCC81\ufffd", volume), "decomposed");
 });
 
-test("a path in another volume is refused, and one that the volume has itself keeps its meaning", async () => {
+test("a path in another volume is refused, and so is one that the volume has itself", async () => {
   await mkdir(`${dir}/other/.safefile`, { recursive: true });
   assert.match(await ends(2, `rm ${dir}/other/host/a`), /does not seem to be the one that .* serves/);
   const nested = `${volume.slice(1)}/nested`;
   await write(nested);
-  assert.match(await ends(0, `cat ${volume}/nested`), /counts from its root/);
+  assert.match(await ends(2, `cat ${volume}/nested`), /has two meanings/);
   // Also where only the file of the host exists.
-  assert.match(await ends(3, `rm ${volume}/host/a`), /counts from its root.*write host\/a/);
+  assert.match(await ends(2, `rm ${volume}/host/a`), /Write \/host\/a for the host's .*, or \/\.\/\S+\/host\/a for/);
   await writeFile(`${dir}/inner`, "inner");
-  await ends(0, `put inner ${volume}/host/a`);
+  await ends(0, `put inner /.${volume}/host/a`);
   assert.deepEqual([await text("host/a"), await text(`${volume}/host/a`)], ["new", "inner"]);
   await ends(0, `rm -r ${nested.split("/")[0]}`);
   // A restore of what was deleted there must not become one of the whole volume.
-  await ends(0, `restore ${volume}`);
+  await ends(2, `restore ${volume}`);
+  await ends(0, `restore /.${volume}`);
   assert.equal(await text(nested), nested);
 });
 
-test("in a subdirectory, a script may not change the whole volume by a dot, and is told what other paths mean", async () => {
+test("in a subdirectory, a script is refused a path that may count from there", async () => {
   await write("mine/same", "mine/only", "same");
   await ends(0, "snapshot create / all");
   await client.write("same", "newer");
   const here = `${volume}/mine`;
   for (const line of ["restore . --snapshot all", `sync ${dir} ./ --delete`, "retention . --keep-last 1", "prune ."])
-    assert.match(await ends(2, line, here), /means the whole volume, not \S+\/mine\. .*\n.*write mine .* or \/ /);
+    assert.match(await ends(2, line, here), /means the whole volume, not \S+\/mine\. .*\n.*write \/mine\/ .* or \/ /);
   assert.equal(await text("same"), "newer");
-  await ends(0, "restore . --snapshot all --dry-run", here);
-  assert.match(await ends(3, "cat only", here), /write mine\/only/);
+  await ends(2, "restore . --snapshot all --dry-run", here);
+  assert.match(await ends(2, "cat only", here), /write \/mine\/only/);
   assert.equal(await ends(0, "cat mine/only", here), "mine/only");
-  assert.match(await ends(0, "rm same", here), /same: this means \S+, not \S+\/mine\/same/);
+  assert.match(await ends(2, "rm same", here), /same means \S+, not \S+\/mine\/same/);
   await ends(0, "restore / --snapshot all", here);
   await ends(0, "restore . --snapshot all", volume);
   assert.equal(await text("same"), "same");

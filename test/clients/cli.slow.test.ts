@@ -279,7 +279,7 @@ test("a restore is watched to its end, and its state determines the exit code", 
   const done = await run(...args);
   assert.equal(done.code, 0);
   assert.match(done.stdout, /would restore t\/a to revision 1\n1 path would be restored, 1 needed nothing; 10 B/);
-  assert.deepEqual(asked[0]!.include, ["*.a", "*.b"]);
+  assert.deepEqual(asked[0]!.include, ["gitignore://*.a\n*.b"]);
   assert.equal(asked[0]!.dryRun, true);
   assert.equal(asked[0]!.point.case, "asOfTime");
 

@@ -155,29 +155,30 @@ test("a written file is read, listed over several pages, rolled back and removed
   await assert.rejects(client.read("dir/large", { bytesMax: MIB }), RangeError);
 });
 
-test("the active trace reaches the server with every kind of call", async (t) => {
+test("the active trace reaches the server with every kind of call, and nothing of the program's propagators does", async (t) => {
   const { fake, client } = await start(t);
   const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-  const w3c: TextMapPropagator = {
-    inject: (_context, carrier, setter) => setter.set(carrier, "traceparent", traceparent),
+  const withBaggage: TextMapPropagator = {
+    inject: (_context, carrier, setter) => setter.set(carrier, "baggage", "session=secret"),
     extract: (found) => found,
-    fields: () => ["traceparent"],
+    fields: () => ["baggage"],
   };
   await client.write("before", Buffer.from("x"));
   assert.equal(fake.seen.at(-1)!.traceparent, undefined);
   assert.ok(context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable()));
-  assert.ok(propagation.setGlobalPropagator(w3c));
+  assert.ok(propagation.setGlobalPropagator(withBaggage));
   t.after(() => {
     context.disable();
     propagation.disable();
     trace.disable();
   });
-  await context.with(ROOT_CONTEXT, async () => {
+  const [, traceId = "", spanId = ""] = traceparent.split("-");
+  await context.with(trace.setSpanContext(ROOT_CONTEXT, { traceId, spanId, traceFlags: 1 }), async () => {
     await client.write("a", Buffer.from("x"));
     await client.upload("b", [Buffer.from("x")]);
     await client.read("a");
   });
-  for (const { traceparent: seen } of fake.seen.slice(-3)) assert.equal(seen, traceparent);
+  for (const seen of fake.seen.slice(-3)) assert.deepEqual([seen.traceparent, seen.baggage], [traceparent, undefined]);
 });
 
 test("a watch of a restore resumes after a broken connection, from the last event seen", async (t) => {

@@ -47,6 +47,7 @@ export interface Seen {
   readonly method: string;
   readonly requestId: string;
   readonly traceparent: string | undefined;
+  readonly baggage: string | undefined;
   /** The header with the caller's token. */
   readonly authorization: string | undefined;
   /** The common name in the client's certificate. */
@@ -128,6 +129,7 @@ export class FakeServer {
         method,
         requestId: request?.options?.requestId ?? request?.requestId ?? "",
         traceparent: header(call, "traceparent"),
+        baggage: header(call, "baggage"),
         authorization: header(call, "authorization"),
         caller: call.getAuthContext()?.sslPeerCertificate?.subject?.CN,
       });

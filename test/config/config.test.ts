@@ -78,7 +78,7 @@ test("a file in another encoding is refused with its name and that cause", async
 
 const BROKEN: readonly [file: string, says: RegExp][] = [
   ["leaseMs: 5000\nlockWaitMs: 1\nleaseMs: 6000\n", /^safefile\.yaml, line 3: "leaseMs: 6000": is there twice/],
-  ["redisUrls:\n\t- redis://a\n", /^safefile\.yaml, line 2: "- redis:\/\/a": begins with a tab: use blanks/],
+  ["redisUrls:\n\t- redis://a\n", /^safefile\.yaml, line 2: "…": begins with a tab: use blanks/],
   ["volumeName: [a\nleaseMs: 5000\n", /^safefile\.yaml, line \d: /],
   ["leaseMs: 5000\n---\nleaseMs: 6000\n", /^safefile\.yaml, line 2: "---": begins a second document/],
   ["volumeName:\u00a0a\nleaseMs: 5000\n", /^safefile\.yaml, line 1: .*There is a no-break space/],
@@ -113,7 +113,7 @@ const BROKEN: readonly [file: string, says: RegExp][] = [
   ["volumeName: Main Volume\n", /^volumeName: must be 1 to 63 of a-z, 0-9 and -.*\("Main Volume"/],
   [
     "redisUrls: [redis://me:secret@a, redis://b]\n",
-    /^redisUrls: must be an odd number of servers.*redis:\/\/…@a,redis:\/\/b/,
+    /^redisUrls: must be an odd number of servers.* \(in safefile\.yaml, line 1\)$/,
   ],
 ];
 

@@ -221,6 +221,19 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
 
   // Outside of the step, which may take only two minutes.
   await keepBusy([served, other], BUSY_MINUTES);
+  await step("is refused a target of a restore that may mean something else", async () => {
+    await tab.visit("restores?view=new&path=config");
+    await page.getByLabel("Restore to another directory").check();
+    for (const [target, refusal] of [
+      ["/mnt/x", /looks like a path of a host.*Write "mnt\/x"/],
+      ["  ", /begins or ends with white space/],
+    ] as const) {
+      await page.getByLabel("Target").fill(target);
+      await tab.press("Preview");
+      await tab.sees(refusal);
+    }
+  });
+
   await step("sees the replicas, Redis, and the report's figures in charts", async () => {
     await tab.follow("Cluster");
     await tab.follow("15 min");

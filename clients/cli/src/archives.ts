@@ -12,7 +12,7 @@ import { type LocalTarget, targetOf, writeTarget } from "./local-target.js";
 import { onDisk, shownName } from "./names.js";
 import { counted } from "./progress.js";
 import { watchRestore } from "./restore/restore.js";
-import { treeExcludes } from "./tree-excludes.js";
+import { treeExcludes, treeIncludes } from "./tree-excludes.js";
 import { unsteadyLines } from "./unsteady.js";
 
 const GZIP_NAME = /\.t?gz$/i;
@@ -29,11 +29,12 @@ export interface ExportFlags extends PointFlags {
 /** `export PATH` */
 export async function exportTree(context: CommandContext, typed: string, options: ExportFlags): Promise<void> {
   const { client, output, signal } = context;
-  const { output: local = "-", include, allowIncomplete } = options;
+  const { output: local = "-", allowIncomplete } = options;
   const target = await targetOf(local);
   const isStdout = target.kind === "stdout";
   checkOutput(local, target, context);
   const asOf = asOfFrom(options);
+  const include = treeIncludes(volumePath(typed), options);
   const exclude = await treeExcludes(context, volumePath(typed), options);
   const download = await client.exportTree(volumePath(typed), { asOf, include, exclude, allowIncomplete, signal });
   const { sizeBytes, warnings, unsteady } = download;

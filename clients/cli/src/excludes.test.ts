@@ -99,11 +99,15 @@ test("no line of a .gitignore is refused, and the name Icon of macOS matches in 
 
 test("a line of another tool is named, and refused by a restore that deletes", async () => {
   const lines = ["~/up", "$HOME/up", "sh:up", "(?i)up", "^up$", "*.{a,b}", "a\\b", '"up"', "up # why", " up", "../up"];
-  for (const line of [...lines, `${dir}/tree/up`]) {
+  for (const line of lines) {
     warnings.length = 0;
     const excludeFrom = write(`$RECYCLE.BIN/\n~$*\n\\#*\\#\n/tmp/a\n${line}\n`);
     await takenBy(excludeFrom);
     assert.match(warnings.join("\n"), /^Warning: .*line 5: .*$/, line);
     await assert.rejects(excludesOf(context, root, { excludeFrom, deleteExtra: true }), /line 5: .* Nothing was done/);
   }
+});
+
+test("a line with a path of the host is refused, with the pattern that it means", async () => {
+  await assert.rejects(takenBy(write(`${dir}/tree/up\n`)), /line 1: .* write \/up\. Nothing was done/);
 });

@@ -1,10 +1,11 @@
 import { type IsExcluded, NONE_EXCLUDED } from "@safefile/client/internal/sync/excluded";
 import { comparable, rawTextOf, spelled } from "#services/model/paths/spelling.js";
+import { LINES_BYTES_MAX } from "#services/model/patterns/exclude.js";
 import { whyForeign } from "#services/model/patterns/foreign-excludes.js";
 import { Gitignore } from "#services/model/patterns/gitignore.js";
 import { CliError, EXIT } from "./failure.js";
 import { fromHostPath, type PatternRoot } from "./host-patterns.js";
-import { readContent } from "./local-content.js";
+import { readUpTo } from "./local-content.js";
 import { sourceName } from "./local-source.js";
 import type { Output } from "./output.js";
 import { isFilterRule, isOfRsync, ruleOf, translated } from "./rsync-patterns.js";
@@ -30,10 +31,13 @@ interface Line {
    * what its author meant, the command only warns, even where other lines make it fail.
    */
   readonly isOfGit?: boolean;
+  readonly isOption?: boolean;
 }
 
 const OUTSIDE = "can match nothing: patterns count from the root of the tree, which is written /";
-const OPTION = "--exclude";
+/** Matches what only the API's globs have, besides the braces that `whyForeign` finds: `@(a|b)` and `{1..9}`. */
+const OF_GLOBS = /(?<!\\)(?:[@+!]\([^()]*\)|[*?]\([^()|]*\|[^()]*\)|\{\w+\.\.\w+\})/;
+const TOO_LONG = "that is the limit of an exclude file, so use wildcards, or exclude whole directories";
 /**
  * Matches a line ending: LF, CRLF or a lone CR. macOS has files named `Icon\r`, which exclude files write as `Icon[\r]`
  * or as `Icon\r\r\n`. In those two forms the CR is part of the pattern.
@@ -53,8 +57,8 @@ export function matcherOf(patterns: readonly string[]): IsExcluded {
 
 /**
  * Merges exclude files (in the syntax of git or rsync) and `--exclude` options into one list of .gitignore patterns, in
- * NFC and without comments. Patterns from files come first. Warns on stderr about each line that probably does not
- * match what its author intended.
+ * NFC and without comments. Patterns from files come first. Refuses an option that probably does not match what
+ * its author intended, and warns on stderr about such a line of a file.
  */
 export async function patternsOf(
   { signal, output }: Context,
@@ -66,22 +70,22 @@ export async function patternsOf(
   const files: Line[][] = [];
   for (const file of excludeFrom) {
     const isOfGit = /(\.gitignore|\binfo\/exclude|\bgit\/ignore)$/.test(file);
-    files.push(linesIn(await readContent(file, signal), sourceName(file)).map((line) => ({ ...line, isOfGit })));
+    const bytes = await readUpTo(file, signal, LINES_BYTES_MAX, TOO_LONG);
+    files.push(linesIn(bytes, sourceName(file)).map((line) => ({ ...line, isOfGit })));
   }
-  const options: Line[] = exclude.map((text) => ({ text, origin: OPTION }));
-  for (const { text } of options)
-    if (text.startsWith("#")) refuse(`--exclude ${text} would be a comment: write \\${text}`);
+  const options = optionLines("--exclude", exclude, files.length > 0);
 
   for (const line of [...files.flat(), ...options]) {
     const { pattern } = ruleOf(line.text.replace(/^!/, ""));
-    const grave = whyUseless(pattern, root);
-    const why = grave ?? whyForeign(pattern);
-    if (!why || line.text.startsWith(";")) continue;
+    const meant = fromHostPath(pattern, root);
+    const grave = whyUseless(pattern);
+    const why = grave ?? (meant ? hostPathAdvice(meant) : whyForeign(pattern));
+    if (!why || (line.text.startsWith(";") && !line.isOption)) continue;
     const sentence = `${line.origin} ${spelled(line.text).slice(0, 200)} ${why}`;
     // This line probably does not match the files that it was meant to exclude. With --delete or --delete-extra those
     // files could then be deleted, so fail instead of warning.
     const mayDelete = flags.deleteExtra || (flags.delete && grave);
-    if (mayDelete && !line.isOfGit) refuse(sentence);
+    if (line.isOption || ((meant || mayDelete) && !line.isOfGit)) refuse(sentence);
     warn(sentence);
   }
   return [
@@ -90,8 +94,40 @@ export async function patternsOf(
       options.map((line) => [line]),
       warn,
     ),
-  ].map((each) => (isWellFormed(each) ? each.normalize("NFC") : spelled(each)));
+  ].map(normalized);
 }
+
+/** Validates the values of `--include`, and returns them as .gitignore patterns. */
+export function includePatternsOf(root: PatternRoot, include: readonly string[]): string[] {
+  return optionLines("--include", include, false).map((line) => {
+    const pattern = line.text.replace(/^!/, "");
+    const meant = fromHostPath(pattern, root);
+    const why = meant ? hostPathAdvice(meant) : isOfRsync(pattern) ? "is a rule of rsync" : whyForeign(pattern);
+    return why ? refuse(`${line.origin} ${line.text} ${why}`) : normalized(line.text);
+  });
+}
+
+/**
+ * Refuses values of an option that have no effect in the syntax of .gitignore. Most come from an empty shell variable,
+ * as in "$DIR/", or are written as globs. `followsLines` says that the patterns of a file come before them.
+ */
+function optionLines(origin: string, texts: readonly string[], followsLines: boolean): Line[] {
+  for (const text of texts) {
+    const pattern = ruleOf(text.replace(/^!/, "")).pattern;
+    const names = pattern.replace(/^\/|\/$/g, "").split("/");
+    if (text.includes("\n")) refuse(`${origin} takes one pattern, and no line break: repeat the option`);
+    if (text.startsWith("#")) refuse(`${origin} ${text} would be a comment: write \\${text}`);
+    if (names.some((name) => /^\.{0,2}$/.test(name)))
+      refuse(`${origin} ${text} ${OUTSIDE}, and no path has //, . or ..`);
+    if (OF_GLOBS.test(text))
+      refuse(`${origin} ${text} is a glob of Bash: repeat the option for each choice, or put \\ before a plain ( or {`);
+  }
+  if (!followsLines && texts[0]?.startsWith("!"))
+    refuse(`${origin} ${texts[0]} is an exception, and no pattern comes before it. For a name, write \\${texts[0]}`);
+  return texts.map((text) => ({ text, origin, isOption: true }));
+}
+
+const normalized = (pattern: string): string => (isWellFormed(pattern) ? pattern.normalize("NFC") : spelled(pattern));
 
 const isWellFormed = (text: string): boolean => !/\p{Surrogate}/u.test(text);
 
@@ -99,14 +135,12 @@ const isWellFormed = (text: string): boolean => !/\p{Surrogate}/u.test(text);
  * Returns the reason why a pattern probably misses its intended files, or undefined. These checks apply to both git's
  * and rsync's syntax.
  */
-function whyUseless(pattern: string, root: PatternRoot): string | undefined {
+function whyUseless(pattern: string): string | undefined {
   if (/^\.\.\/|^\.\/[/*]*$/.test(pattern)) return OUTSIDE;
-  if (!isWellFormed(pattern)) return "is not in UTF-8, and matches only names with the same bytes";
-  const meant = fromHostPath(pattern, root);
-  return meant && hostPathAdvice(meant);
+  return isWellFormed(pattern) ? undefined : "is not in UTF-8, and matches only names with the same bytes";
 }
 
-export const hostPathAdvice = (meant: string): string =>
+const hostPathAdvice = (meant: string): string =>
   `does not match that path of this host, since patterns count from the root of the tree: write ${meant}`;
 
 /**
@@ -138,13 +172,13 @@ function linesIn(bytes: Buffer, name: string): Line[] {
 }
 
 function ofGit(line: Line, warn: (sentence: string) => void): string {
-  const { text, origin, isOfGit } = line;
+  const { text, origin, isOfGit, isOption } = line;
   // A line of a file may be in tar's form `./a` or in rsync's form `- a`. Convert those to git's `/a` and `a`.
-  const meant = origin === OPTION ? text : text.replace(/^- (?=\S)/, "").replace(/^(!?)\.(?=\/+[^/*]|\/\*[^/*])/, "$1");
+  const meant = isOption ? text : text.replace(/^- (?=\S)/, "").replace(/^(!?)\.(?=\/+[^/*]|\/\*[^/*])/, "$1");
   if (meant !== text) warn(`${origin} ${text} would match nothing in git, and is read as ${meant}`);
   else if (isOfGit && (isFilterRule(text) || text.startsWith("+ ")))
     warn(`${origin} ${text} is a rule of rsync, and is read as a name`);
-  else if (origin === OPTION || isFilterRule(text)) check(line, text.replace(/^!/, ""));
+  else if (isOption || isFilterRule(text)) check(line, text.replace(/^!/, ""));
   return meant;
 }
 

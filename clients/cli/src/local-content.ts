@@ -24,7 +24,8 @@ export async function readDocument(local: string, signal: AbortSignal): Promise<
   return parseJson(textOf(bytes, sourceName(local)), sourceName(local));
 }
 
-async function readUpTo(local: string, signal: AbortSignal, bytesMax: number, advice: string): Promise<Buffer> {
+/** Reads a local file, or stdin for "-". `advice` ends the refusal of one that has more than `bytesMax`. */
+export async function readUpTo(local: string, signal: AbortSignal, bytesMax: number, advice: string): Promise<Buffer> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
   await withSource(local, signal, async (source) => {

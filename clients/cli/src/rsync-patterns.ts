@@ -37,6 +37,8 @@ export function translated(pattern: string): string[] | undefined {
   }
   // In rsync, a backslash is literal unless the pattern has wildcards. In git it always escapes, so double it.
   const escaped = /[*?[]/.test(pattern) ? pattern : pattern.replaceAll("\\", "\\\\");
+  // A single name means the same in both.
+  if (/^[^/#!][^/]*\/?$/.test(escaped) && !escaped.includes("**")) return [escaped];
   // In rsync, a pattern without a leading slash matches at any depth, even if it contains a slash. Git needs `**/` for
   // that.
   const [start, rest] = escaped.startsWith("/") ? ["/", escaped.slice(1)] : ["**/", escaped.replace(/^\*\*+\//, "")];

@@ -6,32 +6,40 @@ import { SafefileError } from "@safefile/client";
 import { GITIGNORE, splitExclude } from "#services/model/patterns/exclude.js";
 import { isExcludeWarning } from "#services/model/patterns/foreign-excludes.js";
 import type { CommandContext } from "./command-context.js";
-import { type ExcludeFlags, hostPathAdvice, patternsOf } from "./excludes.js";
-import { CliError, EXIT } from "./failure.js";
-import { fromHostPath } from "./host-patterns.js";
+import { type ExcludeFlags, includePatternsOf, patternsOf } from "./excludes.js";
 import { shellWord, shownName } from "./names.js";
+import { isOfRsync } from "./rsync-patterns.js";
+
+/** The service tries at most so many patterns, of up to this length. */
+const EXPECTED_MAX = 100;
+const EXPECTED_LENGTH_MAX = 1_024;
+/** A longer list of patterns is shown as their number. */
+const SHOWN_PATTERNS_MAX = 8;
 
 /** Packs .gitignore patterns into one entry of a request's `exclude` list, marked by the GITIGNORE prefix. */
 export const gitignoreOf = (patterns: readonly string[]): string[] =>
   patterns.length > 0 ? [GITIGNORE + patterns.join("\n")] : [];
 
-/** The `exclude` of a request for `path`. Warns on stderr of globs that probably do not match what was intended. */
+/** The `include` of a request for `path`. */
+export const treeIncludes = (path: string, { include = [] }: { readonly include?: readonly string[] }): string[] =>
+  gitignoreOf(includePatternsOf({ path }, include));
+
+/** The `exclude` of a request for `path`. Warns on stderr of patterns that probably do not match what was intended. */
 export async function treeExcludes(
   { client, output, signal }: CommandContext,
   path: string,
-  { exclude: globs = [], ...flags }: ExcludeFlags,
+  flags: ExcludeFlags,
 ): Promise<string[]> {
-  for (const glob of flags.deleteExtra ? globs : []) {
-    const meant = fromHostPath(glob, { path });
-    if (meant) throw new CliError(`--exclude ${glob} ${hostPathAdvice(meant)}. Nothing was done.`, EXIT.usage);
-  }
-  const patterns = await patternsOf({ output, signal }, { path }, flags);
-  const exclude = [...globs, ...gitignoreOf(patterns)];
+  const exclude = gitignoreOf(await patternsOf({ output, signal }, { path }, flags));
   if (exclude.length === 0) return exclude;
-  const warnings = await client.captures.checkExcludes(path, exclude, { signal }).catch((error: unknown) => {
+  const expectedPatterns = (flags.exclude ?? [])
+    .filter((each) => !each.startsWith("!") && !isOfRsync(each) && each.length <= EXPECTED_LENGTH_MAX)
+    .slice(0, EXPECTED_MAX);
+  const checked = client.captures.checkExcludes(path, exclude, { expectedPatterns, signal });
+  const warnings = await checked.catch((error: unknown) => {
     if (!(error instanceof SafefileError)) throw error;
     // Rethrow only if the replica does not answer. This call merely collects warnings. If the path, a permission or a
-    // glob is wrong, the command's main call fails next and reports that.
+    // pattern is wrong, the command's main call fails next and reports that.
     if (error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED") throw error;
     return error.status === "RESOURCE_EXHAUSTED" ? ["The replica is too busy to try the excludes."] : [];
   });
@@ -49,7 +57,7 @@ export const withoutRepeats = (warnings: readonly string[] = []): string[] =>
 /** The exclude options as shell words, for a proposed command. */
 export const excludeWords = ({ exclude = [], excludeFrom = [] }: ExcludeFlags): string =>
   [
-    ...exclude.map((glob) => ` --exclude=${shellWord(glob)}`),
+    ...exclude.map((pattern) => ` --exclude=${shellWord(pattern)}`),
     ...excludeFrom.map((file) => ` --exclude-from=${shellWord(file)}`),
   ].join("");
 
@@ -65,11 +73,9 @@ export function noteStored({ output }: CommandContext, used: readonly string[], 
 /** Summarizes one entry of an `exclude` list for text output. `--json` shows the full entry. */
 export function excludeText(entry: string): string {
   const { tree, body: rest } = splitExclude(entry);
-  const lines = rest.split("\n").length;
-  const what = rest.startsWith(GITIGNORE)
-    ? `${lines} ${lines === 1 ? "pattern" : "patterns"} of a file`
-    : rest.startsWith("sha256://")
-      ? "the patterns of a long file"
-      : shellWord(rest);
+  const lines = rest.startsWith(GITIGNORE) ? rest.slice(GITIGNORE.length).split("\n") : undefined;
+  const listed =
+    lines && (lines.length > SHOWN_PATTERNS_MAX ? `${lines.length} patterns` : lines.map(shellWord).join(" "));
+  const what = listed ?? (rest.startsWith("sha256://") ? "the patterns of a long file" : `the glob ${shellWord(rest)}`);
   return tree === undefined ? what : `${what} in ${shownName(tree || ".")}`;
 }

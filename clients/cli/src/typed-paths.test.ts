@@ -12,13 +12,13 @@ class Unreadable extends ServedVolume {
   override hasOrHad = async () => false;
 }
 
-test("a path that the volume has itself keeps its meaning for a caller that may only write", async (t) => {
+test("a path that the volume has itself is refused also for a caller that may only write", async (t) => {
   const root = await realpath(await mkdtemp(`${tmpdir()}/safefile-`));
   t.after(() => rm(root, { recursive: true }));
   await mkdir(`${root}/.safefile`);
-  const context = { output: { doubt: () => undefined } } as unknown as CommandContext;
+  const context = {} as CommandContext;
   const meant = () => absoluteMeant(context, new Unreadable(context), `${root}/a`);
   assert.equal(await meant(), "a");
   await mkdir(`${root}${root}`, { recursive: true });
-  assert.equal(await meant(), `${root}/a`);
+  await assert.rejects(meant(), /has two meanings/);
 });

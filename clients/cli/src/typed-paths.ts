@@ -1,8 +1,8 @@
 /**
  * Maps the paths on the command line to volume paths. Paths are relative to the volume's root. Users also type host
  * paths, so an absolute path inside the mounted volume is converted. A relative path is not resolved against the
- * working directory, because scripts rely on it starting at the root. If the user may have meant the working directory,
- * the command asks or warns.
+ * working directory, because scripts rely on it starting at the root. A path that may mean something else is refused,
+ * with a spelling for each meaning. On a terminal, a change asks instead.
  */
 import { posix } from "node:path";
 import { SafefileError } from "@safefile/client";
@@ -47,13 +47,15 @@ const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
 };
 
 /**
- * The commands that store a tree in the history: `capture` and `snapshot create`. Like those in CHANGES, they warn if a
- * path looks like a host path outside the volume. Otherwise a user who types `capture /home` might believe that the
+ * The commands that store a tree in the history: `capture` and `snapshot create`. Like those in CHANGES, they refuse a
+ * path that looks like a host path outside the volume. Otherwise a user who types `capture /home` might believe that the
  * host's /home is protected.
  */
 const STORES = ["capture", "create"];
 
 const FROM_ROOT = "Paths count from the root of the volume";
+/** A path with this prefix counts from the root of the volume, whatever the host has. */
+const EXACT = "/./";
 
 /**
  * Returns the converted volume path `path` as an argument. A trailing slash of `typed` is kept, because it means "into
@@ -65,8 +67,8 @@ const inVolume = (path: string, typed: string): string => (path === "" || typed.
 export class TypedPaths {
   /** A hint to append to a "not found" error. */
   private hint: string | undefined;
-  /** Whether the command has asked or warned about a relative path already. Once is enough. */
-  private hasSaid = false;
+  /** Whether the command has asked about a relative path already, and got a yes. Once is enough. */
+  private hasAsked = false;
   private readonly volume: ServedVolume;
 
   constructor(
@@ -115,12 +117,11 @@ export class TypedPaths {
   private async meantBy(typed: string): Promise<string> {
     const isOfHost = /^(\/|\.\.(\/|$))/.test(typed);
     const directory = typed.startsWith("/") ? "/" : this.workingDirectory();
-    if (directory === undefined || typed === "/") return typed;
+    if (directory === undefined || typed === "/" || typed.startsWith(EXACT)) return typed;
     const locations = locationsOf(posix.resolve(directory, unspelled(typed)));
     const [location] = locations;
     if (location && isOfHost) return await hostPathMeant(this.context, this.volume, typed, locations);
-    if (Object.hasOwn(CHANGES, this.command.name()) || STORES.includes(this.command.name()))
-      warnOfHostPath(this.context, typed);
+    if (Object.hasOwn(CHANGES, this.command.name()) || STORES.includes(this.command.name())) refuseHostPath(typed);
     if (isOfHost) this.hint ??= `${FROM_ROOT}, and on this host ${shownName(typed)} lies in no volume.`;
     if (!location || location.root === directory || typed.split("/").includes("..")) return typed;
     if (await this.leadsOnlyInto(location, typed, directory)) return inVolume(location.path, typed);
@@ -156,35 +157,29 @@ export class TypedPaths {
   }
 
   private async checkRelative(typed: string, directory: string, locations: readonly HostLocation[]): Promise<void> {
-    const { context, command, changes } = this;
+    const { context, changes } = this;
     const { output } = context;
     const path = volumePath(typed);
     const { root, path: here } = locations[0]!;
-    const other = shellWord(here || "/");
-    const hint = `${FROM_ROOT}. For ${shownName(typed)} as seen from here, write ${other}`;
     const [first = ""] = typed.split("/");
     const isAsked = changes && output.isAttended;
-    const mayMeanHere = hostEntry(directory, first) || (isAsked && !hostEntry(root, first));
+    const isServed = async () => [locations[0], "unknown"].includes(await this.volume.among(locations));
+    // A path that was deleted here counts, too: `purge` and `restore` are mostly about such paths.
+    const mayMeanHere =
+      hostEntry(directory, first) ||
+      (isAsked && !hostEntry(root, first)) ||
+      (changes && `${directory}/`.startsWith(`${root}/`) && (await isServed()) && (await this.volume.hasOrHad(here)));
     if (!mayMeanHere) {
-      this.hint ??= hint;
+      this.hint ??= `${FROM_ROOT}. For ${shownName(typed)} as seen from here, write ${spellingOf(here, typed)}`;
       return;
     }
-    const served = await this.volume.among(locations);
-    if (this.hasSaid && path !== "") return;
-    if (served !== "unknown" && served !== locations[0]) return;
-    this.hasSaid = true;
+    if ((this.hasAsked && path !== "") || !(await isServed())) return;
     const what = path === "" ? "the whole volume" : shownName(posix.join(root, path));
-    const meaning = `means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
-    const advice = `${FROM_ROOT}: write ${other} for the latter, or ${shellWord(`/${path}`)} for the former.`;
-    // If nobody is asked, the ambiguity normally causes only a warning. But a change of "." fails, because it would
-    // affect the whole volume instead of the working directory. The commands in `isInto` only warn even then: as in
-    // `mv a ./`, they just put one entry into that directory.
-    const isInto =
-      ["mv", "cp", "ln"].includes(command.name()) || (command.name() === "put" && !command.opts().recursive);
-    if (!isAsked && !(changes && path === "" && !isInto)) return output.doubt(path, `this ${meaning}. ${advice}`);
-    const sentence = `${shownName(typed)} ${meaning}`;
-    if (isAsked && (await agrees(context, `${sentence}. Type yes to go on with ${what}:`))) return;
-    throw new CliError(`${sentence}. Nothing was changed.`, EXIT.usage, { details: [advice] });
+    const sentence = `${shownName(typed)} means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
+    this.hasAsked = isAsked && (await agrees(context, `${sentence}. Type yes to go on with ${what}:`));
+    if (this.hasAsked) return;
+    const spellings = `${spellingOf(here, typed)} for the latter, or ${spellingOf(path, typed)} for the former`;
+    throw refusal(sentence, `${FROM_ROOT}: write ${spellings}.`);
   }
 
   private withHint(error: unknown): unknown {
@@ -200,22 +195,34 @@ export class TypedPaths {
  * Converts `typed` to a volume path if it is an absolute host path inside the volume. Otherwise returns it unchanged.
  */
 export async function absoluteMeant(context: CommandContext, volume: ServedVolume, typed: string): Promise<string> {
+  if (typed.startsWith(EXACT)) return typed;
   const locations = typed.startsWith("/") ? locationsOf(posix.resolve(unspelled(typed))) : [];
-  if (locations.length === 0) warnOfHostPath(context, typed);
+  if (locations.length === 0) refuseHostPath(typed);
   return locations.length > 0 ? await hostPathMeant(context, volume, typed, locations) : typed;
 }
 
-/**
- * Warns about a path that looks like a host path outside any volume. It is still resolved from the volume's root,
- * because scripts rely on that.
- */
-function warnOfHostPath({ output }: CommandContext, typed: string): void {
+function looksLikeHostPath(typed: string): boolean {
   const [, first] = /^\/+([^/.][^/]*)/.exec(typed) ?? [];
   // `~/` counts as a host path, too, because a shell does not expand the tilde in `--to=~/old`.
-  if (!(first ? hostEntry("/", first) : /^(~\/|[a-z]:\\|file:\/)/i.test(typed))) return;
-  const advice = `${FROM_ROOT}${first ? "; without the first slash there is no warning" : ""}`;
-  const note = `this is a path in the volume, not the host's ${shownName(typed)}. ${advice}. \`safefile get\` writes to the host.`;
-  output.doubt(typed.replace(/^\/+/, ""), note);
+  return first ? hostEntry("/", first) !== undefined : /^(~\/|[a-z]:\\|file:\/)/i.test(typed);
+}
+
+/** Writes a path of the volume as a shell word that has one meaning in any directory. It ends as `typed` does. */
+function spellingOf(path: string, typed: string): string {
+  const word = `/${path}${path !== "" && /(^|\/)\.?$/.test(typed) ? "/" : ""}`;
+  return shellWord(looksLikeHostPath(word) ? EXACT + word.slice(1) : word);
+}
+
+const refusal = (sentence: string, advice: string): CliError =>
+  new CliError(`${sentence}. Nothing was changed.`, EXIT.usage, { details: [advice] });
+
+/** Refuses a path that looks like one of the host, but lies in no volume. */
+function refuseHostPath(typed: string): void {
+  if (!looksLikeHostPath(typed)) return;
+  throw refusal(
+    `${shownName(typed)} looks like a path of this host, but lies outside the volume`,
+    `For that path in the volume, write ${spellingOf(volumePath(typed), typed)}. For the host's ${shownName(typed)}, use \`safefile get\` or \`safefile put\`.`,
+  );
 }
 
 async function hostPathMeant(
@@ -228,17 +235,18 @@ async function hostPathMeant(
   const isServed = typeof served === "object";
   const { root, entrance, path } = isServed ? served : locations[0]!;
   // Suppose that the volume is mounted at /data and has a top-level directory `data`. Then /data/a could mean the
-  // volume path `a` or `data/a`. It is read as `data/a`.
+  // volume path `a` or `data/a`. So it is refused.
   //
-  // The choice depends only on whether `data` exists or has existed, not on which of the two files exists. Otherwise
+  // That depends only on whether `data` exists or has existed, not on which of the two files exists. Otherwise
   // running `rm /data/a` twice would delete both files. `data` is looked up on the host as well as through the replica,
   // because the replica hides it from a caller without read permission.
   const hasOwn = async () => (isServed && hostEntry(root, entrance)) || (await volume.hasOrHad(volumePath(entrance)));
   if (typed.startsWith("/") && entrance !== "/" && (await hasOwn())) {
-    const other = `For the host's ${shownName(typed)}, write ${shellWord(path || "/")}`;
-    const note = `the volume has its own ${shownName(volumePath(entrance))}, so the path counts from its root. ${other}`;
-    if (isServed) context.output.doubt(volumePath(typed), note);
-    return typed;
+    if (!isServed) return typed;
+    throw refusal(
+      `${shownName(typed)} has two meanings, because the volume has its own ${shownName(volumePath(entrance))}`,
+      `Write ${spellingOf(path, typed)} for the host's ${shownName(typed)}, or ${spellingOf(volumePath(typed), typed)} for that path in the volume.`,
+    );
   }
   if (isServed) return inVolume(path, typed);
   const why =

@@ -2088,13 +2088,18 @@ type SetCaptureScheduleRequest struct {
 	// The tree. Empty means the whole volume.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore does not count.
-	// Captures, snapshots and GetStatus of the tree use them, too.
+	// Captures, snapshots and GetStatus of the tree use them, too. They are added to the schedule's excludes. An earlier
+	// entry goes only if these have all of its patterns.
 	Exclude []string `protobuf:"bytes,3,rep,name=exclude,proto3" json:"exclude,omitempty"`
-	// The time from the start of one capture to the start of the next: from 1 second to 7 days. Required.
+	// The time from the start of one capture to the start of the next: from 1 second to 7 days. Unset keeps the
+	// schedule's interval; a new schedule needs one.
 	Interval *durationpb.Duration `protobuf:"bytes,4,opt,name=interval,proto3" json:"interval,omitempty"`
-	// Keeps captures as snapshots. Unset makes none, and leaves those of an earlier schedule alone. All schedules together
-	// may keep 500.
-	Keep          *RestorePoints `protobuf:"bytes,5,opt,name=keep,proto3" json:"keep,omitempty"`
+	// Keeps captures as snapshots. A rule that is 0 keeps the schedule's count. A schedule without any rule makes no
+	// snapshots, and leaves earlier ones alone. All schedules together may keep 500.
+	Keep *RestorePoints `protobuf:"bytes,5,opt,name=keep,proto3" json:"keep,omitempty"`
+	// Keeps nothing of the path's schedule, as if this one were new. This removes excludes or a rule of `keep`. Without it,
+	// INVALID_ARGUMENT if the stored schedule is damaged.
+	Replace       bool `protobuf:"varint,6,opt,name=replace,proto3" json:"replace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2162,6 +2167,13 @@ func (x *SetCaptureScheduleRequest) GetKeep() *RestorePoints {
 		return x.Keep
 	}
 	return nil
+}
+
+func (x *SetCaptureScheduleRequest) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
 }
 
 // The schedule that was stored.
@@ -2466,9 +2478,12 @@ type CheckExcludesRequest struct {
 	// The tree. Empty means the whole volume.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// As in StartCaptureRequest.
-	Exclude       []string `protobuf:"bytes,3,rep,name=exclude,proto3" json:"exclude,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Exclude []string `protobuf:"bytes,3,rep,name=exclude,proto3" json:"exclude,omitempty"`
+	// Patterns in the syntax of .gitignore that should each match something, as those that a person has typed. The lines
+	// of a .gitignore in `exclude` need not. At most 100 of 1,024 characters.
+	ExpectedPatterns []string `protobuf:"bytes,4,rep,name=expected_patterns,json=expectedPatterns,proto3" json:"expected_patterns,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CheckExcludesRequest) Reset() {
@@ -2518,6 +2533,13 @@ func (x *CheckExcludesRequest) GetPath() string {
 func (x *CheckExcludesRequest) GetExclude() []string {
 	if x != nil {
 		return x.Exclude
+	}
+	return nil
+}
+
+func (x *CheckExcludesRequest) GetExpectedPatterns() []string {
+	if x != nil {
+		return x.ExpectedPatterns
 	}
 	return nil
 }
@@ -3031,13 +3053,14 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x06hourly\x18\x02 \x01(\x05R\x06hourly\x12\x14\n" +
 	"\x05daily\x18\x03 \x01(\x05R\x05daily\x12\x16\n" +
 	"\x06weekly\x18\x04 \x01(\x05R\x06weekly\x12\x18\n" +
-	"\amonthly\x18\x05 \x01(\x05R\amonthly\"\xc8\x01\n" +
+	"\amonthly\x18\x05 \x01(\x05R\amonthly\"\xe2\x01\n" +
 	"\x19SetCaptureScheduleRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
 	"\aexclude\x18\x03 \x03(\tR\aexclude\x125\n" +
 	"\binterval\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\binterval\x12.\n" +
-	"\x04keep\x18\x05 \x01(\v2\x1a.safefile.v1.RestorePointsR\x04keep\"V\n" +
+	"\x04keep\x18\x05 \x01(\v2\x1a.safefile.v1.RestorePointsR\x04keep\x12\x18\n" +
+	"\areplace\x18\x06 \x01(\bR\areplace\"V\n" +
 	"\x1aSetCaptureScheduleResponse\x128\n" +
 	"\bschedule\x18\x01 \x01(\v2\x1c.safefile.v1.CaptureScheduleR\bschedule\"J\n" +
 	"\x1cDeleteCaptureScheduleRequest\x12\x16\n" +
@@ -3055,11 +3078,12 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\tschedules\x18\x01 \x03(\v2\x1c.safefile.v1.CaptureScheduleR\tschedules\x125\n" +
 	"\bcoverage\x18\x1e \x01(\v2\x19.safefile.v1.PathCoverageR\bcoverage\x12.\n" +
 	"\averdict\x18P \x01(\v2\x14.safefile.v1.VerdictR\averdict\x12(\n" +
-	"\x10paths_to_compare\x18Q \x03(\tR\x0epathsToCompare\"\\\n" +
+	"\x10paths_to_compare\x18Q \x03(\tR\x0epathsToCompare\"\x89\x01\n" +
 	"\x14CheckExcludesRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
-	"\aexclude\x18\x03 \x03(\tR\aexclude\"3\n" +
+	"\aexclude\x18\x03 \x03(\tR\aexclude\x12+\n" +
+	"\x11expected_patterns\x18\x04 \x03(\tR\x10expectedPatterns\"3\n" +
 	"\x15CheckExcludesResponse\x12\x1a\n" +
 	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"?\n" +
 	"\fPathCoverage\x12/\n" +

@@ -62,9 +62,10 @@ type CaptureServiceClient interface {
 	// since their newest revision. Changes nothing, and ends with a summary. The caller must be allowed to read the whole
 	// tree. PATH_NOT_FOUND when the path neither exists nor has revisions.
 	GetStatus(ctx context.Context, in *GetStatusRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetStatusResponse], error)
-	// Stores a schedule on the volume, in place of any for the same path. One replica starts each capture, the first one
-	// at once, and none while the one before runs. Needs `administer`. PATH_NOT_FOUND when the path neither exists nor
-	// has revisions; LIMIT_EXCEEDED when the volume has 100 schedules for other paths.
+	// Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
+	// unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
+	// `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
+	// schedules for other paths.
 	SetCaptureSchedule(ctx context.Context, in *SetCaptureScheduleRequest, opts ...grpc.CallOption) (*SetCaptureScheduleResponse, error)
 	// Removes the schedule of a path. A capture that runs goes on. Needs `administer`.
 	DeleteCaptureSchedule(ctx context.Context, in *DeleteCaptureScheduleRequest, opts ...grpc.CallOption) (*DeleteCaptureScheduleResponse, error)
@@ -231,9 +232,10 @@ type CaptureServiceServer interface {
 	// since their newest revision. Changes nothing, and ends with a summary. The caller must be allowed to read the whole
 	// tree. PATH_NOT_FOUND when the path neither exists nor has revisions.
 	GetStatus(*GetStatusRequest, grpc.ServerStreamingServer[GetStatusResponse]) error
-	// Stores a schedule on the volume, in place of any for the same path. One replica starts each capture, the first one
-	// at once, and none while the one before runs. Needs `administer`. PATH_NOT_FOUND when the path neither exists nor
-	// has revisions; LIMIT_EXCEEDED when the volume has 100 schedules for other paths.
+	// Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
+	// unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
+	// `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
+	// schedules for other paths.
 	SetCaptureSchedule(context.Context, *SetCaptureScheduleRequest) (*SetCaptureScheduleResponse, error)
 	// Removes the schedule of a path. A capture that runs goes on. Needs `administer`.
 	DeleteCaptureSchedule(context.Context, *DeleteCaptureScheduleRequest) (*DeleteCaptureScheduleResponse, error)

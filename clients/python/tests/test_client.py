@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import grpc
 import pytest
-from opentelemetry import context
+from opentelemetry import baggage, context
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
 from safefile import Cancellation, Client, RetryPolicy, SafefileError, Transaction
@@ -54,14 +54,16 @@ def test_nobody_there_is_not_committed() -> None:
     assert (raised.value.code, raised.value.outcome) == (grpc.StatusCode.UNAVAILABLE, "NOT_COMMITTED")
 
 
-def test_the_trace_goes_along(service: Service, client: Client) -> None:
+def test_the_trace_goes_along_without_baggage(service: Service, client: Client) -> None:
     client.write("a", b"x")
-    token = context.attach(TraceContextTextMapPropagator().extract({"traceparent": TRACEPARENT}))
+    traced = TraceContextTextMapPropagator().extract({"traceparent": TRACEPARENT})
+    token = context.attach(baggage.set_baggage("session", "secret", traced))
     try:
         client.write("a", b"x")
     finally:
         context.detach(token)
     assert [metadata.get("traceparent") for metadata in service.metadata] == [None, TRACEPARENT]
+    assert "secret" not in str(service.metadata)
 
 
 def test_cancelling_ends_a_call(service: Service, client: Client) -> None:

@@ -86,7 +86,7 @@ impl Captures {
         follow(&self.client.caller, options.cancel.clone(), Followed::once(request), stub)
     }
 
-    /// Has a path captured at an interval, in place of any earlier schedule for it.
+    /// Has a path captured at an interval. An earlier schedule keeps what the request leaves unset.
     pub async fn schedule(
         &self,
         mut request: v1::SetCaptureScheduleRequest,

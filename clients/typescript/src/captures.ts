@@ -47,7 +47,14 @@ export type ScheduleOptions = CallOptions &
   Pick<CaptureOptions, "exclude"> & {
     /** Keeps captures as snapshots: the last N, and the newest of each of N hours, days, weeks and months. */
     readonly keep?: Readonly<Partial<Record<"last" | "hourly" | "daily" | "weekly" | "monthly", number>>>;
+    /** Keeps nothing of the path's earlier schedule. This removes excludes, or a rule of `keep`. */
+    readonly replace?: boolean;
   };
+
+export interface CheckExcludesOptions extends CallOptions {
+  /** Patterns in the syntax of .gitignore that should each match something. */
+  readonly expectedPatterns?: readonly string[];
+}
 
 /** The RPC descriptors. This is a function, so that the CLI does not build them at startup unless it needs them. */
 const methods = () => CaptureService.method;
@@ -122,9 +129,10 @@ export class Captures {
     );
   }
 
-  /** Schedules a capture of `path` every `intervalMs`, replacing any earlier schedule for it. */
+  /** Schedules a capture of `path` every `intervalMs`. An earlier schedule keeps what `options` do not name. */
   async schedule(path: string, intervalMs: number, options: ScheduleOptions = {}): Promise<CaptureSchedule> {
-    const request = { ...this.#tree(path, options), interval: durationFromMs(intervalMs), keep: options.keep };
+    const { keep, replace = false } = options;
+    const request = { ...this.#tree(path, options), interval: durationFromMs(intervalMs), keep, replace };
     return present((await this.#call(methods().setCaptureSchedule, request, options)).schedule);
   }
 
@@ -152,8 +160,9 @@ export class Captures {
    * Returns a warning for each glob that matches nothing in the tree, matches everything, or matches less than the same
    * pattern would in a .gitignore.
    */
-  async checkExcludes(path: string, exclude: readonly string[], options: CallOptions = {}): Promise<string[]> {
-    const request = { volume: this.#volumeOf(options), path, exclude: [...exclude] };
+  async checkExcludes(path: string, exclude: readonly string[], options: CheckExcludesOptions = {}): Promise<string[]> {
+    const expectedPatterns = [...(options.expectedPatterns ?? [])];
+    const request = { volume: this.#volumeOf(options), path, exclude: [...exclude], expectedPatterns };
     return (await this.#call(methods().checkExcludes, request, options)).warnings;
   }
 

@@ -6,6 +6,7 @@ export {
   type CaptureRunOptions,
   Captures,
   type CapturesOptions,
+  type CheckExcludesOptions,
   type ScheduleOptions,
   type StatusOptions,
 } from "./captures.js";

@@ -31,4 +31,4 @@ export function useRoute(): { readonly page: string; readonly args: Arguments } 
 }
 
 /** A path as people type it, in the one spelling that the service takes. */
-export const typedPath = (text: string): string => text.normalize("NFC").replace(/^\/+|\/+$/g, "");
+export const typedPath = (text: string): string => text.normalize("NFC").replace(/^\/+(\.\/)?|\/+$/g, "");

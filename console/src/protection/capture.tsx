@@ -8,6 +8,9 @@ import { bytes, count, visible } from "../parts/format.js";
 import { Notice, Problem } from "../parts/status.js";
 import { Sentence } from "../parts/text.js";
 
+/** The service tries at most so many patterns. */
+const EXPECTED_MAX = 100;
+
 interface CaptureDialogProps {
   readonly path: string;
   readonly room: CaptureRoom | undefined;
@@ -18,11 +21,13 @@ interface CaptureDialogProps {
 export function CaptureDialog({ path, room, onStarted, onClose }: CaptureDialogProps) {
   const [text, setText] = useState("");
   const action = useAction(async (requestId) => {
-    const exclude = text
+    const lines = text
       .normalize("NFC")
       .split("\n")
       .filter((each) => each.trim());
-    const checked = exclude.length > 0 ? await captures.checkExcludes({ path, exclude }) : undefined;
+    const exclude = lines.length > 0 ? [`gitignore://${lines.join("\n")}`] : [];
+    const expectedPatterns = lines.filter((each) => !/^[!#]/.test(each)).slice(0, EXPECTED_MAX);
+    const checked = exclude.length > 0 ? await captures.checkExcludes({ path, exclude, expectedPatterns }) : undefined;
     const { capture } = await captures.startCapture({ path, exclude, requestId });
     onStarted(capture!.captureId, checked?.warnings ?? []);
   });
@@ -33,7 +38,7 @@ export function CaptureDialog({ path, room, onStarted, onClose }: CaptureDialogP
         {room && ` It needs up to ${bytes(room.neededBytes)}, and may use ${bytes(room.freeBytes)}.`}
       </p>
       <label>
-        Leave out, besides what a schedule excludes (one glob a line)
+        Leave out, besides what a schedule excludes (lines of a .gitignore)
         <textarea rows={3} autoCapitalize="off" value={text} onInput={(event) => setText(event.currentTarget.value)} />
       </label>
     </Dialog>

@@ -11,6 +11,7 @@ import { DeletedEarlier } from "../past/gone.js";
 import { type LastState, lastStateOf } from "../past/last-state.js";
 import { anHourAgo, type PointArguments, PointFields, pointIn, toPoint, useOffers } from "../past/point.js";
 import { KeepTimes } from "./keep-times.js";
+import { plainPath } from "./plain-path.js";
 import { preview } from "./plan.js";
 import { restOf } from "./rest.js";
 
@@ -49,20 +50,22 @@ export function RestoreForm({ args }: { args: Arguments }) {
   const [target, setTarget] = useState(args.target ?? "");
   const mayMakeRoom = useSession().mayAdminister && way !== "copy";
   const action = useAction(async () => {
-    const targetPath = way === "copy" ? typedPath(target) : "";
+    const targetPath = way === "copy" ? plainPath("Target", target) : "";
     // To the service, an empty target means "in place".
     if (way === "copy" && targetPath === "") throw new Error("Name a directory below the root as the target.");
-    const isSettled = settled === typedPath(path) && (proposal.data || proposal.error);
+    // A link from another page has the exact path.
+    const tree = path === args.path ? typedPath(path) : plainPath("Directory", path);
+    const isSettled = settled === tree && (proposal.data || proposal.error);
     const last: LastState = chosen
       ? { point: chosen }
       : isSettled
         ? { point: point!, deletion }
-        : await lastStateOf(typedPath(path), all.data ?? []);
+        : await lastStateOf(tree, all.data ?? []);
     const options = { way, target, times: keepTimes ? "" : "new", room: makeRoom ? "make" : "" };
     remember(linkTo("restores", { view: "new", path, ...chosen, ...options }));
     await preview(
       {
-        path: typedPath(path),
+        path: tree,
         point: asOf(last.point),
         overwritePolicy: way === "missing" ? OverwritePolicy.NEVER : OverwritePolicy.ALWAYS,
         deleteExtra: way === "exact",

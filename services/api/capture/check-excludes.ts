@@ -1,5 +1,5 @@
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory, checkGlobs, checkVolume } from "../grpc/fields.js";
+import { canonicalDirectory, checkGlobs, checkLengths, checkVolume } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 
 /**
@@ -8,8 +8,10 @@ import type { Handler } from "../grpc/services.js";
  */
 export const checkExcludes =
   ({ volumeName, excludeCheck }: ApiDependencies): Handler<"checkExcludes"> =>
-  async ({ volume, path, exclude }, { signal }) => {
+  async ({ volume, path, exclude, expectedPatterns }, { signal }) => {
     checkVolume(volume, volumeName);
     const tree = canonicalDirectory(path);
-    return { warnings: await excludeCheck.warningsOf(tree, await checkGlobs(exclude, "exclude"), signal) };
+    checkLengths(expectedPatterns, "expected_patterns");
+    const checked = await checkGlobs(exclude, "exclude");
+    return { warnings: await excludeCheck.warningsOf(tree, checked, expectedPatterns, signal) };
   };

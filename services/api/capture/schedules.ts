@@ -2,11 +2,12 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import { toTreeCoverage } from "@safefile/client/internal/coverage";
 import { ulid } from "ulid";
 import type { RestorePoints } from "#gen/capture_service_pb.js";
+import { unnamedExcludes } from "../../model/patterns/exclude.js";
 import { withoutLongLists } from "../../model/patterns/long-excludes.js";
 import { KEEP_RULES, type Keep, pointsMaxOf } from "../../model/restore-points.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkGlobs, checkVolume, refuse } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
 import { overview } from "../verdict/overview.js";
 import { coverageAt, schedulesFor } from "./coverage.js";
@@ -28,13 +29,16 @@ const GLOB_BYTES_MAX = 16 * 1024;
 export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
   async setCaptureSchedule(sent, { caller, signal }) {
     const path = (await deploymentOf(on.mutations.files, sent.path))?.served ?? sent.path;
-    const tree = { ...(await readTree(on, { ...sent, path })), path: canonicalDirectory(sent.path) };
-    const intervalMs = sent.interval ? durationMs(sent.interval) : 0;
+    const { exclude } = await readTree(on, { ...sent, path });
+    const scheduled = canonicalDirectory(sent.path);
+    const before = sent.replace ? undefined : await on.schedules.toChange(scheduled);
+    const tree = { path: scheduled, exclude: await withEarlier(exclude, before?.request.exclude ?? []) };
+    const intervalMs = sent.interval ? durationMs(sent.interval) : (before?.intervalMs ?? 0);
     if (intervalMs < INTERVAL_MS_MIN || intervalMs > INTERVAL_MS_MAX)
       refuse("interval", "must be from 1 second to 7 days");
     if (Buffer.byteLength(withoutLongLists(tree.exclude).join("")) > GLOB_BYTES_MAX)
       refuse("exclude", `must have at most ${GLOB_BYTES_MAX} bytes in all`);
-    const keep = readKeep(sent.keep);
+    const keep = readKeep(sent.keep, before?.request.keep);
     const excludeWarnings = await on.excludeCheck.warningsOfText(path, tree.exclude);
     on.mutations.enter();
     await admitLongLists(on, tree);
@@ -71,10 +75,22 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
   },
 });
 
-/** Parses the rules for how many restore points a schedule keeps. Returns undefined if they keep none. */
-function readKeep(sent: RestorePoints | undefined): Keep | undefined {
-  if (!sent) return undefined;
-  for (const rule of KEEP_RULES) if (sent[rule] < 0) refuse(`keep.${rule}`, "must not be negative");
-  const { last, hourly, daily, weekly, monthly } = sent;
-  return pointsMaxOf(sent) > 0 ? { last, hourly, daily, weekly, monthly } : undefined;
+/** Adds the `earlier` excludes that the request does not name. Without them, the history would get their files. */
+async function withEarlier(sent: readonly string[], earlier: readonly string[]): Promise<readonly string[]> {
+  if (sent.length === 0) return earlier;
+  const kept = unnamedExcludes(earlier, sent);
+  return kept.length > 0 ? await checkGlobs([...kept, ...sent], "exclude") : sent;
+}
+
+/**
+ * Parses the rules for how many restore points a schedule keeps. A rule that is not sent stays as it was `before`.
+ * Returns undefined if they keep none.
+ */
+function readKeep(sent: RestorePoints | undefined, before: Keep | undefined): Keep | undefined {
+  const keep = { last: 0, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
+  for (const rule of KEEP_RULES) {
+    keep[rule] = sent?.[rule] || (before?.[rule] ?? 0);
+    if (keep[rule] < 0) refuse(`keep.${rule}`, "must not be negative");
+  }
+  return pointsMaxOf(keep) > 0 ? keep : undefined;
 }

@@ -182,15 +182,25 @@ const GLOB_LENGTH_MAX = 1024;
 /** The total size of .gitignore patterns above which they are stored compressed. */
 const GITIGNORE_BYTES_MAX = 16 * 1024;
 
+/** Validates the number and the lengths of single patterns. */
+export function checkLengths(globs: readonly string[], field: string): void {
+  if (globs.length > GLOBS_MAX) refuse(field, `must have at most ${GLOBS_MAX} globs`);
+  if (globs.some((glob) => glob === "" || glob.length > GLOB_LENGTH_MAX))
+    refuse(field, `must have globs of 1 to ${GLOB_LENGTH_MAX} characters`);
+}
+
 /** Validates a list of include or exclude patterns. Returns them in their stored form, which may be compressed. */
 export async function checkGlobs(globs: readonly string[], field: string): Promise<readonly string[]> {
   if (globs.length > GLOBS_MAX) refuse(field, `must have at most ${GLOBS_MAX} globs`);
   const bytesOf = (entries: readonly string[]): number => Buffer.byteLength(entries.join(""));
   const plain: string[] = [];
   const others: string[] = [];
+  let linesBytes = 0;
   for (const entry of globs) {
+    const { isGitignore, text } = parseExclude(entry);
     (isPlainGlob(entry) ? plain : others).push(plainExclude(entry));
-    if (bytesOf(others) > LINES_BYTES_MAX)
+    if (isGitignore) linesBytes += Buffer.byteLength(text);
+    if (linesBytes > LINES_BYTES_MAX)
       refuse(field, `must have at most ${LINES_BYTES_MAX} bytes of patterns of a .gitignore`);
   }
   // Patterns are stored as plain text while they fit into `GITIGNORE_BYTES_MAX`, and compressed otherwise.
@@ -198,8 +208,7 @@ export async function checkGlobs(globs: readonly string[], field: string): Promi
   if (bytesOf(withoutLongLists(stored)) - bytesOf(plain) > GITIGNORE_BYTES_MAX)
     refuse(field, `must have at most ${GITIGNORE_BYTES_MAX} bytes of globs that count from other trees`);
   const texts = [...plain, ...others.map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? [] : text))];
-  if (texts.some((glob) => glob === "" || glob.length > GLOB_LENGTH_MAX))
-    refuse(field, `must have globs of 1 to ${GLOB_LENGTH_MAX} characters`);
+  checkLengths(texts, field);
   await TreeGlobs.check(globs, field);
   return stored;
 }

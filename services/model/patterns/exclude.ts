@@ -52,6 +52,22 @@ export function isPlainGlob(entry: string): boolean {
 export const excludesFor = (to: string, from: string, exclude: readonly string[]): readonly string[] =>
   exclude.map((entry) => (to === from || splitExclude(entry).tree !== undefined ? entry : `${IN}${from}//${entry}`));
 
+/**
+ * Returns the entries of `earlier` that have a pattern which `later` does not name. An entry stays whole, because its
+ * exceptions depend on the order of its lines.
+ */
+export function unnamedExcludes(earlier: readonly string[], later: readonly string[]): string[] {
+  const named = new Set(later.flatMap(patternsOf));
+  return earlier.filter((entry) => patternsOf(entry).some((pattern) => !named.has(pattern)));
+}
+
+/** Splits an entry into one for each line that excludes something. */
+function patternsOf(entry: string): string[] {
+  const { tree, isGitignore, text } = parseExclude(entry);
+  if (!isGitignore) return [entry];
+  return text.split("\n").flatMap((line) => (/^([!#]|\s*$)/.test(line) ? [] : within(tree, GITIGNORE + line)));
+}
+
 const within = (tree: string | undefined, entry: string): string =>
   tree === undefined ? entry : `${IN}${tree}//${entry}`;
 

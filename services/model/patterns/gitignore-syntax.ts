@@ -94,3 +94,17 @@ function searchOf(ranges: ReadonlyMap<number, number>): (code: number) => boolea
     return code <= (reaches[begun - 1] ?? -1);
   };
 }
+
+/** How much of a pattern `literalsOf` reads. More would tell patterns apart no better. */
+const LITERALS_LENGTH_MAX = 512;
+/** Matches an escape, wildcards, a simple bracket expression, or all that follows any other `[`. */
+const NO_LITERAL = /\\.?|[*?]+|\[(?![!^]\])[^\][\\]+\]|\[.*/s;
+
+/** Returns texts that each path contains which the pattern matches. */
+export const literalsOf = (pattern: string): string[] =>
+  pattern
+    .slice(0, LITERALS_LENGTH_MAX)
+    .split(NO_LITERAL)
+    // The slash after `**` belongs to the wildcard, which may match nothing.
+    .map((text) => (text.startsWith("/") ? text.slice(1) : text))
+    .filter((text) => text !== "");

@@ -1,11 +1,12 @@
-import { termsOf } from "./gitignore-syntax.js";
+import { literalsOf, termsOf } from "./gitignore-syntax.js";
 import { Glob } from "./glob.js";
+import { LiteralIndex } from "./literal-index.js";
 
 /** The size of the cache of results for parent directories. A tree walk asks about the same few parents repeatedly. */
 const DIRECTORIES_MAX = 256;
-/** Compiled globs are cached up to this total pattern length. Further patterns are compiled at each use. */
+/** Compiled globs are cached up to this total pattern length. Others are compiled for each likely match. */
 const COMPILED_LENGTH_MAX = 128 * 1024;
-const PAUSE_LINES = 2_000;
+const PAUSE_LINES = 500;
 
 interface Rule {
   /** The rule's line number. Of all rules that match, the last one decides. */
@@ -29,7 +30,7 @@ interface Rule {
 export class Gitignore {
   /** The rules without wildcards, indexed by `keyOf` for direct lookup. Most lines of a long file are of this kind. */
   private readonly plain = new Map<string, Rule>();
-  private readonly wild: Rule[] = [];
+  private readonly wild = new LiteralIndex<Rule>();
   private readonly directories = new Map<string, boolean>();
   private readonly parsing: Generator<undefined>;
   private compiledLength = 0;
@@ -46,12 +47,25 @@ export class Gitignore {
     while (!this.parsing.next().done) yield;
     for (let end = path.indexOf("/"); end > 0; end = path.indexOf("/", end + 1)) {
       const directory = path.slice(0, end);
-      const isExcluded = this.directories.get(directory) ?? (yield* this.decide(directory, true));
+      const isExcluded = this.directories.get(directory) ?? (yield* this.decide(directory, true)) ?? false;
       if (this.directories.size >= DIRECTORIES_MAX) this.directories.clear();
       this.directories.set(directory, isExcluded);
       if (isExcluded) return true;
     }
-    return yield* this.decide(path, isDirectory);
+    return (yield* this.decide(path, isDirectory)) ?? false;
+  }
+
+  /**
+   * Reads the lines as a selection, as git does for a sparse checkout: the deepest of the entry and its ancestors that
+   * a line matches decides. So a line with `!` can take a file out of a selected directory.
+   */
+  *includes(path: string, isDirectory: boolean): Generator<undefined, boolean> {
+    while (!this.parsing.next().done) yield;
+    for (let end = path.length; end > 0; end = path.lastIndexOf("/", end - 1)) {
+      const decision = yield* this.decide(path.slice(0, end), isDirectory || end < path.length);
+      if (decision !== undefined) return decision;
+    }
+    return false;
   }
 
   /** Like `excludes`, but runs to completion without yielding. */
@@ -65,25 +79,28 @@ export class Gitignore {
       if ((at + 1) % PAUSE_LINES === 0) yield;
       if (line === "" || line.startsWith("#")) continue;
       const rule = ruleOf(line, at);
-      if (rule.start !== rule.pattern) this.wild.push(rule);
+      if (rule.start !== rule.pattern) this.wild.add(rule, literalsOf(rule.pattern));
       else this.plain.set(keyOf(rule.pattern, rule.isAnchored, rule.isForDirectories), rule);
     }
-    this.wild.reverse();
   }
 
-  private *decide(path: string, isDirectory: boolean): Generator<undefined, boolean> {
+  /** Whether the last line that matches the entry itself is one without `!`. Undefined if no line matches. */
+  private *decide(path: string, isDirectory: boolean): Generator<undefined, boolean | undefined> {
     const name = path.slice(path.lastIndexOf("/") + 1);
     const plain = this.lastPlain(path, name, isDirectory);
-    for (const rule of this.wild) {
-      const { line, excludes, isForDirectories, isAnchored, start, end } = rule;
-      if (plain && plain.line > line) break;
+    const candidates = this.wild.candidatesFor(path).filter(({ line, isForDirectories, isAnchored, start, end }) => {
       const text = isAnchored ? path : name;
-      if ((isForDirectories && !isDirectory) || !text.startsWith(start) || !text.endsWith(end)) continue;
-      const glob = rule.glob ?? (yield* this.compile(rule));
-      if (glob && (yield* glob.match(text, false))) return excludes;
+      if (line < (plain?.line ?? 0) || (isForDirectories && !isDirectory)) return false;
+      return text.startsWith(start) && text.endsWith(end);
+    });
+    for (const rule of candidates.sort((left, right) => right.line - left.line)) {
+      const text = rule.isAnchored ? path : name;
+      const mayMatch = rule.glob !== undefined || literalsOf(rule.pattern).every((each) => text.includes(each));
+      const glob = mayMatch && (rule.glob ?? (yield* this.compile(rule)));
+      if (glob && (yield* glob.match(text, false))) return rule.excludes;
       yield;
     }
-    return plain?.excludes ?? false;
+    return plain?.excludes;
   }
 
   private lastPlain(path: string, name: string, isDirectory: boolean): Rule | undefined {

@@ -8,7 +8,9 @@
  */
 import { register } from "node:module";
 import { isMainThread } from "node:worker_threads";
+import { parseServerUrl } from "../../config/secret-urls.js";
 import { waitFor } from "../../model/async/waiting.js";
+import { EXIT_CONFIG } from "../../model/exit-codes.js";
 import { exportFailures } from "./export-failures.js";
 import { spanBudget } from "./span-budget.js";
 import { spanIds } from "./span-ids.js";
@@ -62,6 +64,16 @@ function addPrometheus(address: string | undefined): void {
   env.OTEL_EXPORTER_PROMETHEUS_PORT = port;
 }
 
+/** Ends the process if the URL of a collector has a login and is malformed, because the SDK would quote it (I15). */
+function refuseMalformedLogins(): void {
+  for (const [name, text = ""] of Object.entries(env)) {
+    if (!/^OTEL_EXPORTER_\w+_ENDPOINT$/.test(name) || !text.includes("@") || text.startsWith("unix")) continue;
+    if (parseServerUrl(text.includes("://") ? text : `https://${text}`)) continue;
+    process.stderr.write(`${name} is no valid URL. In a password, percent-encode / ? # and %.\n`);
+    process.exit(EXIT_CONFIG);
+  }
+}
+
 async function start(): Promise<void> {
   addPrometheus(env.SAFEFILE_METRICS_LISTEN);
   const onConsole = env.SAFEFILE_TRACE_CONSOLE === "1" || env.SAFEFILE_TRACE_CONSOLE === "only";
@@ -69,6 +81,7 @@ async function start(): Promise<void> {
   const metrics = exports("METRICS");
   if (env.OTEL_SDK_DISABLED?.toLowerCase() === "true" || !(traces || metrics)) return;
 
+  refuseMalformedLogins();
   // The detector `process` is left out: it would export the command line, which may name paths (I15).
   setDefault("OTEL_NODE_RESOURCE_DETECTORS", "host,serviceinstance,env");
   setDefault("OTEL_EXPORTER_OTLP_TIMEOUT", String(EXPORT_MS_MAX));

@@ -2,9 +2,10 @@ import { ArgumentInvalidError } from "../../errors/index.js";
 import { mapInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { isBelow, isWithin } from "../../model/paths/path.js";
 import { comparable } from "../../model/paths/spelling.js";
-import { parseExclude } from "../../model/patterns/exclude.js";
-import { Gitignore } from "../../model/patterns/gitignore.js";
+import { splitExclude } from "../../model/patterns/exclude.js";
+import type { Gitignore } from "../../model/patterns/gitignore.js";
 import { Glob, GlobError } from "../../model/patterns/glob.js";
+import { gitignoreIn } from "./parsed-gitignores.js";
 
 /**
  * The question put to a matcher:
@@ -56,9 +57,9 @@ function matcherOf(typed: string): Matcher {
  * about a regular file named `build`. If the scan that records the tree skipped that file, but a restore included it,
  * the restore would find no revision of the file and could delete it.
  */
-function matcherOfLines(text: string): Matcher {
-  const lines = new Gitignore(comparable(text.normalize("NFC")));
+function matcherOfLines(lines: Gitignore, field: string): Matcher {
   const matcher = function* (relative: string, asked: Asked) {
+    if (field === "include") return yield* lines.includes(relative, asked !== "entry");
     if (asked !== "below" && !(yield* lines.excludes(relative, false))) return false;
     return asked === "entry" || (yield* lines.excludes(relative, true));
   };
@@ -67,9 +68,10 @@ function matcherOfLines(text: string): Matcher {
 
 const matchersOf = (globs: readonly string[], field: string): Promise<Matcher[]> =>
   mapInSlices(globs, (glob) => {
-    const { tree, isGitignore, text } = parseExclude(glob);
+    const { tree, body } = splitExclude(glob);
+    const lines = gitignoreIn(body);
     try {
-      return Object.assign(isGitignore ? matcherOfLines(text) : matcherOf(text), { tree });
+      return Object.assign(lines ? matcherOfLines(lines, field) : matcherOf(body), { tree });
     } catch (error) {
       if (!(error instanceof GlobError)) throw error;
       throw new ArgumentInvalidError({

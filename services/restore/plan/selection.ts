@@ -4,6 +4,7 @@ import { hasContent } from "../../model/link.js";
 import { type FilePath, isBelow, problemOfPath } from "../../model/paths/path.js";
 import type { SourceRevision } from "../../past/past-content.js";
 import type { PastPath, PastTree } from "../../past/past-tree.js";
+import { TreeGlobs } from "../../read/query/tree-globs.js";
 import { isDatabaseLog } from "../database-logs.js";
 import type { RestoreRequest } from "../request.js";
 import { SPARED, Spared } from "./spared.js";
@@ -56,6 +57,7 @@ export class Selection {
   /** Yields batches. `onPath` is called for each path that is looked at, and may throw to end the search. */
   async *run(onPath?: () => void): AsyncGenerator<SelectedPath[]> {
     const spared = new Spared(this.request);
+    const globs = new TreeGlobs(this.request);
     let isEmpty = true;
     let untouched: SelectedPath | undefined;
     for await (const paths of this.past.within(this.request, onPath)) {
@@ -64,6 +66,9 @@ export class Selection {
         if (this.request.makeRoom && each.held.is === "nothing" && !each.live) await this.onVanished?.(each.path);
         let selected = this.select(each);
         if (!selected) continue;
+        // The line `cache/` excludes only what is below `cache`. The directory has to stay with that.
+        const isExtraDirectory = each.held.is === "nothing" && each.live?.type === "directory";
+        if (isExtraDirectory && each.path !== this.request.path && (await globs.excludesAllBelow(each.path))) continue;
         if (each.held.is === "nothing" && (await spared.has(each.path))) selected = { ...selected, left: SPARED };
         if (!selected.isAsThen) batch.push(...this.rivalsOf(selected), selected);
         else if (each.live?.externallyChanged || this.isBelowReplaced(each.path)) batch.push(selected);

@@ -9,8 +9,8 @@ export const SPARED =
   "An exclude seems meant for it, so it was not deleted. Excludes count from the top of the tree: write **/PATTERN for any depth, or /PATTERN for the top only.";
 
 /**
- * Guards against misunderstood exclude patterns. A user may write a pattern as `safefile sync`, rsync or restic would
- * interpret it, which differs from how a restore does. A path that would be excluded under such an interpretation is
+ * Guards against misunderstood exclude patterns. A user may write a pattern as git, rsync or restic would interpret
+ * it, which differs from how a restore reads a glob. A path that would be excluded under such an interpretation is
  * spared: the restore does not delete it.
  */
 export class Spared {

@@ -100,10 +100,11 @@
     - { on: GetStatus, drop: summary }
 
 - name: capture-schedule
-  shows: a schedule is stored, listed and removed
+  shows: a schedule is stored, changed, listed and removed
   steps:
     - { outside: { path: t/a, text: one } }
     - { do: schedule, with: { path: t, interval: 86400s, exclude: [a] }, expect: { interval: 86400s, exclude: [a] } }
+    - { do: schedule, with: { path: t, interval: 7200s }, expect: { interval: 7200s, exclude: [a] } }
     - { do: schedules, expect: { schedules: { $has: [{ path: t }] } } }
     - { do: unschedule, with: { path: t }, expect: { deleted: true } }
     - { do: unschedule, with: { path: t }, expect: { deleted: false } }

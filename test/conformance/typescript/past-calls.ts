@@ -53,8 +53,11 @@ export const PAST_CALLS: Readonly<Record<string, Call>> = {
   treeJobs: ({ client }, args) => listed("jobs", v1.TreeJobSchema, client.treeJobs.list(args)),
   status: ({ client }, args) => listed("events", v1.GetStatusResponseSchema, client.captures.status(args.path, args)),
   schedule: async ({ client }, args) => {
-    const { path, exclude, interval } = fromJson(v1.SetCaptureScheduleRequestSchema, args);
-    return value(v1.CaptureScheduleSchema, await client.captures.schedule(path, durationMs(interval!), { exclude }));
+    const { path, exclude, interval, replace } = fromJson(v1.SetCaptureScheduleRequestSchema, args);
+    return value(
+      v1.CaptureScheduleSchema,
+      await client.captures.schedule(path, durationMs(interval!), { exclude, replace }),
+    );
   },
   unschedule: async ({ client }, { path }) => ({ deleted: await client.captures.unschedule(path) }),
   schedules: async ({ client }) => listed("schedules", v1.CaptureScheduleSchema, await client.captures.schedules()),

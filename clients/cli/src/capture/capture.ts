@@ -13,6 +13,7 @@ interface CaptureFlags extends ExcludeFlags, KeepFlags {
   readonly dryRun?: boolean;
   /** In milliseconds. */
   readonly every?: number;
+  readonly replace?: boolean;
   readonly requestId?: string;
   readonly label?: Readonly<Record<string, string>>;
   readonly watch: boolean;
@@ -30,7 +31,8 @@ export async function capture(context: CommandContext, typed: string | undefined
       EXIT.usage,
     );
   const exclude = await treeExcludes(context, path, flags);
-  if (flags.every !== undefined) return await schedule(context, path, flags.every, { exclude, keep });
+  if (flags.every !== undefined)
+    return await schedule(context, path, flags.every, { exclude, keep, replace: flags.replace });
   if (flags.dryRun) return await dryRun(context, path, exclude);
   const { captureId, request } = await client.captures
     .start(path, { exclude, requestId, labels, signal })

@@ -25,20 +25,21 @@ export async function schedule(
   { client, output, signal }: CommandContext,
   path: string,
   intervalMs: number,
-  options: Pick<ScheduleOptions, "exclude" | "keep">,
+  options: Pick<ScheduleOptions, "exclude" | "keep" | "replace">,
 ): Promise<void> {
   const before = (await client.captures.schedules({ signal })).find((each) => each.path === path);
   const stored = await client.captures.schedule(path, intervalMs, { ...options, signal });
-  const dropped = before?.exclude.filter((each) => !stored.exclude.includes(each)) ?? [];
-  if (dropped.length > 0)
-    output.note(`The schedule replaces one that had other excludes: ${dropped.map(excludeText).join(", ")}.`);
+  const earlier = before?.exclude.map(excludeText).join(", ");
+  if (earlier && options.replace) output.note(`The schedule replaces one with these excludes: ${earlier}.`);
+  if (stored.exclude.length > (options.exclude?.length ?? 0))
+    output.note("The schedule keeps its earlier excludes. --replace drops them.");
   if (before?.keep && !stored.keep)
     output.note(`The schedule replaces one with${keepWords(before)}. Its snapshots stay, and no new ones are made.`);
   const keeps = stored.keep ? `, with restore points by${keepWords(stored)}` : "";
   const advice = `${output.proposal`schedules`} shows the last result, and ${output.proposal`unschedule ${path}`} ends it`;
   await output.result(
     documentOf(stored),
-    `${treeText(path)} is captured every ${intervalText(stored)}${keeps}; ${advice}`,
+    `${treeText(path)} is captured every ${intervalText(stored)}${keeps}${excludesText(stored)}; ${advice}`,
   );
 }
 
@@ -68,6 +69,9 @@ const intervalText = ({ interval }: CaptureSchedule): string => durationText(int
 const keepWords = ({ keep }: CaptureSchedule): string =>
   RULES.map((rule) => (keep?.[rule] ? ` --keep-${rule} ${keep[rule]}` : "")).join("");
 
+const excludesText = ({ exclude }: CaptureSchedule): string =>
+  exclude.length > 0 ? `, without ${exclude.map(excludeText).join(", ")}` : "";
+
 const documentOf = ({ path, exclude, keep, interval, identity, updateTime, lastCapture }: CaptureSchedule) => ({
   path,
   exclude,
@@ -79,10 +83,9 @@ const documentOf = ({ path, exclude, keep, interval, identity, updateTime, lastC
 });
 
 function lineOf(each: CaptureSchedule): string {
-  const { path, exclude, lastCapture: last } = each;
+  const { path, lastCapture: last } = each;
   const result = last
     ? `last ${timeText(last.createTime)} ${nameOf(CaptureState, last.progress?.state ?? 0)} ${last.captureId}`
     : "no capture yet";
-  const excluded = exclude.map((glob) => ` --exclude ${excludeText(glob)}`).join("");
-  return `every ${intervalText(each).padEnd(5)}  ${result}  ${shownName(path || ".")}${keepWords(each)}${excluded}`;
+  return `every ${intervalText(each).padEnd(5)}  ${result}  ${shownName(path || ".")}${keepWords(each)}${excludesText(each)}`;
 }

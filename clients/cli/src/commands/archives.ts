@@ -1,15 +1,15 @@
 import { type Command, Option } from "commander";
 import { exportTree, importTree } from "../archives.js";
 import type { Invocation } from "../invocation.js";
-import { excludeFrom, pair, repeated, underLock, whole } from "./options.js";
+import { exclude, excludeFrom, include, pair, underLock, whole } from "./options.js";
 import { atPoint } from "./point.js";
 
 /** Adds the commands that write and read tar archives. */
 export function addArchives(program: Command, { connected, around }: Invocation): void {
   atPoint(program.command("export <path>"), around)
     .description("write a file or directory, as it is or as it was, to stdout as a tar archive; / is the whole volume")
-    .option("--include <glob>", "export only files that match; may be repeated", repeated)
-    .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
+    .addOption(include())
+    .addOption(exclude())
     .addOption(excludeFrom())
     .option("--allow-incomplete", "leave out and name what cannot be exported, such as sockets and pipes")
     .option("-o, --output <file>", "write this file, which appears only when complete; .gz and .tgz are compressed")

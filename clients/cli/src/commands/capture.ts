@@ -4,7 +4,7 @@ import { schedules, unschedule } from "../capture/schedules.js";
 import { type StatusFlags, status } from "../capture/status.js";
 import type { Invocation } from "../invocation.js";
 import { parseDuration } from "../when.js";
-import { excludeFrom, pair, positive, repeated } from "./options.js";
+import { exclude, excludeFrom, pair, positive } from "./options.js";
 
 const INTERVAL_MS_MIN = 1_000;
 const INTERVAL_MS_MAX = 7 * 86_400_000;
@@ -12,8 +12,6 @@ const INTERVAL_MS_MAX = 7 * 86_400_000;
 /** Adds the commands that protect what other programs write. */
 export function addCapture(program: Command, invocation: Invocation): void {
   const { connected } = invocation;
-  const exclude = () =>
-    new Option("--exclude <glob>", "leave out what matches, with all below it; may be repeated").argParser(repeated);
   const ofOneJob = ["requestId", "label", "watch"];
   program
     .command("capture [path]")
@@ -26,7 +24,10 @@ export function addCapture(program: Command, invocation: Invocation): void {
       ),
     )
     .addOption(
-      new Option("--every <duration>", "store a schedule that captures now and then at this interval, as 10min, 1h, 1d")
+      new Option(
+        "--every <duration>",
+        "store or change a schedule that captures now and then at this interval, as 10min, 1h, 1d",
+      )
         .argParser(interval)
         .conflicts([...ofOneJob, "dryRun"]),
     )
@@ -35,6 +36,7 @@ export function addCapture(program: Command, invocation: Invocation): void {
     .option("--keep-daily <count>", "of so many days", positive)
     .option("--keep-weekly <count>", "of so many weeks", positive)
     .option("--keep-monthly <count>", "of so many months", positive)
+    .option("--replace", "with --every: drop the excludes and --keep rules of the schedule that you do not name again")
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
     .option("--label <key=value>", "stored with the revisions; may be repeated", pair)
     .option("--no-watch", "start the capture and return")

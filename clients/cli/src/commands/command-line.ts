@@ -44,6 +44,7 @@ const DEPENDENCES: readonly Dependence[] = [
     }),
   ),
   { commands: ["put"], flag: "--recursive", hasEffect: (_, [local]) => local !== "-", only: "on a directory" },
+  { commands: ["capture"], flag: "--replace", hasEffect: ({ every }) => every, only: "with --every" },
   { commands: ["locks"], flag: "--resume-token", hasEffect: ({ follow }) => follow, only: "with --follow" },
   ...["--to", "--patch"].map(
     (flag): Dependence => ({ commands: ["diff"], flag, hasEffect: ({ from }) => from, only: "with --from" }),

@@ -24,22 +24,19 @@ export function labelled(command: Command): Command {
 }
 
 /** Adds --exclude and --exclude-from. */
-export function excluding(command: Command): Command {
-  return command
-    .option("--exclude <pattern>", "pass over what matches, in the syntax of .gitignore; may be repeated", repeated)
-    .option(
-      "--exclude-from <file>",
-      "the same for each line of a local file of git or rsync, or of stdin (-); may be repeated",
-      repeated,
-    );
-}
+export const excluding = (command: Command): Command => command.addOption(exclude()).addOption(excludeFrom());
 
-/** `--exclude-from` for the commands whose tree is walked by the service, not by this process. */
+const repeatable = (flags: string, what: string): Option =>
+  new Option(flags, `${what}; may be repeated`).argParser(repeated);
+
+export const include = (): Option =>
+  repeatable("--include <pattern>", "take only what matches, in the syntax of .gitignore");
+
+export const exclude = (): Option =>
+  repeatable("--exclude <pattern>", "leave out what matches, in the syntax of .gitignore");
+
 export const excludeFrom = (): Option =>
-  new Option(
-    "--exclude-from <file>",
-    "leave out what a local file in the syntax of .gitignore names, or stdin (-); may be repeated",
-  ).argParser(repeated);
+  repeatable("--exclude-from <file>", "the same for each line of a local file of git or rsync, or of stdin (-)");
 
 export function underLock(): Option {
   return new Option("--lock-id <id>", "make the change under this lock, from `safefile lock`").env("SAFEFILE_LOCK_ID");

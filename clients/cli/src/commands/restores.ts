@@ -5,7 +5,7 @@ import { restore } from "../restore/ways.js";
 import { parseRevisionName } from "../revision-name.js";
 import { undo } from "../undo/undo.js";
 import { parseWhen } from "../when.js";
-import { excludeFrom, pair, repeated, underLock } from "./options.js";
+import { exclude, excludeFrom, include, pair, underLock } from "./options.js";
 import { asOfFrom, atPoint } from "./point.js";
 
 const RESTORE_HELP = `
@@ -32,8 +32,8 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     )
     .option("--tree", "not needed, except that with --to it copies the files of a deployed path, and not its link")
     .option("--to <path>", "restore to this path and leave the original one alone")
-    .option("--include <glob>", "restore only files that match; may be repeated", repeated)
-    .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
+    .addOption(include())
+    .addOption(exclude())
     .addOption(excludeFrom())
     .option("--delete-extra", "also delete files that did not exist then")
     .addOption(
@@ -84,8 +84,8 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("--since <time>", "only changes since 10:30 or yesterday, or of the last 10min, 2h, 1d", (text) =>
       parseWhen(text, around.now()),
     )
-    .option("--include <glob>", "take back only changes of files that match; may be repeated", repeated)
-    .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
+    .addOption(include())
+    .addOption(exclude())
     .addOption(excludeFrom())
     .option("-t, --keep-times", "give files and directories their earlier modification times, as --restore always does")
     .option("--dry-run", "only print what would be done")

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { Invocation } from "../invocation.js";
 import { createSnapshot, deleteSnapshots, listSnapshots } from "../snapshots.js";
 import { parseLifetime } from "../when.js";
-import { excludeFrom, repeated, underLock } from "./options.js";
+import { exclude, excludeFrom, underLock } from "./options.js";
 
 /** Adds `snapshot` and its commands. */
 export function addSnapshots(program: Command, { connected, around }: Invocation): void {
@@ -15,7 +15,7 @@ export function addSnapshots(program: Command, { connected, around }: Invocation
     .option("--expires <when>", "delete the snapshot after 10min, 36h, 30d, 1y, or at a time", (text) =>
       parseLifetime(text, around.now()),
     )
-    .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
+    .addOption(exclude())
     .addOption(excludeFrom())
     .option("--no-capture", "take only what has a history already, without the changes of other programs since")
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")

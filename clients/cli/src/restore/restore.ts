@@ -14,7 +14,7 @@ import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import { Reasons } from "../reasons.js";
 import { itemDocument, nameOf, progressDocument } from "../shown.js";
-import { treeExcludes, withoutRepeats } from "../tree-excludes.js";
+import { treeExcludes, treeIncludes, withoutRepeats } from "../tree-excludes.js";
 import { finishLines, isStopped } from "./finish.js";
 import { checkSaveTo, saveDrops } from "./save-drops.js";
 import { confirmDrops, proposeMakeRoom, savingLine, spaceLines } from "./space.js";
@@ -66,9 +66,10 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
   if (flags.to !== undefined && targetPath === "")
     throw new CliError("--to needs the new path of the file or tree, and the root cannot be that.", EXIT.usage);
   const path = volumePath(typed);
+  const include = treeIncludes(path, flags);
   const exclude = await treeExcludes(context, path, flags);
   const start = (more: Partial<RestoreOptions>) => {
-    const options = { ...flags, exclude, asOf: asOfFrom(flags)!, targetPath, signal, ...more };
+    const options = { ...flags, include, exclude, asOf: asOfFrom(flags)!, targetPath, signal, ...more };
     return client
       .startRestore(path, { ...options, tree: path === "" || isAboutTree(flags) })
       .catch((error: unknown) => {

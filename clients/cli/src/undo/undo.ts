@@ -3,7 +3,7 @@ import { RecoveryService, type RestoreItem, SafefileError } from "@safefile/clie
 import { type CommandContext, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { checkFinished, followJob } from "../restore/watch.js";
-import { treeExcludes } from "../tree-excludes.js";
+import { treeExcludes, treeIncludes } from "../tree-excludes.js";
 import { Report } from "./report.js";
 
 type Labels = Readonly<Record<string, string>>;
@@ -38,8 +38,14 @@ export async function undo(context: CommandContext, typed: string | undefined, f
     });
   if (since && !labels)
     throw new CliError("--since goes only with --label. `safefile restore --as-of` goes back to a time.", EXIT.usage);
+  const include = treeIncludes(volumePath(typed ?? ""), flags);
   const exclude = await treeExcludes(context, volumePath(typed ?? ""), flags);
-  const { restoreId: undoId } = await client.undo(volumePath(typed ?? ""), changes, { ...flags, exclude, signal });
+  const { restoreId: undoId } = await client.undo(volumePath(typed ?? ""), changes, {
+    ...flags,
+    include,
+    exclude,
+    signal,
+  });
   const report = new Report(context.output, dryRun);
   const last = await followJob(context, undoId, { label: "undo" }, (item) => report.item(item));
   checkFinished(undoId, last);

@@ -101,11 +101,13 @@ class Captures(Service):
         *,
         exclude: Iterable[str] = (),
         keep: v1.RestorePoints | None = None,
+        replace: bool = False,
         **options: Unpack[CallOptions],
     ) -> v1.CaptureSchedule:
-        """Has `path` captured every `interval` seconds, in place of any earlier schedule for it.
+        """Has `path` captured every `interval` seconds.
 
-        `keep` says which of its captures stay as snapshots.
+        `keep` says which of its captures stay as snapshots. An earlier schedule for the path keeps its excludes and each
+        rule that the call does not name, unless `replace` is true.
         """
         request = v1.SetCaptureScheduleRequest(
             volume=self._volume(options),
@@ -113,6 +115,7 @@ class Captures(Service):
             exclude=texts(exclude),
             interval=duration_of(interval),
             keep=keep,
+            replace=replace,
         )
         return (await self._ask(self._stub.SetCaptureSchedule, request, options)).schedule
 

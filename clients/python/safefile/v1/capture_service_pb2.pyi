@@ -388,18 +388,20 @@ class RestorePoints(_message.Message):
     def __init__(self, last: _Optional[int] = ..., hourly: _Optional[int] = ..., daily: _Optional[int] = ..., weekly: _Optional[int] = ..., monthly: _Optional[int] = ...) -> None: ...
 
 class SetCaptureScheduleRequest(_message.Message):
-    __slots__ = ("volume", "path", "exclude", "interval", "keep")
+    __slots__ = ("volume", "path", "exclude", "interval", "keep", "replace")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     EXCLUDE_FIELD_NUMBER: _ClassVar[int]
     INTERVAL_FIELD_NUMBER: _ClassVar[int]
     KEEP_FIELD_NUMBER: _ClassVar[int]
+    REPLACE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     exclude: _containers.RepeatedScalarFieldContainer[str]
     interval: _duration_pb2.Duration
     keep: RestorePoints
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep: _Optional[_Union[RestorePoints, _Mapping]] = ...) -> None: ...
+    replace: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep: _Optional[_Union[RestorePoints, _Mapping]] = ..., replace: _Optional[bool] = ...) -> None: ...
 
 class SetCaptureScheduleResponse(_message.Message):
     __slots__ = ("schedule",)
@@ -446,14 +448,16 @@ class ListCaptureSchedulesResponse(_message.Message):
     def __init__(self, schedules: _Optional[_Iterable[_Union[CaptureSchedule, _Mapping]]] = ..., coverage: _Optional[_Union[PathCoverage, _Mapping]] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., paths_to_compare: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CheckExcludesRequest(_message.Message):
-    __slots__ = ("volume", "path", "exclude")
+    __slots__ = ("volume", "path", "exclude", "expected_patterns")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     EXCLUDE_FIELD_NUMBER: _ClassVar[int]
+    EXPECTED_PATTERNS_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     exclude: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ...) -> None: ...
+    expected_patterns: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., expected_patterns: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CheckExcludesResponse(_message.Message):
     __slots__ = ("warnings",)

@@ -148,9 +148,10 @@ class CaptureServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def SetCaptureSchedule(self, request, context):
-        """Stores a schedule on the volume, in place of any for the same path. One replica starts each capture, the first one
-        at once, and none while the one before runs. Needs `administer`. PATH_NOT_FOUND when the path neither exists nor
-        has revisions; LIMIT_EXCEEDED when the volume has 100 schedules for other paths.
+        """Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
+        unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
+        `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
+        schedules for other paths.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -64,9 +64,10 @@ class CaptureServiceStub:
     tree. PATH_NOT_FOUND when the path neither exists nor has revisions.
     """
     SetCaptureSchedule: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.SetCaptureScheduleRequest, _capture_service_pb2.SetCaptureScheduleResponse]
-    """Stores a schedule on the volume, in place of any for the same path. One replica starts each capture, the first one
-    at once, and none while the one before runs. Needs `administer`. PATH_NOT_FOUND when the path neither exists nor
-    has revisions; LIMIT_EXCEEDED when the volume has 100 schedules for other paths.
+    """Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
+    unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
+    `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
+    schedules for other paths.
     """
     DeleteCaptureSchedule: _grpc.UnaryUnaryMultiCallable[_capture_service_pb2.DeleteCaptureScheduleRequest, _capture_service_pb2.DeleteCaptureScheduleResponse]
     """Removes the schedule of a path. A capture that runs goes on. Needs `administer`."""
@@ -114,9 +115,10 @@ class CaptureServiceAsyncStub(CaptureServiceStub):
     tree. PATH_NOT_FOUND when the path neither exists nor has revisions.
     """
     SetCaptureSchedule: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.SetCaptureScheduleRequest, _capture_service_pb2.SetCaptureScheduleResponse]  # type: ignore[assignment]
-    """Stores a schedule on the volume, in place of any for the same path. One replica starts each capture, the first one
-    at once, and none while the one before runs. Needs `administer`. PATH_NOT_FOUND when the path neither exists nor
-    has revisions; LIMIT_EXCEEDED when the volume has 100 schedules for other paths.
+    """Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
+    unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
+    `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
+    schedules for other paths.
     """
     DeleteCaptureSchedule: _aio.UnaryUnaryMultiCallable[_capture_service_pb2.DeleteCaptureScheduleRequest, _capture_service_pb2.DeleteCaptureScheduleResponse]  # type: ignore[assignment]
     """Removes the schedule of a path. A capture that runs goes on. Needs `administer`."""
@@ -203,9 +205,10 @@ class CaptureServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _capture_service_pb2.SetCaptureScheduleRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_capture_service_pb2.SetCaptureScheduleResponse, _abc.Awaitable[_capture_service_pb2.SetCaptureScheduleResponse]]:
-        """Stores a schedule on the volume, in place of any for the same path. One replica starts each capture, the first one
-        at once, and none while the one before runs. Needs `administer`. PATH_NOT_FOUND when the path neither exists nor
-        has revisions; LIMIT_EXCEEDED when the volume has 100 schedules for other paths.
+        """Stores a schedule on the volume, or changes the one of the same path. A change keeps all that the request leaves
+        unset. One replica starts each capture, the first one at once, and none while the one before runs. Needs
+        `administer`. PATH_NOT_FOUND when the path neither exists nor has revisions; LIMIT_EXCEEDED when the volume has 100
+        schedules for other paths.
         """
 
     @_abc_1.abstractmethod

@@ -2317,16 +2317,22 @@ pub struct SetCaptureScheduleRequest {
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
     /// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore does not count.
-    /// Captures, snapshots and GetStatus of the tree use them, too.
+    /// Captures, snapshots and GetStatus of the tree use them, too. They are added to the schedule's excludes. An earlier
+    /// entry goes only if these have all of its patterns.
     #[prost(string, repeated, tag="3")]
     pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The time from the start of one capture to the start of the next: from 1 second to 7 days. Required.
+    /// The time from the start of one capture to the start of the next: from 1 second to 7 days. Unset keeps the
+    /// schedule's interval; a new schedule needs one.
     #[prost(message, optional, tag="4")]
     pub interval: ::core::option::Option<::prost_types::Duration>,
-    /// Keeps captures as snapshots. Unset makes none, and leaves those of an earlier schedule alone. All schedules together
-    /// may keep 500.
+    /// Keeps captures as snapshots. A rule that is 0 keeps the schedule's count. A schedule without any rule makes no
+    /// snapshots, and leaves earlier ones alone. All schedules together may keep 500.
     #[prost(message, optional, tag="5")]
     pub keep: ::core::option::Option<RestorePoints>,
+    /// Keeps nothing of the path's schedule, as if this one were new. This removes excludes or a rule of `keep`. Without it,
+    /// INVALID_ARGUMENT if the stored schedule is damaged.
+    #[prost(bool, tag="6")]
+    pub replace: bool,
 }
 /// The schedule that was stored.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2397,6 +2403,10 @@ pub struct CheckExcludesRequest {
     /// As in StartCaptureRequest.
     #[prost(string, repeated, tag="3")]
     pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Patterns in the syntax of .gitignore that should each match something, as those that a person has typed. The lines
+    /// of a .gitignore in `exclude` need not. At most 100 of 1,024 characters.
+    #[prost(string, repeated, tag="4")]
+    pub expected_patterns: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// What may surprise the caller.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4885,6 +4895,8 @@ pub struct StartRestoreRequest {
     /// across names, `\[\]` and `{a,b}` match alternatives. A leading dot needs no special pattern. A glob that matches a
     /// directory selects everything below it, unless its last name is `*` alone. At most 100 globs of up to 1,024
     /// characters. A glob that can match no path is INVALID_ARGUMENT. Empty means everything. Only with `tree`.
+    /// An entry may also be `gitignore://` and lines, as in `exclude`. Of the lines that match a path or a directory above
+    /// it, the last one for the deepest of these decides, so `!` can take a file out of a selected directory.
     #[prost(string, repeated, tag="7")]
     pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.

@@ -761,6 +761,8 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
    * across names, `[]` and `{a,b}` match alternatives. A leading dot needs no special pattern. A glob that matches a
    * directory selects everything below it, unless its last name is `*` alone. At most 100 globs of up to 1,024
    * characters. A glob that can match no path is INVALID_ARGUMENT. Empty means everything. Only with `tree`.
+   * An entry may also be `gitignore://` and lines, as in `exclude`. Of the lines that match a path or a directory above
+   * it, the last one for the deepest of these decides, so `!` can take a file out of a selected directory.
    *
    * @generated from field: repeated string include = 7;
    */

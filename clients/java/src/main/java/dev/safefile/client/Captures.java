@@ -125,7 +125,7 @@ public final class Captures {
         return client.stream(CaptureServiceGrpc.getGetStatusMethod(), sent.build(), 0);
     }
 
-    /** Has a path captured at an interval, in place of any earlier schedule for it. */
+    /** Has a path captured at an interval. An earlier schedule keeps what the request leaves unset. */
     public CaptureSchedule schedule(SetCaptureScheduleRequest request) {
         return schedule(request, given -> {});
     }
