@@ -5,6 +5,9 @@ const LISTED_MAX = 100;
  */
 const CHARACTERS_MAX = 32 * 1024;
 
+/** Follows the path in the warning about a socket, a pipe or a device. */
+export const SPECIAL_FILE = "is a special file";
+
 /** `Warnings` as JSON. */
 export interface StoredWarnings {
   readonly listed: readonly string[];

@@ -4,7 +4,7 @@
  */
 import { type HeadRow, headKeyOf } from "../history/heads/entry.js";
 import { byText, yieldIfDue } from "../model/async/event-loop.js";
-import type { FilePath } from "../model/paths/path.js";
+import { byBytes, type FilePath } from "../model/paths/path.js";
 import type { EntryType } from "../volume/volume.js";
 import type { KnownEntry } from "./known-paths.js";
 
@@ -41,6 +41,10 @@ export interface WalkObstacle {
 }
 
 export const isObstacle = (found: PathNode | WalkObstacle): found is WalkObstacle => "why" in found;
+
+/** Compares paths component by component, so that a directory's descendants come right after it, as in a listing. */
+export const byComponents = (left: string, right: string): number =>
+  byBytes(left.replaceAll("/", "\0"), right.replaceAll("/", "\0"));
 
 /** Whether anything may lie below the path, on disk or in the history. */
 export const isParent = ({ live, hasBelow }: PathNode): boolean => hasBelow || live === "directory";

@@ -9,6 +9,7 @@ import { hasContent } from "../model/link.js";
 import { type FilePath, oldSnapshotsMayLack } from "../model/paths/path.js";
 import { changeOf } from "../model/record.js";
 import { isCaptured } from "../model/snapshot.js";
+import { SPECIAL_FILE } from "../model/warnings.js";
 import { RevisionLostError } from "../read/query/lost.js";
 import type { LastCapture } from "../read/query/point-captures.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
@@ -303,7 +304,7 @@ export class PastTree {
     if (hasContent(type))
       return { is: "content", source: { ...plainOf(live), timeMs, stamp: liveStampOf(etag, ctimeNs) } };
     if (type === "directory") return { is: "content", source: await this.liveDirectory(live, then, timeMs) };
-    return { is: "special", what: "is a special file" };
+    return { is: "special", what: SPECIAL_FILE };
   }
 
   /**

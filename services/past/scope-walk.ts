@@ -1,12 +1,12 @@
 import { asHint } from "../model/async/hint.js";
-import { byBytes, type FilePath, isReserved } from "../model/paths/path.js";
+import { type FilePath, isReserved } from "../model/paths/path.js";
 import type { LeftOut } from "../read/query/listing.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import type { Point } from "../read/query/timeline.js";
 import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
 import { isDenied } from "../volume/denied.js";
 import type { PastParts } from "./dependencies.js";
-import type { PathNode, WalkObstacle } from "./directory-merge.js";
+import { byComponents, type PathNode, type WalkObstacle } from "./directory-merge.js";
 import type { FoundDirectories } from "./found-directories.js";
 import { uncapturedAt } from "./lacking.js";
 import { TreeWalk, type WalkFilter } from "./tree-walk.js";
@@ -116,7 +116,3 @@ class ScopeFilter implements WalkFilter {
     return typeof answer === "boolean" ? isInSnapshot(answer) : answer.then(isInSnapshot);
   }
 }
-
-/** Compares paths component by component, so that a directory's descendants come right after it, as in a listing. */
-const byComponents = (left: string, right: string): number =>
-  byBytes(left.replaceAll("/", "\0"), right.replaceAll("/", "\0"));

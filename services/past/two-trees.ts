@@ -1,9 +1,10 @@
 import { PathNotFoundError } from "../errors/index.js";
 import { BATCH } from "../model/async/batches.js";
-import { byBytes, type FilePath } from "../model/paths/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import type { Point } from "../read/query/timeline.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
+import { byComponents } from "./directory-merge.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
 import { isEntry } from "./state.js";
 import { TreeDiff, type TreeDifference } from "./tree-diff.js";
@@ -13,10 +14,6 @@ export interface TreeAt {
   /** Undefined for the live tree. */
   readonly point: Point | undefined;
 }
-
-/** A directory's entries come before its next sibling, so the slash sorts before every other byte. */
-const inListingOrder = (left: string, right: string): number =>
-  byBytes(left.replaceAll("/", "\0"), right.replaceAll("/", "\0"));
 
 /** Compares two trees, such as two releases, by merging their listings. The differences have paths below `shown`. */
 export async function* differencesBetween(
@@ -51,7 +48,7 @@ export async function* differencesBetween(
   if (!base && !target && leftOut.size === 0) throw new PathNotFoundError({ path: shown });
   const found: TreeDifference[] = [];
   for (let count = 1; base || target; count++) {
-    const order = !base ? 1 : !target ? -1 : inListingOrder(base.rest, target.rest);
+    const order = !base ? 1 : !target ? -1 : byComponents(base.rest, target.rest);
     const { rest, state } = (order <= 0 ? base : target)!;
     const isDirectory = isEntry(state) && state.file.type === "directory";
     if (!leftOut.has(rest) && (order === 0 || (await (order < 0 ? targets : bases).covers(rest, isDirectory)))) {

@@ -37,6 +37,8 @@ export interface Remarks {
   pointNote?: string | undefined;
   /** The id of an open alarm whose damage the point has. */
   alarm?: string | undefined;
+  /** Nothing was selected, and the history has lost records, which may have been those of the point. */
+  hasLostRecords?: boolean | undefined;
   room?: RestoreSpace | undefined;
   /** At how many paths the plan drops a content whose `signs` are 0. Undefined if it drops nothing. */
   filesPossibleWork?: number | undefined;
@@ -89,6 +91,9 @@ export interface RestoreLogEntry {
   readonly items: readonly RestoreItem[];
   readonly drops?: readonly Drop[];
 }
+
+const LOST_RECORDS =
+  "Nothing was changed: no revision of that point is left there, and the history has lost records through damage. `safefile verify` names the damage. A mirror or a backup may bring them back; otherwise restore another point.";
 
 export const FAILURES_MAX = 100;
 
@@ -159,6 +164,7 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
     return { cause: "link_only", sentence: `${finding} To bring them back, restore to a time.` };
   }
   if (filesTotal > 0) return undefined;
+  if (status.progress.hasLostRecords) return { cause: "nothing_selected", sentence: LOST_RECORDS };
   const sentence = job.request.undo
     ? "Nothing to take back: no such change was made, or each is undone already."
     : "Nothing was selected, so nothing was changed: Safefile knows of no file there that existed at that point.";

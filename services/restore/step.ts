@@ -71,6 +71,8 @@ export interface RestoreStep extends RestoreItem {
    * all.
    */
   readonly after?: readonly FilePath[] | undefined;
+  /** For the log of a database: that database. The step runs only if the job has restored it. */
+  readonly follows?: FilePath;
 }
 
 export interface StepChange {
@@ -124,6 +126,7 @@ export const itemOf = ({
   part: _part,
   round: _round,
   after: _after,
+  follows: _follows,
   ...item
 }: RestoreStep): RestoreItem => item;
 export const left = (step: RestoreStep, note: string): RestoreStep => ({ ...itemOf(step), action: "LEFT", note });

@@ -190,7 +190,7 @@ test("put -r sends many files at once, counts symlinks, and continues after a fa
   fake.plant("WriteFile", (_call, reply) => reply(fails));
 
   assert.match((await run("put", "tree", "t")).stderr, /add -r/);
-  const first = await run("--json", "put", "-r", "tree", "t");
+  const first = await run("--json", "put", "-r", "--no-links", "tree", "t");
   assert.equal(first.code, 4);
   const lines = jsonLines(first.stdout);
   const end = lines.at(-1)!;
@@ -203,12 +203,15 @@ test("put -r sends many files at once, counts symlinks, and continues after a fa
   assert.match(JSON.parse(first.stderr).error.message, new RegExp(`--request-id ${end.requestId}`));
 
   const ids = new Map(fake.calls("WriteFile").map(({ requestId }, at) => [requestId, at]));
-  const second = await run("put", "-r", "tree", "t", "--request-id", String(end.requestId));
+  const second = await run("put", "-r", "--no-links", "tree", "t", "--request-id", String(end.requestId));
   assert.equal(second.code, 0);
   assert.match(second.stdout, /^41 files written, 1 symlink skipped; /);
   for (const { requestId } of fake.calls("WriteFile").slice(41)) assert.ok(ids.has(requestId), "another request_id");
   assert.equal(fake.head("t/run")!.mode, 0o755);
-  assert.match((await run("put", "-r", "tree", "t", "--if-changed")).stdout, /^0 files written, 41 unchanged/);
+  assert.match(
+    (await run("put", "-r", "--no-links", "tree", "t", "--if-changed")).stdout,
+    /^0 files written, 41 unchanged/,
+  );
 
   assert.equal((await run("get", "-r", "t", "copy")).code, 0);
   assert.equal(await readFile(path.join(dir, "copy/sub/7"), "utf8"), "7");

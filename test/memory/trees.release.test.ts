@@ -16,6 +16,7 @@ import { upTo } from "../history/kept.js";
 import { Quota } from "../history/quota.js";
 import { tar } from "../restore/tar/archives.js";
 import { type Core, toRemove, toWrite, World } from "../support/core.js";
+import { statesOf } from "../support/states.js";
 
 const KIB = 1024;
 const SECRET = "password=correct-horse-battery";
@@ -33,7 +34,7 @@ function lowerLimits(t: TestContext): void {
 
 async function exportOf(t: TestContext, core: Core, point?: Point) {
   const managed = new ManagedPaths(core.index, core.tails, core.revisions);
-  const exports = new Exports({ ...core, managed, timeline: new Timeline(core.revisions) });
+  const exports = new Exports({ ...core, managed, timeline: new Timeline(core.revisions), states: statesOf(core) });
   const request = { path: at("tree"), point, include: [], exclude: [], allowIncomplete: false };
   const held: number[] = [];
   await using archive = await exports.open(request, t.signal, (bytes) => held.push(bytes));

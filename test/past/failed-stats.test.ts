@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { MovedDirectories } from "../../services/past/moved-directories.js";
-import { logsBeside } from "../../services/restore/database-logs.js";
+import { logsAmong, logsOf } from "../../services/restore/database-logs.js";
 import { ioError, World } from "../support/core.js";
 
 test("a stat that fails proves neither that a directory has stayed, nor that a database has no log", async (t) => {
@@ -17,9 +17,9 @@ test("a stat that fails proves neither that a directory has stayed, nor that a d
   const path = "d/db" as FilePath;
   await write(path, "rows");
   assert.equal(await new MovedDirectories(volume, 0).above("gone/below/file" as FilePath), undefined);
-  assert.deepEqual(await logsBeside(files, path, () => true), []);
+  assert.deepEqual(await logsAmong(files, logsOf(path)), []);
   isFailing = true;
   await assert.rejects(new MovedDirectories(volume, 0).above(path), { code: "EIO" });
-  assert.match(String(await logsBeside(files, path, () => true)), /d\/db-wal could not be examined/);
+  assert.match((await logsAmong(files, logsOf(path)))[0]!.warning, /d\/db-wal could not be examined/);
   isFailing = false;
 });

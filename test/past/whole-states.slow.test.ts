@@ -87,13 +87,13 @@ test("a capture is a whole state", async (t) => {
     await moment();
     outside("for i in 1 2 3 4 5; do echo work >r/$i; done");
     const point = (await moment()).toISOString();
-    outside("echo damage >r/6; touch r/a r/b r/c r/db-wal");
+    outside("echo damage >r/6; touch r/a r/b r/c r/d");
     const { code, stderr } = await run("restore", "r", "--tree", "--as-of", point);
     assert.deepEqual([code, await text("r/1"), await text("r/6")], [7, "work\n", "old\n"]);
     assert.equal(stderr.match(/no capture has seen that/g)?.length, 1);
     assert.match(stderr, /^safefile: 5 paths \(r\/\d, r\/\d, r\/\d, …/m);
     assert.match(stderr, /No capture was made at .* the capture of /);
-    assert.match(stderr, /4 newer files stay, which did not exist then \(r\/db-wal, /);
+    assert.match(stderr, /4 newer files stay, which did not exist then \(r\/a, /);
     assert.match(stderr, /1 file got the present as modification time/);
   });
 

@@ -135,15 +135,18 @@ test("a tree can be put, put again after a change, and restored to its earlier s
   for (let at = 0; at < 60; at++) await writeFile(path.join(tree, at % 2 ? "deep" : "deep/er", `f${at}`), `was ${at}`);
   await writeFile(path.join(tree, "big"), randomBytes(2 * MIB));
   await symlink("big", path.join(tree, "link"));
-  const first = jsonLines((await run("--json", "put", "-r", "tree", "t")).stdout).at(-1)!;
+  const first = jsonLines((await run("--json", "put", "-r", "--no-links", "tree", "t")).stdout).at(-1)!;
   assert.equal(first.written, 61);
   assert.equal(first.skippedSymlinks, 1);
 
   // A repeated request id gives the outcome of the first run.
-  const rerun = await run("put", "-r", "tree", "t", "--request-id", String(first.requestId));
+  const rerun = await run("put", "-r", "--no-links", "tree", "t", "--request-id", String(first.requestId));
   assert.equal(rerun.code, 0);
   assert.equal((await json("stat", "t/deep/f1")).revision, 1);
-  assert.match((await run("put", "-r", "tree", "t", "--if-changed")).stdout, /^0 files written, 61 unchanged/);
+  assert.match(
+    (await run("put", "-r", "--no-links", "tree", "t", "--if-changed")).stdout,
+    /^0 files written, 61 unchanged/,
+  );
 
   const point = (await json("stat", "t/deep/er/f58")).operationId;
   const then = new Date();

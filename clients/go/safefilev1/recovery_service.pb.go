@@ -4632,7 +4632,8 @@ type ExportTreeRequest struct {
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// The file or directory. Empty means the whole volume.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// The point in the past. Unset takes each file as it is when it is selected.
+	// The point in the past. Unset takes the changes through the service as of one instant during the call, and the files
+	// of other programs as they are.
 	//
 	// Types that are valid to be assigned to Point:
 	//
@@ -4649,6 +4650,8 @@ type ExportTreeRequest struct {
 	AllowIncomplete bool `protobuf:"varint,7,opt,name=allow_incomplete,json=allowIncomplete,proto3" json:"allow_incomplete,omitempty"`
 	// For a caller that checks the CRC32C of each chunk, and compares each file with the SHA-256 in its extended header.
 	// The trailer then has no digest, and the service checks packed contents only by the digests of their blocks.
+	// With `allow_incomplete`, a file that another program changes before its turn does not end the export. Its entry has
+	// zeros, and a SHA-256 of zeros: read that file by itself.
 	SkipDigests   bool `protobuf:"varint,9,opt,name=skip_digests,json=skipDigests,proto3" json:"skip_digests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -71,25 +71,47 @@ def test_get_replaces_a_local_file_as_a_whole(fs: Any, folder: str, tmp_path: Pa
         assert pipe.read() == b"new"
 
 
-def test_get_of_a_tree_goes_past_links_and_pipes(fs: Any, replica: Replica, folder: str, tmp_path: Path) -> None:
+def test_get_of_a_tree_copies_links_and_skips_pipes(fs: Any, replica: Replica, folder: str, tmp_path: Path) -> None:
     fs.pipe({f"{folder}/a": b"a", f"{folder}/z": b"z"})
     fs.client.link(f"{folder}/latest", "a")
     os.mkfifo(replica.volume / folder / "pipe")
     for name, source, recursive in (("tree", folder, True), ("glob", f"{folder}/*", False)):
         with pytest.warns(RuntimeWarning, match="was skipped") as warned:
             fs.get(source, str(tmp_path / name), recursive=recursive)
-        assert (len(warned), sorted(os.listdir(tmp_path / name))) == (2, ["a", "z"])
+        assert (len(warned), sorted(os.listdir(tmp_path / name))) == (1, ["a", "latest", "z"])
+        assert os.readlink(tmp_path / name / "latest") == "a"
     with pytest.raises(OSError, match="link"):
         fs.get(f"{folder}/latest", str(tmp_path / "one"))
 
 
-def test_put_of_a_tree_names_a_link_to_a_directory(fs: Any, folder: str, tmp_path: Path) -> None:
+def test_get_of_a_tree_writes_through_no_link_of_an_earlier_one(fs: Any, folder: str, tmp_path: Path) -> None:
+    (tmp_path / "other").mkdir()
+    (tmp_path / "other" / "a").write_text("mine")
+    fs.client.link(f"{folder}/directory", "../other")
+    fs.client.link(f"{folder}/file", "../other/a")
+    fs.get(f"{folder}/", str(tmp_path / "copy"), recursive=True)
+    assert (tmp_path / "copy" / "file").read_text() == "mine"
+    fs.rm(folder, recursive=True)
+    fs.pipe({f"{folder}/directory/a": b"new", f"{folder}/file": b"new"})
+    fs.get(f"{folder}/", str(tmp_path / "copy"), recursive=True)
+    texts = [(tmp_path / name).read_text() for name in ("other/a", "copy/directory/a", "copy/file")]
+    assert texts == ["mine", "new", "new"]
+
+
+@pytest.mark.parametrize("is_atomic", [False, True])
+def test_put_of_a_tree_copies_links(fs: Any, folder: str, tmp_path: Path, is_atomic: bool) -> None:
     (tmp_path / "real").mkdir()
     (tmp_path / "real" / "a").write_bytes(b"a")
-    (tmp_path / "link").symlink_to("real")
-    with pytest.warns(RuntimeWarning, match="link is a link to a directory"):
-        fs.put(str(tmp_path), folder, recursive=True)
-    assert fs.find(folder) == [f"{folder}/real/a"]
+    links = {"directory": "real", "file": "real/a", "dangling": "nothing"}
+    for name, target in links.items():
+        (tmp_path / name).symlink_to(target)
+    # As an earlier version has copied that link.
+    fs.pipe(f"{folder}/file", b"a")
+    with fs.transaction if is_atomic else contextlib.nullcontext():
+        fs.put(f"{tmp_path}/", folder, recursive=True)
+    assert {name: fs.info(f"{folder}/{name}")["destination"] for name in links} == links
+    fs.put(str(tmp_path / "file"), f"{folder}/named", recursive=True)
+    assert fs.cat(f"{folder}/named") == b"a"
 
 
 def test_a_dropped_writer_commits_nothing(fs: Any, folder: str) -> None:

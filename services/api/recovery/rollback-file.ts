@@ -1,12 +1,14 @@
+import { SafeOperationError } from "../../errors/index.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { logsBeside } from "../../restore/database-logs.js";
+import { type DatabaseLog, logsAmong, logsOf } from "../../restore/database-logs.js";
 import { withRecordedParents } from "../../restore/recorded-parents.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { fromEdit } from "../file-ops/edits.js";
 import { checkPosition, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
+import { plain } from "../mutations.js";
 import { damageIn, withDamage } from "./alarm-damage.js";
 
 export const rollbackFile =
@@ -23,8 +25,26 @@ export const rollbackFile =
     const [result, closed] = await withRecordedParents(past, intents, (all) =>
       mutations.runAbout(path, { intents: all }, options, context),
     );
-    const logs = await logsBeside(past.files, path, (log) => context.rights.mayRead(log));
-    return { result: withDamage({ ...result, warnings: [...(result.warnings ?? []), ...closed, ...logs] }, damage) };
+    /** A log that the caller has brought back may fit this revision, so that one stays. */
+    const remove = async ({ path: log, live, warning }: DatabaseLog): Promise<string> => {
+      if (!live || result.replayed || result.validatedOnly) return warning;
+      try {
+        const kind = live.revision > 0 ? (await revisions.find(log, live.revision)).kind : undefined;
+        if (kind === "ROLLBACK" || kind === "RESTORE") return warning;
+        context.rights.demandTree("restore", log);
+        const precondition = { etag: live.etag, ifRevision: undefined };
+        const requestId = `${result.operationId}.${log.slice(path.length)}`;
+        await mutations.run({ ...plain, path: log, kind: "DELETE" }, { ...options, precondition, requestId }, context);
+        return `${log} was deleted, because SQLite would have applied it to the restored database. It stays in the history.`;
+      } catch (error) {
+        if (!(error instanceof SafeOperationError)) throw error;
+        return warning;
+      }
+    };
+    const warnings = [...(result.warnings ?? []), ...closed];
+    const readable = logsOf(path).filter((log) => context.rights.mayRead(log));
+    for (const log of await logsAmong(past.files, readable)) warnings.push(await remove(log));
+    return { result: withDamage({ ...result, warnings }, damage) };
   };
 
 /** The change that gives `path` the content of one of its revisions again. */

@@ -1,5 +1,5 @@
 import { LRUCache } from "lru-cache";
-import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
+import { missingPacks } from "../../history/store/missing-packs.js";
 import { eachOf } from "../../model/async/each.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import { isDamage } from "../../storage/protocol/heads.js";
@@ -50,10 +50,10 @@ export class LostHeads {
   private async signs(): Promise<string> {
     const { volume, archive, damageLeftMs } = this.dependencies;
     const { packs, keptForRepair } = (await archive.manifests.current()).manifest;
-    const there = new Set(packs.length > 0 ? await volume.list(volume.control(PACKS_DIRECTORY)) : []);
+    const missing = new Set(await missingPacks(volume, { packs }));
     const listed = new Set(packs.map(({ name }) => name));
     for (const name of this.suspects) if (!listed.has(name)) this.suspects.delete(name);
-    const damaged = [...listed].filter((name) => !there.has(name) || this.suspects.has(name));
+    const damaged = [...listed].filter((name) => missing.has(name) || this.suspects.has(name));
     return [await damageLeftMs(), keptForRepair.length, ...damaged].filter(Boolean).join(" ");
   }
 

@@ -134,6 +134,14 @@ export function serve(
     notices.backupDamaged(head);
     headRepairs.add(head.path);
   });
+  const states = new States({
+    ...engine,
+    recent: new RecentChanges(engine.volume, journals, engine.checkpoints, config.recordBytesMax),
+    treeLogs,
+    log: index.changes,
+    caughtUp,
+    largeClaims: () => engine.archive.manifests.known.manifest.claims ?? [],
+  });
   const on: ApiDependencies = {
     ...engine,
     volumeName,
@@ -146,17 +154,10 @@ export function serve(
     trees: new Trees(engine.volume, TREE_ENTRIES_MAX),
     reading: new ContentSender(volumeName, files, revisions, engine.store, defaultOwnershipOf(config.volumeRoot)),
     moveEnds: new MoveEndFinder(journals, revisions),
-    states: new States({
-      ...engine,
-      recent: new RecentChanges(engine.volume, journals, engine.checkpoints, config.recordBytesMax),
-      treeLogs,
-      log: index.changes,
-      caughtUp,
-      largeClaims: () => engine.archive.manifests.known.manifest.claims ?? [],
-    }),
+    states,
     watches,
     past: engine,
-    exports: new Exports(engine),
+    exports: new Exports({ ...engine, states }),
     imports,
     restores,
     treeJobs,

@@ -1,3 +1,4 @@
+import { missingPacks } from "../../history/store/missing-packs.js";
 import { BATCH, inBatches, mapBatches } from "../../model/async/batches.js";
 import { batchesOf } from "../../model/async/each.js";
 import { chained, flattened, type Items, mapped, repeatable } from "../../model/async/sequences.js";
@@ -8,7 +9,6 @@ import { PastTree } from "../../past/past-tree.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
 import { restorePointOf } from "../admission.js";
-import { DatabaseLogs } from "../database-logs.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { directoriesOf, isReachable, statesBefore } from "../directory-states.js";
 import { timesAfter } from "../directory-times.js";
@@ -30,6 +30,7 @@ import { type ComparedPath, withoutCovered, withoutNeeded } from "./contradictio
 import { HardLinks } from "./hard-links.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
 import { leavingMovedIn } from "./moved-in.js";
+import { NewerLogs } from "./newer-logs.js";
 import { Parents } from "./parents.js";
 import type { SelectedPath } from "./selection.js";
 import { Selection } from "./selection.js";
@@ -174,15 +175,16 @@ export class Planner {
     const past = rescue
       ? new RescuedTree(dependencies, rescue, { spill, stop: this.stop }, point, this.directories)
       : new PastTree(dependencies, point, target === undefined, this.directories);
-    const selection = new Selection(past, rescue ? { ...request, deleteExtra: true } : request, (path) =>
-      this.stepless.push(path),
+    const logs = new NewerLogs(dependencies, job, spill, past);
+    const onVanished = (path: FilePath) => this.stepless.push(path);
+    const selection = new Selection(past, rescue ? { ...request, deleteExtra: true } : request, onVanished, (path) =>
+      logs.noteExtra(path),
     );
-    const logs = new DatabaseLogs(dependencies.files, past, request, (log) =>
-      dependencies.rights.allows(job, "read", log),
-    );
-    const compared = this.compare(mapBatches(selection.run(this.onPath), (batch) => logs.noted(batch)));
-    using wanted = await this.stepsOf(withoutNeeded(withoutCovered(spill, compared)));
+    const compared = this.compare(selection.run(this.onPath));
+    using selected = await this.stepsOf(withoutNeeded(withoutCovered(spill, compared)));
+    const wanted = await logs.addTo(selected, selection, this.comparison());
     this.remarks = { ...selection.extra, pointNote: noteOn(point), alarm: alarm?.incident };
+    if (selected.length === 0 && (await this.hasLostRecords())) this.remarks.hasLostRecords = true;
     const parents = new Parents(past, request, spill);
     const parentOf = (directory: FilePath) => parents.at(directory);
     const { snapshot } = request;
@@ -196,6 +198,13 @@ export class Planner {
     const after = await timesAfter(dependencies, job, spill, this.directories, steps, this.times, timeOf);
     const all = chained(await parents.leftBeside(steps), steps);
     return { steps: chained(all, await switchSteps(dependencies, request, all)), after };
+  }
+
+  /** A path whose records are all lost looks as if it had never existed. */
+  private async hasLostRecords(): Promise<boolean> {
+    const { archive, volume } = this.dependencies;
+    const { manifest } = await archive.manifests.current();
+    return manifest.keptForRepair.length > 0 || (await missingPacks(volume, manifest)).length > 0;
   }
 
   private async ofArchive(): Promise<Outline> {
@@ -216,12 +225,16 @@ export class Planner {
     return { steps, after };
   }
 
+  private comparison(): RestoreComparison {
+    const { dependencies, job, intents, directories, hardLinks, stop } = this;
+    return new RestoreComparison(dependencies, job, intents, directories, hardLinks, stop);
+  }
+
   /** Compares each batch as it is selected, while the records of its paths are in the cache. */
   private compare(selected: AsyncIterable<readonly SelectedPath[]>): AsyncIterable<ComparedPath> {
-    const { dependencies, job, intents, directories, hardLinks, stop } = this;
-    const comparison = new RestoreComparison(dependencies, job, intents, directories, hardLinks, stop);
+    const comparison = this.comparison();
     const compared = mapBatches(selected, async (batch) => {
-      stop.throwIfAborted();
+      this.stop.throwIfAborted();
       const steps = await comparison.stepsOf(batch);
       for (const { target, source } of batch)
         if (source?.type === "directory" && source.mtimeNs !== undefined) await this.times.set(target, source.mtimeNs);

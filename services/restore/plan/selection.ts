@@ -5,7 +5,6 @@ import { type FilePath, isBelow, problemOfPath } from "../../model/paths/path.js
 import type { SourceRevision } from "../../past/past-content.js";
 import type { PastPath, PastTree } from "../../past/past-tree.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
-import { isDatabaseLog } from "../database-logs.js";
 import type { RestoreRequest } from "../request.js";
 import { SPARED, Spared } from "./spared.js";
 
@@ -52,6 +51,8 @@ export class Selection {
     private readonly request: Omit<RestoreRequest, "overwrite">,
     /** With `makeRoom`: called for each path that has revisions, but existed neither at the point nor now. */
     private readonly onVanished?: (path: FilePath) => unknown,
+    /** Called for each file that `extra` counts. */
+    private readonly onExtra?: (path: FilePath) => unknown,
   ) {}
 
   /** Yields batches. `onPath` is called for each path that is looked at, and may throw to end the search. */
@@ -64,6 +65,7 @@ export class Selection {
       const batch: SelectedPath[] = [];
       for (const each of paths) {
         if (this.request.makeRoom && each.held.is === "nothing" && !each.live) await this.onVanished?.(each.path);
+        if (this.isExtra(each)) await this.noteExtra(each.path);
         let selected = this.select(each);
         if (!selected) continue;
         // The line `cache/` excludes only what is below `cache`. The directory has to stay with that.
@@ -112,7 +114,6 @@ export class Selection {
     const plain = { target, source: undefined, ...(isInPlace && { found: { live } }) };
     switch (held.is) {
       case "nothing":
-        if (!deleteExtra && isInPlace && tree && hasContent(live?.type)) this.noteExtra(path);
         // Delete a directory only if a capture proves that it did not exist. It may have existed without a revision.
         if (!deleteExtra || !(hasContent(live?.type) || (live?.type === "directory" && isCaptured))) return undefined;
         return isAhead ? { ...plain, left: AHEAD } : plain;
@@ -146,12 +147,21 @@ export class Selection {
     return { ...plain, source, note, knowsHardLinks, problem };
   }
 
-  private noteExtra(path: FilePath): void {
-    const { extraPaths } = this.extra;
+  private isExtra({ path, held, live }: PastPath): boolean {
+    const { tree, deleteExtra } = this.request;
+    return held.is === "nothing" && !deleteExtra && tree && hasContent(live?.type) && this.targetOf(path) === path;
+  }
+
+  private noteExtra(path: FilePath): unknown {
+    if (this.extra.extraPaths.length < EXTRA_NAMED) this.extra.extraPaths.push(path);
     this.extra.filesExtra += 1;
-    if (isDatabaseLog(path)) extraPaths.unshift(path);
-    else extraPaths.push(path);
-    extraPaths.splice(EXTRA_NAMED);
+    return this.onExtra?.(path);
+  }
+
+  /** Takes a file out of `extra`, because the plan deletes it after all. */
+  dropExtra(path: FilePath): void {
+    this.extra.filesExtra -= 1;
+    this.extra.extraPaths = this.extra.extraPaths.filter((each) => each !== path);
   }
 
   private targetOf(path: FilePath): FilePath {

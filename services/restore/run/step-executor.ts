@@ -119,7 +119,7 @@ export class StepExecutor {
     );
     const others = await filterInSlices(steps, (step) => {
       if (blocked.has(step) || !intents.allows(step)) return false;
-      const intent = step.after ? undefined : intents.planned(step);
+      const intent = step.after || step.follows ? undefined : intents.planned(step);
       if (intent) add(step, intent);
       return !intent;
     });
@@ -140,11 +140,11 @@ export class StepExecutor {
   /**
    * Undoing a move takes two steps: restore the old name, then remove the new one. Given the second step, this returns
    * an old name that the job has not restored yet. The step must not run then, or the file would exist under neither
-   * name.
+   * name. Likewise, the log of a database stays unless that database has come back.
    */
-  private async awaitedBy({ after = [] }: RestoreStep): Promise<FilePath | undefined> {
+  private async awaitedBy({ after = [], follows }: RestoreStep): Promise<FilePath | undefined> {
     const { dependencies, job } = this;
-    for (const origin of after)
+    for (const origin of follows ? [follows] : after)
       if (!(await dependencies.revisions.head(origin))?.record.requestId.startsWith(requestPrefixOf(job.id)))
         return origin;
     return undefined;
@@ -213,7 +213,8 @@ export class StepExecutor {
     this.intents.permit(step);
     if (await this.isTouched(step)) return left(step, SINCE_PLAN);
     const origin = await this.awaitedBy(step);
-    if (origin) return left(step, `it was moved here from ${origin}, which did not come back`);
+    const relation = step.follows ? "is the log of" : "was moved here from";
+    if (origin) return left(step, `it ${relation} ${origin}, which did not come back`);
     const intent = await this.intents.of(step, change);
     const submit = async (only: Intent, standing: Lease | undefined) => {
       const requestId = requestIdOf(job, position);

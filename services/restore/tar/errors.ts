@@ -21,6 +21,21 @@ export class ExportIncompleteError extends ValidationError {
   }
 }
 
+export const TORN =
+  "could not be read at one instant, because too many of its files have changed meanwhile, or a journal is damaged";
+
+/** The changes during the selection of a live tree could not be followed. */
+export class ExportTornError extends ValidationError {
+  constructor(path: string) {
+    super(
+      "PRECONDITION_FAILED",
+      "ABORTED",
+      `${path} ${TORN}. Nothing was exported; export a snapshot, or accept a part of a transaction with allow_incomplete (--allow-incomplete).`,
+      { metadata: { path } },
+    );
+  }
+}
+
 /** A live file without a revision changed after the export selected it, and before it was completely read. */
 export class ExportOvertakenError extends ValidationError {
   constructor(details: { path: string }) {

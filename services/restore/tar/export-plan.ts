@@ -1,6 +1,8 @@
 import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
+import { WINDOW } from "../../history/store/window.js";
 import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
+import { pause } from "../../model/async/waiting.js";
 import { CLOSED_MODE, UNKNOWN_RIGHTS } from "../../model/attributes/directory-access.js";
 import { hasContent } from "../../model/link.js";
 import type { OperationId } from "../../model/operation.js";
@@ -9,19 +11,29 @@ import { UnsteadyFiles } from "../../model/unsteady-files.js";
 import { Warnings } from "../../model/warnings.js";
 import type { PastParts } from "../../past/dependencies.js";
 import type { SourceRevision } from "../../past/past-content.js";
-import { isUnknown, type PastPath, PastTree, WRITTEN_LATER } from "../../past/past-tree.js";
+import { ignoreUnknown, isUnknown, type PastPath, PastTree, WRITTEN_LATER } from "../../past/past-tree.js";
 import { rightsOf } from "../../past/stored-rights.js";
+import type { States } from "../../read/query/state/states.js";
 import type { Point } from "../../read/query/timeline.js";
 import { isDenied } from "../../volume/denied.js";
 import type { Spill, SpillList, SpillSet } from "../../volume/spill/spill.js";
 import { volumeUser } from "../../volume/user.js";
 import { TAR_ENTRIES_MAX } from "./entry.js";
-import { ExportIncompleteError } from "./errors.js";
+import { ExportIncompleteError, ExportTornError, TORN } from "./errors.js";
+import { atOneInstant } from "./instant.js";
 import { archivedBytesOf, type WrittenEntry } from "./tar-writer.js";
 import { storedEntry } from "./written-entries.js";
 
 const PARALLEL = 16;
 const READ_BY_ALL = 0o444;
+/** How often a live tree is walked, if the changes during the walk cannot be followed. */
+const ATTEMPTS_MAX = 3;
+/** The wait before another walk, in which a checkpoint may lead past the damage of a journal. */
+const RETRY_MS = 1_000;
+
+export interface ExportParts extends PastParts {
+  readonly states: Pick<States, "changesIn">;
+}
 
 export interface ExportRequest {
   readonly path: FilePath | "";
@@ -63,12 +75,14 @@ export type ExportEntry = {
  * have to be in memory.
  */
 export class ExportPlan {
-  readonly warnings = new Warnings();
+  warnings = new Warnings();
+  /** Whether the entries may hold a part of a transaction. Only `allowIncomplete` permits that. */
+  isTorn = false;
   readonly unsteady = new UnsteadyFiles();
-  private readonly past: PastTree;
+  private past: PastTree;
 
   constructor(
-    private readonly parts: PastParts,
+    private readonly parts: ExportParts,
     private readonly request: ExportRequest,
     private readonly signal: AbortSignal,
   ) {
@@ -78,9 +92,9 @@ export class ExportPlan {
   /** Yields the entries, each directory right before its content. */
   async *select(spill: Spill): AsyncGenerator<ExportEntry> {
     const { path: tree, archivedPath = tree, include } = this.request;
-    using found = spill.list<ExportEntry>();
     using superseded = spill.set<FilePath>();
-    await this.find(found, superseded);
+    using found = this.request.point ? spill.list<ExportEntry>() : await this.findLive(spill);
+    if (this.request.point) await this.find(found, superseded);
     if (found.length === 0 && this.warnings.sentences.length === 0 && (tree !== "" || include.length > 0))
       throw new PathNotFoundError({ path: tree || "." });
     for await (const batch of batchesOf(this.withParents(found, superseded), BATCH)) {
@@ -101,12 +115,48 @@ export class ExportPlan {
     }
   }
 
+  /** The entries of the live tree, with the changes through the service as of one instant. */
+  private async findLive(spill: Spill): Promise<SpillList<ExportEntry>> {
+    const { parts, request, signal } = this;
+    for (let attempt = 1; ; attempt++) {
+      using changes = parts.states.changesIn(request.path);
+      const miss = (error: unknown): void => {
+        ignoreUnknown(error);
+        changes.miss();
+      };
+      await using owned = new AsyncDisposableStack();
+      const walked = owned.use(spill.list<ExportEntry>());
+      await changes.begin().catch(miss);
+      await this.find(walked);
+      await changes.settle(signal).catch(miss);
+      if (changes.isIncomplete && attempt < ATTEMPTS_MAX) {
+        this.warnings = new Warnings();
+        this.past = new PastTree(parts, undefined, false);
+        await pause(RETRY_MS, signal);
+        continue;
+      }
+      this.isTorn = changes.isIncomplete;
+      if (this.isTorn && !request.allowIncomplete) throw new ExportTornError(request.path || ".");
+      if (this.isTorn) this.warnings.add(`${request.path || "."} ${TORN}`);
+      const changed = this.isTorn ? [] : changes.heads;
+      if (changed.length === 0) {
+        owned.move();
+        return walked;
+      }
+      const found = spill.list<ExportEntry>();
+      const entryOf = (source: SourceRevision) => this.plan(source, { operation: source.operation });
+      const entries = atOneInstant(parts, { ...request, tree: true }, walked, changed, entryOf);
+      for await (const batch of batchesOf(entries, WINDOW)) await found.pushAll(batch);
+      return found;
+    }
+  }
+
   /**
    * Collects the entries in `planned`. The history may show both a file `a` and a path `a/b`, if another program
    * swapped a file for a directory, or the reverse. Only the newer of the two is exported. If the file is the older
    * one, it is added to `superseded`.
    */
-  private async find(planned: SpillList<ExportEntry>, superseded: SpillSet<FilePath>): Promise<void> {
+  private async find(planned: SpillList<ExportEntry>, superseded?: SpillSet<FilePath>): Promise<void> {
     let filesAbove: SourceRevision[] = [];
     let missing = 0;
     for await (const batch of this.past.within({ ...this.request, tree: true }, () => this.signal.throwIfAborted())) {
@@ -120,7 +170,7 @@ export class ExportPlan {
         if (held.is !== "content") continue;
         const { source } = held;
         filesAbove = filesAbove.filter(({ path }) => isBelow(source.path, path));
-        for (const file of filesAbove) if (file.timeMs < source.timeMs) await superseded.add(file.path);
+        for (const file of filesAbove) if (file.timeMs < source.timeMs) await superseded?.add(file.path);
         if (hasContent(source.type)) filesAbove.push(source);
         await planned.push(this.plan(source, foundOf(each, source)));
       }

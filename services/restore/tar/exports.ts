@@ -4,17 +4,17 @@ import { mapBatches } from "../../model/async/batches.js";
 import { allOf, batchesOf } from "../../model/async/each.js";
 import type { Items } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
-import type { PastParts } from "../../past/dependencies.js";
 import { noteOn } from "../../past/lacking.js";
-import { liveFile } from "../../past/live-file.js";
+import { fitsStamp, liveFile, stampedMs } from "../../past/live-file.js";
 import { readStoredContent } from "../../past/side.js";
 import { revisionsOf } from "../../read/query/revisions.js";
+import { isOutside } from "../../read/query/timeline.js";
 import type { Store } from "../../storage/objects/store.js";
 import { Spill } from "../../volume/spill/spill.js";
-import { ExportOvertakenError } from "./errors.js";
-import { type ExportEntry, ExportPlan, type ExportRequest } from "./export-plan.js";
+import { ExportOvertakenError, TORN } from "./errors.js";
+import { type ExportEntry, type ExportParts, ExportPlan, type ExportRequest } from "./export-plan.js";
 import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";
-import { hardLinkEntry, linkEntry, storedEntry } from "./written-entries.js";
+import { hardLinkEntry, linkEntry, placeholderEntry, storedEntry } from "./written-entries.js";
 
 /**
  * How many entries are looked up in one batch. It is small because two batches are in flight, and each entry may hold a
@@ -28,6 +28,8 @@ const AHEAD_BYTES_MAX = 64 * 1024;
  * including its record and its share of the read-ahead contents.
  */
 const WINDOW_ENTRY_BYTES = 4_800;
+/** How far back the history of a file is searched for the state that the export has selected. */
+const LATER_REVISIONS_MAX = 10_000;
 
 export interface Export extends AsyncDisposable {
   readonly sizeBytes: number;
@@ -50,7 +52,7 @@ interface Member {
  * Makes tar archives of trees. Takes no lease: a revision never changes, and any other file is checked as it is read.
  */
 export class Exports {
-  constructor(private readonly parts: PastParts & { readonly store: Store }) {}
+  constructor(private readonly parts: ExportParts & { readonly store: Store }) {}
 
   /** `onHeld` is called with the number of bytes in memory, and throws if they are too many. */
   async open(request: ExportRequest, signal: AbortSignal, onHeld: (bytes: number) => void): Promise<Export> {
@@ -72,12 +74,20 @@ export class Exports {
       each.archivedBytes = archivedBytesOf(renamed(entry));
       return entry;
     };
+    const standIn = async ({ planned, archivedBytes }: Member): Promise<WrittenEntry | undefined> => {
+      const { path } = planned;
+      // Size and mtime do not prove what a file held at a point, but any state of another program's file is a live one.
+      const saved = !request.point && planned.from === "live" ? await this.savedEntry(path, planned.stamp) : undefined;
+      // A caller that checks digests, and accepts a part, can read the file by itself.
+      if (saved || !request.allowIncomplete || !request.skipDigests) return saved;
+      return placeholderEntry(path, Math.max(0, archivedBytes - archivedBytesOf(renamed(placeholderEntry(path, 0)))));
+    };
     const all = spill.list<Member>();
     let sizeBytes = END_BYTES;
     for await (const window of batchesOf(membersOf(plan.select(spill), spill, archivedPath !== tree), WINDOW)) {
       if (all.length === 0) hold({ windowBytes: WINDOW_ENTRY_BYTES * window.length });
       const unsized = window.filter(({ archivedBytes }) => archivedBytes === 0);
-      for await (const _measured of this.entriesOf(unsized, signal, measure));
+      for await (const _measured of this.entriesOf(unsized, signal, measure, standIn));
       for (const each of window) sizeBytes += each.archivedBytes;
       await all.pushAll(window);
     }
@@ -96,22 +106,30 @@ export class Exports {
       sizeBytes,
       warnings: plan.warnings.sentences,
       unsteady: plan.unsteady,
-      pointNote: noteOn(request.point),
-      chunks: writeTar(this.entriesOf(all, signal, ready, request.skipDigests)),
+      pointNote: plan.isTorn ? `The tree ${TORN}.` : noteOn(request.point),
+      chunks: writeTar(this.entriesOf(all, signal, ready, standIn, request.skipDigests)),
     };
   }
 
-  /** Yields the entries in batches, each as `ready` returns it. */
+  /** Yields the entries in batches, each as `ready` returns it. `standIn` replaces a live file that has changed. */
   private async *entriesOf(
     all: Items<Member>,
     signal: AbortSignal,
     ready: (entry: WrittenEntry, each: Member) => Promise<WrittenEntry>,
+    standIn: (each: Member) => Promise<WrittenEntry | undefined>,
     skipDigests = false,
   ): AsyncGenerator<WrittenEntry[]> {
     const one = async (each: Member, change: WindowChange | undefined): Promise<WrittenEntry> => {
-      const entry = await this.entryOf(each.planned, change, skipDigests);
-      const first = each.firstName;
-      return await ready(first ? hardLinkEntry(entry, first) : entry, each);
+      const { planned, firstName } = each;
+      const finish = (entry: WrittenEntry) => ready(firstName ? hardLinkEntry(entry, firstName) : entry, each);
+      try {
+        return await finish(await this.entryOf(planned, change, skipDigests));
+      } catch (error) {
+        const other = error instanceof ExportOvertakenError ? await standIn(each) : undefined;
+        if (!other) throw error;
+        // Only a placeholder has a digest, and it must keep it.
+        return await (other.sha256 ? ready(other, each) : finish(other));
+      }
     };
     for await (const window of batchesOf(all, WINDOW)) {
       const changes = await readWindow(this.parts.archive, window.map(revisionIdOf));
@@ -120,6 +138,23 @@ export class Exports {
         return await allOf(batch.map((at) => one(window[at]!, changes[at])));
       });
     }
+  }
+
+  /** The selected state of another program's file, if the service has saved it since, as it does before a change. */
+  private async savedEntry(path: FilePath, stamp: string): Promise<WrittenEntry | undefined> {
+    const { revisions, store } = this.parts;
+    let count = 0;
+    for await (const info of revisions.back(path, await revisions.head(path))) {
+      const { content, record, revision, sizeBytes, mtimeNs } = info;
+      if (record.timeMs < stampedMs(stamp)) break;
+      if (content && isOutside(info) && fitsStamp(stamp, sizeBytes, mtimeNs)) {
+        // The entry was measured without a digest.
+        const { sha256: _, ...entry } = storedEntry(info);
+        return entry.link ? entry : { ...entry, read: () => readStoredContent(store, content, path, revision, false) };
+      }
+      if (++count === LATER_REVISIONS_MAX) break;
+    }
+    return undefined;
   }
 
   private async entryOf(
@@ -163,15 +198,16 @@ async function* membersOf(all: Items<ExportEntry>, spill: Spill, isRenamed: bool
 }
 
 /**
- * Reads a small content into memory. On an error it returns the entry unchanged, so that the error recurs only when the
- * entry is written, after all earlier entries.
+ * Reads a small content into memory. If that cannot be read, it returns the entry unchanged, so that the error recurs
+ * only when the entry is written, after all earlier entries.
  */
 async function readAhead(entry: WrittenEntry): Promise<WrittenEntry> {
   if (!entry.read || entry.sizeBytes > AHEAD_BYTES_MAX) return entry;
   const chunks: Uint8Array[] = [];
   try {
     for await (const chunk of entry.read()) chunks.push(chunk);
-  } catch {
+  } catch (error) {
+    if (error instanceof ExportOvertakenError) throw error;
     return entry;
   }
   return { ...entry, read: () => chunks };

@@ -184,7 +184,10 @@ export const SCENARIOS: Scenarios<typeof RPC_TABLE> = {
   GetRevision: read(history, firstRevision),
   ReadRevision: read(history, firstRevision),
   DiffRevisions: read(history, (s) => ({ path: s.file, baseRevision: 1n })),
-  RollbackFile: change((s) => twoRevisions(s).then(() => s.writeOutside(`${s.file}-wal`, "log")), firstRevision),
+  RollbackFile: change(
+    (s) => twoRevisions(s).then(() => s.writeOutside(`${s.file}-wal`, "no log of SQLite")),
+    firstRevision,
+  ),
   UndeleteFile: change(deletedFile, atFile),
   PinRevision: change(oneFile, (s) => ({ ...firstRevision(s), pinned: true })),
   StartRestore: { ...change(twoRevisions, restoreRequest), answer: endOfRestore, ...JOB },

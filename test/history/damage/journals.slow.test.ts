@@ -10,6 +10,7 @@ import { objectNameOf } from "../../../services/storage/objects/store.js";
 import { Spill } from "../../../services/volume/spill/spill.js";
 import { flip, stored } from "../../integrity/verify/store.js";
 import { type Core, ioError, refusal, toWrite } from "../../support/core.js";
+import { statesOf } from "../../support/states.js";
 import { prune, textOf, upTo } from "../kept.js";
 import { fixtures, flipRecord, liveOf, logOf, loseIndex, write } from "./fixture.js";
 
@@ -190,7 +191,7 @@ test("I18: an export names the file whose revision is lost, and takes the others
   flipRecord(root, "a", 2);
   const core = await start();
   const managed = new ManagedPaths(core.index, core.tails, core.revisions);
-  const parts = { ...core, managed, timeline: new Timeline(core.revisions) };
+  const parts = { ...core, managed, timeline: new Timeline(core.revisions), states: statesOf(core) };
   const request = { path: "" as const, point: { timeMs, askedMs: Date.now() }, include: [], exclude: [] };
   const planOf = (allowIncomplete: boolean) => new ExportPlan(parts, { ...request, allowIncomplete }, t.signal);
   await using spill = new Spill(core.volume);

@@ -78,7 +78,8 @@ export function addChanges(program: Command, { connected, around }: Invocation):
       "-r, --recursive",
       "write all files and directories below a directory, in one transaction; what cannot be read is passed over and reported",
     )
-    .option("--links", "with -r: also write symbolic links, as links")
+    .option("--links", "with -r: write symbolic links, as links; the default")
+    .option("--no-links", "with -r: skip symbolic links")
     .option("--dry-run", "with -r: only list what would be written")
     .option(
       "--if-changed",

@@ -24,7 +24,9 @@ const withRecursive = (commands: readonly string[], flag: string): Dependence =>
  * are not listed.
  */
 const DEPENDENCES: readonly Dependence[] = [
-  ...["--parallel", "--exclude", "--exclude-from", "--links"].map((flag) => withRecursive(["put", "get"], flag)),
+  ...["--parallel", "--exclude", "--exclude-from"].map((flag) => withRecursive(["put", "get"], flag)),
+  { ...withRecursive(["put", "get"], "--links"), hasEffect: ({ recursive, links }) => recursive || !links },
+  withRecursive(["put", "get"], "--no-links"),
   withRecursive(["put"], "--dry-run"),
   withRecursive(["rm", "cp"], "--in-batches"),
   ...["--merge", "--no-watch"].map(

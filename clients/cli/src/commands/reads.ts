@@ -21,7 +21,8 @@ export function addReads(program: Command, { connected, around }: Invocation): v
     .option("-r, --recursive", "copy a directory with everything below it")
     .addOption(revision())
     .option("-t, --keep-times", "give local files and directories the modification times that they have on the volume")
-    .option("--links", "with -r: also make the symbolic links, with their targets as they are")
+    .option("--links", "with -r: make symbolic links, with their targets as they are; the default")
+    .option("--no-links", "with -r: skip symbolic links")
     .addOption(parallel())
     .action(connected(get, ({ recursive }) => ({ rpc: "ReadFile", isCopy: recursive })));
   atPoint(program.command("cat <path>"), around)

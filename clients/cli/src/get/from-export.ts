@@ -1,17 +1,30 @@
 import { createHash, type Hash } from "node:crypto";
 import { type Download, type ExportOptions, SafefileError } from "@safefile/client";
+import { SPECIAL_FILE } from "#services/model/warnings.js";
 import type { CommandContext } from "../command-context.js";
 import { TransferGarbage } from "../transfer-garbage.js";
 import type { Arriving, Copy } from "./copy.js";
 import type { WithLocalPath } from "./entry.js";
 import { type ExportedEntry, ExportReader, NoExportError } from "./export-reader.js";
 
+/** What an export has left to do. */
+export interface ExportResult {
+  readonly isWhole: boolean;
+  /** The paths that the export had, but did not deliver. Undefined if it may lack other files or links, too. */
+  readonly missed?: ReadonlySet<string> | undefined;
+}
+
+export const NO_EXPORT: ExportResult = { isWhole: false };
+
 /**
- * Copies the tree from one tar export, and returns whether the copy is complete. The service may reject the whole
- * export, or stop it at the first failure. The caller then falls back to listing the tree, which finds each missing
- * path and the reason.
+ * Copies the tree from one tar export. The service may reject the whole export, or stop it at the first failure. The
+ * caller then falls back to listing the tree, which finds each missing path and the reason.
  */
-export async function fromExport({ client, output, signal }: CommandContext, copy: Copy, options: ExportOptions) {
+export async function fromExport(
+  { client, output, signal }: CommandContext,
+  copy: Copy,
+  options: ExportOptions,
+): Promise<ExportResult> {
   let download: Download | undefined;
   try {
     download = await client.exportTree(copy.options.from, {
@@ -22,13 +35,16 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
     });
     copy.report.losses.defaults = download.defaultOwnership;
     // "Unsteady" files changed while they were captured, and the user must be warned about each of them. The export
-    // reports their number, but names only the first few. If there are more, return false: the caller then lists the
+    // reports their number, but names only the first few. If there are more, give up: the caller then lists the
     // tree, and a listing flags every such file.
-    if (download.unsteady.count > download.unsteady.paths.length) return false;
+    if (download.unsteady.count > download.unsteady.paths.length) return NO_EXPORT;
     output.pointNote(download.pointNote);
-    return (await new Unpacking(copy, download).run()) && download.warnings.length === 0;
+    const missed = await new Unpacking(copy, download).run();
+    const { warnings } = download;
+    const hasAllFiles = warnings.every((each) => each.endsWith(SPECIAL_FILE));
+    return { isWhole: missed?.size === 0 && warnings.length === 0, missed: hasAllFiles ? missed : undefined };
   } catch (error) {
-    if (error instanceof SafefileError || error instanceof NoExportError) return false;
+    if (error instanceof SafefileError || error instanceof NoExportError) return NO_EXPORT;
     throw error;
   } finally {
     download?.cancel();
@@ -40,7 +56,7 @@ class Unpacking {
   #open: (Arriving & { readonly file: WithLocalPath<ExportedEntry>; readonly digest: Hash }) | undefined;
   readonly #hardLinks: WithLocalPath<ExportedEntry>[] = [];
   readonly #unsteady: ReadonlySet<string>;
-  #isWhole = true;
+  readonly #missed = new Set<string>();
 
   constructor(
     private readonly copy: Copy,
@@ -49,7 +65,8 @@ class Unpacking {
     this.#unsteady = new Set(download.unsteady.paths);
   }
 
-  async run(): Promise<boolean> {
+  /** Returns the paths that must be read again, or undefined if the archive has no end. */
+  async run(): Promise<ReadonlySet<string> | undefined> {
     const { copy, download } = this;
     const reader = new ExportReader();
     const garbage = new TransferGarbage();
@@ -68,9 +85,9 @@ class Unpacking {
       this.#open?.staged.discard();
       await copy.settle();
     }
-    for (const file of this.#hardLinks) if (!(await copy.hardLink(file, file.hardLinkOf!))) this.#isWhole = false;
+    for (const file of this.#hardLinks) if (!(await copy.hardLink(file, file.hardLinkOf!))) this.#missed.add(file.path);
     await copy.report.progress.update({ ...counts, filesDone: copy.report.filesDone });
-    return this.#isWhole && reader.hasEnded;
+    return reader.hasEnded ? this.#missed : undefined;
   }
 
   async #begin(entry: ExportedEntry): Promise<void> {
@@ -109,6 +126,7 @@ class Unpacking {
     this.#open = undefined;
     if (file.sha256 === undefined || file.sha256 === digest.digest("hex")) return await this.copy.end(open);
     staged.discard();
-    this.#isWhole = false;
+    this.copy.report.files.delete(file.path);
+    this.#missed.add(file.path);
   }
 }

@@ -11,9 +11,14 @@ type Listed = Entry & Pick<FileInfo, "revision" | "hardLinkId">;
 
 /**
  * Lists the tree and downloads, one call per file, the files that `copy` does not have yet. Also reports the entries
- * that the service omits from the listing.
+ * that the service omits from the listing. It passes over the entries that `takes` refuses.
  */
-export async function fromListing(view: View, copy: Copy, parallel: number): Promise<void> {
+export async function fromListing(
+  view: View,
+  copy: Copy,
+  parallel: number,
+  takes: (listed: Listed) => boolean = () => true,
+): Promise<void> {
   const { report, options } = copy;
   const { from, isExcluded, signal } = options;
   const leftOut: LeftOut[] = [];
@@ -29,6 +34,7 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
   for await (const info of view.list(from, true, onLeftOut)) {
     if (info.path === from) throw new CliError(`${from} was no directory then; get it without -r.`, EXIT.usage);
     const listed = listedOf(info);
+    if (copy.needs(listed) && !takes(listed)) continue;
     const isMade = listed.type === "directory" || (listed.type === "symlink" && options.links);
     const file = await copy.take(
       isMade && copy.needs(listed) ? { ...listed, ...(await rightsAt(view, info)) } : listed,

@@ -9,6 +9,9 @@ import { unsteadyDocument, unsteadyLines } from "../unsteady.js";
 import type { WithLocalPath } from "./entry.js";
 import { Losses } from "./losses.js";
 
+const TORN =
+  "Files had to be read one by one while the tree was changed, so the copy may hold a part of a transaction. Copy it again, or copy a snapshot.";
+
 /** Prints the output of `get -r`: a report for each entry, and the summary at the end. */
 export class Report {
   /** The hard links that were written as copies, because the local file system refused to link them. */
@@ -19,6 +22,8 @@ export class Report {
   filesRead = 0;
   bytesRead = 0;
   readonly losses = new Losses();
+  /** Whether files were read one by one, while the tree was changed through the service. */
+  mayBeTorn = false;
   #failed = 0;
   #leftOut = 0;
   #links = 0;
@@ -78,8 +83,7 @@ export class Report {
 
   skip({ path, type }: WithLocalPath): void {
     this.#skipped.push(path);
-    const link = type === "symlink" ? ", but a link; --links takes it" : "";
-    this.context.output.note(`safefile: ${path}: skipped: not a file${link}`);
+    this.context.output.note(`safefile: ${path}: skipped: ${type === "symlink" ? "a symbolic link" : "not a file"}`);
   }
 
   /** Prints the summary. Then throws if the command was interrupted, or if an entry failed or was omitted. */
@@ -115,9 +119,10 @@ export class Report {
       `${counts.join(", ")}; ${sizeText(this.bytesRead)}`,
     );
     if (signal.aborted) throw new CliError("Interrupted. Files that were read are whole; run the same command again.");
-    const lacks = leftOut === 0 ? "" : `${leftOutSentence(leftOut)} `;
+    const lacks = `${this.mayBeTorn ? `${TORN} ` : ""}${leftOut === 0 ? "" : `${leftOutSentence(leftOut)} `}`;
     if (failed > 0)
       throw new CliError(`${lacks}${count(failed, "file")} failed; the others are whole.`, this.#exitCode);
     if (leftOut > 0) throw new CliError(`${lacks}All other files are whole.`, EXIT.partial);
+    if (this.mayBeTorn) throw new CliError(TORN, EXIT.partial);
   }
 }

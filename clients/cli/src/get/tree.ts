@@ -1,6 +1,6 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
-import { type FileInfo, FileType, isReason } from "@safefile/client";
+import { type FileInfo, FileType, isReason, SafefileError } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { asOfFrom, type PointFlags } from "../commands/point.js";
 import { type ExcludeFlags, matcherOf, patternsOf } from "../excludes.js";
@@ -9,7 +9,7 @@ import { type View, viewOf } from "../past/view.js";
 import { gitignoreOf } from "../tree-excludes.js";
 import { Copy } from "./copy.js";
 import { mtimeNsOf, rightsOf } from "./entry.js";
-import { fromExport } from "./from-export.js";
+import { fromExport, NO_EXPORT } from "./from-export.js";
 import { fromListing } from "./from-listing.js";
 import { LocalNames, OWNER } from "./local-names.js";
 import { Report } from "./report.js";
@@ -33,7 +33,7 @@ export async function getTree(
   options: TreeOptions,
 ): Promise<void> {
   const { signal } = context;
-  const { links = false, keepTimes = false } = options;
+  const { links = true, keepTimes = false } = options;
   const view = viewOf(context, options);
   const patterns = await patternsOf(context, { path: from, local }, options);
   const [top, isPlain] = await Promise.all([topOf(view, from), hasNoDoubts(context, options)]);
@@ -65,11 +65,21 @@ export async function getTree(
   });
   const transfer = async (): Promise<void> => {
     const wanted = { asOf: asOfFrom(options), exclude: gitignoreOf(patterns) };
-    const isWhole = (isDirectory || from === "") && (await fromExport(context, copy, wanted));
+    const startMs = Date.now();
+    const { isWhole, missed } = isDirectory || from === "" ? await fromExport(context, copy, wanted) : NO_EXPORT;
     // With exclude patterns, always list the tree as well. The export applies the patterns without knowing which paths
     // are directories, so it may wrongly omit an empty directory.
-    if (!(isWhole && isPlain && patterns.length === 0) && !signal.aborted)
-      await fromListing(view, copy, options.parallel);
+    if ((isWhole && isPlain && patterns.length === 0) || signal.aborted) return;
+    if (view.isPast) return await fromListing(view, copy, options.parallel);
+    // The listing is later than the export's instant, so it adds no file that the export did not have.
+    let isLater = !missed;
+    await fromListing(view, copy, options.parallel, ({ path, type, revision }) => {
+      if (!missed || type === "other") return true;
+      if (!missed.has(path)) return type === "directory" && patterns.length > 0;
+      isLater ||= revision > 0n;
+      return true;
+    });
+    report.mayBeTorn = isLater && !signal.aborted && (await hasChangedSince(context, from, startMs));
   };
   try {
     await transfer().finally(() => {
@@ -106,4 +116,19 @@ async function hasNoDoubts({ client, signal }: CommandContext, flags: PointFlags
   // Errors are ignored here: the export and the listing report what is wrong with the snapshot.
   const snapshot = await client.snapshots.get(asOf.snapshot, { signal }).catch(() => undefined);
   return snapshot?.captured === true && snapshot.leftOutCount === 0n && snapshot.uncapturedPaths.length === 0;
+}
+
+/** Whether the tree has been changed through the service since `sinceMs`. Says so if that cannot be found out. */
+async function hasChangedSince({ client, output, signal }: CommandContext, path: string, sinceMs: number) {
+  try {
+    const options = { signal, pageSize: 10, onWarning: () => undefined };
+    for await (const { createTime, capture } of client.history.operations(path, options)) {
+      if (Number(createTime?.seconds) * 1000 + Number(createTime?.nanos) / 1e6 <= sinceMs) break;
+      if (!capture) return true;
+    }
+  } catch (error) {
+    if (!(error instanceof SafefileError)) throw error;
+    output.note(`safefile: whether the tree has changed during the copy is not known: ${error.message}`);
+  }
+  return false;
 }

@@ -32,7 +32,7 @@ export async function putTree(
 ): Promise<void> {
   const { output, signal } = context;
   const tree = await walkLocal(local, signal, {
-    links: options.links,
+    links: options.links ?? true,
     isExcluded: await excludesOf(context, { path: target, local }, options),
     isComposed: composedIn(context.client, target, signal),
   });

@@ -12,12 +12,12 @@ from typing import IO, Any, cast
 from fsspec.callbacks import DEFAULT_CALLBACK
 from fsspec.compression import compr
 from fsspec.core import get_compression
+from fsspec.implementations.local import LocalFileSystem, make_path_posix
 
 from safefile.draft import Draft
 from safefile.files import binary_mode_of, draft_of, refusal, text_of, write_whole
 from safefile.fsspec import options as given
 from safefile.fsspec.compression import compressing
-from safefile.fsspec.local_file import is_sent_as_directory
 from safefile.fsspec.parquet_cleanup import spare_local_files
 from safefile.fsspec.portable_reader import PortableReader
 from safefile.fsspec.reading import ReadingFileSystem
@@ -80,11 +80,29 @@ class SafefileFileSystem(ReadingFileSystem):
         with self.open(path, "xb" if given.creates(mode) else "wb", **options) as file:
             file.write(value)
 
+    def put(self, lpath: Any, rpath: Any, recursive: bool = False, *others: Any, **options: Any) -> None:
+        """Within a tree, it copies links as links. It follows a link that the caller names, or that a glob matches."""
+        given_paths = [
+            os.path.abspath(make_path_posix(each)) for each in (lpath if isinstance(lpath, list) else [lpath])
+        ]
+        named = set(LocalFileSystem().expand_path(given_paths)) if recursive else None
+        super().put(lpath, rpath, recursive, *others, **options, named=named)
+
     def put_file(
-        self, lpath: str, rpath: str, callback: Any = DEFAULT_CALLBACK, mode: str = "overwrite", **options: Any
+        self,
+        lpath: str,
+        rpath: str,
+        callback: Any = DEFAULT_CALLBACK,
+        mode: str = "overwrite",
+        *,
+        named: set[str] | None = None,
+        **options: Any,
     ) -> None:
         options = given.without_tuning(options) | ({"if_revision": 0} if given.creates(mode) else {})
-        if is_sent_as_directory(lpath):
+        if named is not None and os.path.islink(lpath) and os.path.abspath(lpath) not in named:
+            self._link(self._live(rpath), os.readlink(lpath), options)
+            return
+        if os.path.isdir(lpath):
             self.makedirs(rpath, exist_ok=True, **given.for_directory(options))
             return
         if gives_up_half_written(rpath):
@@ -194,6 +212,13 @@ class SafefileFileSystem(ReadingFileSystem):
         if len(set(targets)) < len(targets):
             raise ValueError(f"several of the files would get the same name in {target}. Nothing was changed.")
         self.mv(sources, targets, **options)
+
+    def _link(self, path: str, target: str, options: given.Options) -> None:
+        if self._intrans:
+            condition = given.for_change("put", options, True)
+            self.transaction.add(path, lambda steps: steps.link(path, target, **condition), "write")
+        else:
+            self._fenced().link(path, target, overwrite=True, **options)
 
     def _move(self, source: str, target: str, options: given.Options) -> None:
         if source == target:

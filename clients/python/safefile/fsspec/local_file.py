@@ -8,8 +8,8 @@ import os
 import re
 import secrets
 import stat
-import warnings
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from pathlib import Path
 from typing import IO
 
 from safefile.path import StrPath
@@ -37,8 +37,7 @@ def replacing(path: StrPath) -> Iterator[IO[bytes]]:
         raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), os.fspath(path))
     target = os.path.realpath(path)
     os.makedirs(os.path.dirname(target), exist_ok=True)
-    # Random, because the name of the file may already have the maximum length.
-    staged = os.path.join(os.path.dirname(target), f".safefile-{secrets.token_hex(9)}.part")
+    staged = _staged_beside(target)
     try:
         with open(staged, "xb", opener=lambda name, flags: os.open(name, flags, 0o600 if before else 0o666)) as file:
             yield file
@@ -63,9 +62,28 @@ def _take_rights(staged: str, before: os.stat_result) -> None:
         os.chmod(staged, before.st_mode & 0o777)
 
 
-def is_sent_as_directory(path: str) -> bool:
-    """Whether `put` makes a directory of it. It warns of a link, whose files fsspec may leave out."""
-    if os.path.isdir(path) and os.path.islink(path):
-        message = f"{path} is a link to a directory. Within a tree, put does not follow it and makes an empty one."
-        warnings.warn(message, RuntimeWarning, stacklevel=3)
-    return os.path.isdir(path)
+def _staged_beside(path: str) -> str:
+    # Random, because the name of the file may already have the maximum length.
+    return os.path.join(os.path.dirname(path), f".safefile-{secrets.token_hex(9)}.part")
+
+
+def make_links(links: Mapping[str, str]) -> None:
+    """Makes each path a link to its target, in the place of a file or link. None is made through another."""
+    paths = {os.path.abspath(path): target for path, target in links.items()}
+    for path, target in paths.items():
+        if any(str(above) in paths for above in Path(path).parents):
+            raise NotADirectoryError(errno.ENOTDIR, "It would lie below a link of the same copy", path)
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        staged = _staged_beside(path)
+        os.symlink(target, staged)
+        try:
+            os.replace(staged, path)
+        except BaseException:
+            os.remove(staged)
+            raise
+
+
+def remove_link(path: str) -> None:
+    """Makes way for an entry of a tree. An earlier copy may have made a link there, which could lead anywhere."""
+    if os.path.islink(path):
+        os.remove(path)

@@ -9,7 +9,7 @@ import re
 import warnings
 from collections.abc import Sequence
 from glob import has_magic
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 from fsspec.callbacks import DEFAULT_CALLBACK
 from fsspec.utils import isfilelike
@@ -20,12 +20,21 @@ from safefile.files import refusal
 from safefile.fsspec import options as given
 from safefile.fsspec.entries import MISSING, Entry, entry_of, raise_unless_missing, type_behind, version_of, warn_of
 from safefile.fsspec.fencing import FencedFileSystem
-from safefile.fsspec.local_file import replacing
+from safefile.fsspec.local_file import make_links, remove_link, replacing
 from safefile.fsspec.parquet_cleanup import spare_local_files
 from safefile.fsspec.past_tree import PastTree, point_from
 from safefile.path import path_of
 
 _VERSIONED = re.compile(r"(.+)\?version_id=([0-9]+)", re.DOTALL)
+
+
+class _LocalTree(NamedTuple):
+    """The state of one `get` of many files."""
+
+    named: set[str]
+    """The local paths that the caller gave. Only these are followed if they are links."""
+    links: dict[str, str]
+    """The links that are still to be made, with their targets."""
 
 
 class ReadingFileSystem(FencedFileSystem):
@@ -125,9 +134,13 @@ class ReadingFileSystem(FencedFileSystem):
             return cast(bytes, file.read(max(0, end - start)))
 
     def get(self, rpath: Any, lpath: Any, recursive: bool = False, *others: Any, **options: Any) -> None:
-        """Of a tree or a glob, it skips each link and special file with a warning."""
+        """Of a tree or a glob, it copies links as links, and skips each special file with a warning."""
         is_many = recursive or (isinstance(rpath, str) and has_magic(rpath) and not self._is_versioned(rpath))
-        super().get(rpath, lpath, recursive, *others, **options, only_files=is_many)
+        named = {os.path.abspath(each) for each in (lpath if isinstance(lpath, list) else [lpath]) if is_many}
+        tree = _LocalTree(named, {}) if is_many else None
+        super().get(rpath, lpath, recursive, *others, **options, tree=tree)
+        # Links come last, so that no file is written through one.
+        make_links(tree.links if tree else {})
 
     def get_file(
         self,
@@ -136,17 +149,20 @@ class ReadingFileSystem(FencedFileSystem):
         callback: Any = DEFAULT_CALLBACK,
         outfile: Any = None,
         *,
-        only_files: bool = False,
+        tree: _LocalTree | None = None,
         **options: Any,
     ) -> None:
         """The local file is replaced only when all of the content has arrived."""
         outfile = lpath if outfile is None and isfilelike(lpath) else outfile
         kind = self._type_of(rpath, **options) if outfile is None else "file"
+        if tree and kind in ("file", "directory") and os.path.abspath(lpath) not in tree.named:
+            remove_link(lpath)
         if kind == "directory":
             os.makedirs(lpath, exist_ok=True)
-        elif only_files and kind in ("link", "other"):
-            what = "a symbolic link" if kind == "link" else "a special file"
-            warnings.warn(f"{rpath} is {what}, and was skipped.", RuntimeWarning, stacklevel=2)
+        elif tree and kind == "link":
+            tree.links[lpath] = self.info(rpath, **options)["destination"]
+        elif tree and kind == "other":
+            warnings.warn(f"{rpath} is a special file, and was skipped.", RuntimeWarning, stacklevel=2)
         else:
             local = replacing(lpath) if outfile is None else contextlib.nullcontext(outfile)
             with self.open(rpath, "rb", **options) as source, local as target:

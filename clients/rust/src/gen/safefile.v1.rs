@@ -5703,15 +5703,19 @@ pub struct ExportTreeRequest {
     pub allow_incomplete: bool,
     /// For a caller that checks the CRC32C of each chunk, and compares each file with the SHA-256 in its extended header.
     /// The trailer then has no digest, and the service checks packed contents only by the digests of their blocks.
+    /// With `allow_incomplete`, a file that another program changes before its turn does not end the export. Its entry has
+    /// zeros, and a SHA-256 of zeros: read that file by itself.
     #[prost(bool, tag="9")]
     pub skip_digests: bool,
-    /// The point in the past. Unset takes each file as it is when it is selected.
+    /// The point in the past. Unset takes the changes through the service as of one instant during the call, and the files
+    /// of other programs as they are.
     #[prost(oneof="export_tree_request::Point", tags="3, 4, 8")]
     pub point: ::core::option::Option<export_tree_request::Point>,
 }
 /// Nested message and enum types in `ExportTreeRequest`.
 pub mod export_tree_request {
-    /// The point in the past. Unset takes each file as it is when it is selected.
+    /// The point in the past. Unset takes the changes through the service as of one instant during the call, and the files
+    /// of other programs as they are.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Point {
         /// As in StartRestoreRequest.

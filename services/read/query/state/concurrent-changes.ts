@@ -1,3 +1,4 @@
+import { OverloadedError } from "../../../errors/index.js";
 import { batchesOf, eachOf } from "../../../model/async/each.js";
 import { isOperationId, type OperationId } from "../../../model/operation.js";
 import type { FilePath } from "../../../model/paths/path.js";
@@ -5,6 +6,7 @@ import type { OperationRecord } from "../../../model/record.js";
 import type { PackedHead } from "../../../storage/journal/packed.js";
 import { type Head, ignoreDamage } from "../../../storage/protocol/heads.js";
 import { namesIn } from "../../../storage/protocol/names.js";
+import { PAUSE_MS_MAX } from "./commit-pauses.js";
 import type { StateDependencies } from "./dependencies.js";
 import type { ChangeListener } from "./recent-changes.js";
 import type { StateScope } from "./scope.js";
@@ -13,6 +15,9 @@ import type { StateScope } from "./scope.js";
 const PATHS_MAX = 50_000;
 const BATCH_PATHS = 128;
 const PARALLEL = 16;
+/** After this many rounds, a read asks the writers to pause. */
+const UNPAUSED_MAX = 3;
+const FIRST_PAUSE_MS = 250;
 
 interface Changing {
   /** The first revision that the read of the live files may have missed. */
@@ -41,7 +46,7 @@ export class ConcurrentChanges implements ChangeListener, Disposable {
 
   constructor(
     private readonly on: StateDependencies,
-    private readonly scope: StateScope,
+    private readonly scope: Pick<StateScope, "has" | "meets" | "roots">,
   ) {}
 
   /** Call this before any live file is read. Afterwards each commit is either published or followed. */
@@ -58,6 +63,17 @@ export class ConcurrentChanges implements ChangeListener, Disposable {
     await eachOf((await namesIn(volume, "committed")).filter(isOperationId), PARALLEL, async (operation) =>
       this.hearAll(await journals.find(operation).catch(ignoreDamage)),
     );
+  }
+
+  /** Runs rounds until one finds no new commit. */
+  async settle(signal: AbortSignal): Promise<void> {
+    for (let round = 0; round < UNPAUSED_MAX; round++) if (!(await this.advance())) return;
+    for (let ms = FIRST_PAUSE_MS; ms <= PAUSE_MS_MAX; ms *= 2) {
+      using _paused = this.on.pauses.begin(this.scope.roots, ms);
+      for (const endMs = performance.now() + ms; performance.now() < endMs; signal.throwIfAborted())
+        if (!(await this.advance())) return;
+    }
+    throw new OverloadedError({ what: "ms that a read waits for its writers to pause", limit: 2 * PAUSE_MS_MAX });
   }
 
   /** Runs one round, and returns whether it has found a new commit. */

@@ -9,10 +9,10 @@ import {
   sortedByInSlices,
 } from "../../../model/async/event-loop.js";
 import { pause } from "../../../model/async/waiting.js";
-import type { FilePath } from "../../../model/paths/path.js";
+import { type FilePath, isWithin } from "../../../model/paths/path.js";
 import { MissingRecordError } from "../../../storage/protocol/heads.js";
 import { changedPaths } from "./changed-paths.js";
-import { PAUSE_MS_MAX } from "./commit-pauses.js";
+import { overlaps, PAUSE_MS_MAX } from "./commit-pauses.js";
 import { ConcurrentChanges } from "./concurrent-changes.js";
 import type { StateDependencies } from "./dependencies.js";
 import { checkSize, ENTRIES_MAX, Entries, type Entry, type StateWork, tooManyEntries } from "./entries.js";
@@ -24,9 +24,8 @@ import { type Reservation, StateMemory } from "./state-memory.js";
 const ATTEMPTS_MAX = 10;
 const DIRECTORIES_MAX = 4 * ENTRIES_MAX;
 const RETRY_MS = 50;
-/** After this many rounds or attempts, a read asks the writers to pause. */
+/** After this many attempts, a read asks the writers to pause. */
 const UNPAUSED_MAX = 3;
-const FIRST_PAUSE_MS = 250;
 /** How long a read waits for this replica's changes to reach the log. A watch from its token repeats those that do not. */
 const CATCH_UP_MS = 100;
 /** A token has only the start of a view. Reads are shared by the whole digest, so that nobody can forge a collision. */
@@ -156,6 +155,12 @@ export class States {
     }
   }
 
+  /** For a caller that reads the live files of `tree` by itself, and wants them as of one instant. */
+  changesIn(tree: FilePath | ""): ConcurrentChanges {
+    const meets = (trees: readonly string[]) => trees.some((each) => overlaps(each, tree));
+    return new ConcurrentChanges(this.on, { roots: [tree], has: (path) => isWithin(path, tree), meets });
+  }
+
   /** A change that a state lacks commits after this call, and so enters the log after this position. */
   private async endOfLog(): Promise<FeedPosition> {
     await this.on.caughtUp(AbortSignal.timeout(CATCH_UP_MS));
@@ -189,21 +194,10 @@ export class States {
     const deltas = await changedPaths(this.on, scope, bases);
     const entries = new Entries(this.on, scope, work);
     await entries.readLive([...deltas.values()].at(-1));
-    await this.settle(changes, scope, work.signal);
+    await changes.settle(work.signal);
     if (changes.isIncomplete) return undefined;
     for (const path of await entries.redo(changes.heads)) for (const changed of deltas.values()) changed.add(path);
     return { found: entries.found, deltas };
-  }
-
-  /** Runs rounds until one finds no new commit. */
-  private async settle(changes: ConcurrentChanges, scope: StateScope, signal: AbortSignal): Promise<void> {
-    for (let round = 0; round < UNPAUSED_MAX; round++) if (!(await changes.advance())) return;
-    for (let ms = FIRST_PAUSE_MS; ms <= PAUSE_MS_MAX; ms *= 2) {
-      using _paused = this.on.pauses.begin(scope.roots, ms);
-      for (const endMs = performance.now() + ms; performance.now() < endMs; signal.throwIfAborted())
-        if (!(await changes.advance())) return;
-    }
-    throw new OverloadedError({ what: "ms that a read waits for its writers to pause", limit: 2 * PAUSE_MS_MAX });
   }
 }
 

@@ -2605,7 +2605,8 @@ export type ExportTreeRequest = Message<"safefile.v1.ExportTreeRequest"> & {
   path: string;
 
   /**
-   * The point in the past. Unset takes each file as it is when it is selected.
+   * The point in the past. Unset takes the changes through the service as of one instant during the call, and the files
+   * of other programs as they are.
    *
    * @generated from oneof safefile.v1.ExportTreeRequest.point
    */
@@ -2661,6 +2662,8 @@ export type ExportTreeRequest = Message<"safefile.v1.ExportTreeRequest"> & {
   /**
    * For a caller that checks the CRC32C of each chunk, and compares each file with the SHA-256 in its extended header.
    * The trailer then has no digest, and the service checks packed contents only by the digests of their blocks.
+   * With `allow_incomplete`, a file that another program changes before its turn does not end the export. Its entry has
+   * zeros, and a SHA-256 of zeros: read that file by itself.
    *
    * @generated from field: bool skip_digests = 9;
    */
