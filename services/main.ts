@@ -7,6 +7,7 @@ import { setMaxListeners } from "node:events";
 import { pino } from "pino";
 import { type Config, ConfigError, loadConfig } from "./config/config.js";
 import { VolumeUnavailableError } from "./errors/index.js";
+import { REPLICA_UMASK } from "./model/attributes/umask.js";
 import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
 import { timeCommandsInSteps } from "./redis/command-timeout.js";
@@ -29,7 +30,7 @@ const HUNG_MS = 1_000;
 // Enlarge libuv's thread pool, which must happen before the first file call. The default of 4 is too small: each fsync
 // blocks one thread, a large transfer two, and on a network volume every call blocks one.
 process.env.UV_THREADPOOL_SIZE ??= "32";
-process.umask(0o022);
+process.umask(REPLICA_UMASK);
 setMaxListeners(0);
 
 function readConfig(): Config {

@@ -10,6 +10,7 @@ import (
 
 // settings is the sum of the options of one call. A nil pointer means that the option was not given.
 type settings struct {
+	umask  uint32
 	volume string
 	// The field of a guard that was given as an empty text.
 	emptyGuard string
@@ -130,6 +131,7 @@ func (s *settings) mutation() *safefilev1.MutationOptions {
 		Priority:     s.priority,
 		Labels:       s.labels,
 		LockId:       s.lockID,
+		Umask:        s.umask,
 	}
 }
 

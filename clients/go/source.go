@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 )
 
@@ -40,6 +41,25 @@ func sourceOf(reader io.Reader) source {
 		}
 	}
 	return once{reader}
+}
+
+// umaskOf returns the umask that shuts out those who may not read a local file. It is 0 for any other reader.
+func umaskOf(reader io.Reader) (umask uint32) {
+	file, isFile := reader.(*os.File)
+	if !isFile {
+		return 0
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return 0
+	}
+	if info.Mode()&0o040 == 0 {
+		umask |= 0o070
+	}
+	if info.Mode()&0o004 == 0 {
+		umask |= 0o007
+	}
+	return umask
 }
 
 // seeker is a source that can seek. Offset 0 is where the reader stood at the beginning.

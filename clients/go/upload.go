@@ -32,12 +32,19 @@ const (
 // present position on. After a broken connection the upload goes on at any replica. If the reader cannot seek, the
 // client keeps up to 16 MiB for that, and reads it in another goroutine: one Read may be pending when Upload has failed.
 //
+// Without [Mode], if the reader is a file that the group or others may not read, a file that the upload creates is
+// closed to them, too.
+//
 // An error of the reader is returned wrapped, and the file is unchanged. Only if an earlier attempt may have committed,
 // an [*Error] with the outcome [Unknown] wraps it.
 func (c *Client) Upload(
 	ctx context.Context, path string, reader io.Reader, options ...UploadOption,
 ) (*safefilev1.MutationResult, error) {
-	return c.upload(ctx, path, sourceOf(reader), settingsOf(c, options))
+	s := settingsOf(c, options)
+	if s.mode == nil {
+		s.umask = umaskOf(reader)
+	}
+	return c.upload(ctx, path, sourceOf(reader), s)
 }
 
 // UploadFrom is like [Client.Upload] for a source that open opens. It is opened again when the upload resumes, and

@@ -19,6 +19,8 @@ export interface JobRequest {
   readonly lockId?: LeaseId | undefined;
   /** Further locks of the caller. They count only with `lockId`: a job that acts under no lock may outlast them. */
   readonly fencingLocks?: readonly LeaseId[] | undefined;
+  /** The caller's umask, for the missing parents that the job makes. */
+  readonly umask?: number | undefined;
 }
 
 /** The locks on which each change of a job depends. */

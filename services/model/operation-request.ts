@@ -1,5 +1,6 @@
 import type { DirectoryRights } from "./attributes/acl.js";
 import type { FileMetadata } from "./attributes/file-metadata.js";
+import { type ModeOptions, REPLICA_UMASK } from "./attributes/umask.js";
 import type { Content } from "./content.js";
 import type { LeaseId, OperationId } from "./operation.js";
 import type { FilePath } from "./paths/path.js";
@@ -151,10 +152,7 @@ export interface Intent {
   readonly replacesLink?: boolean;
   /** For an append that is the operation's only intent: writes into the live file instead of replacing it. */
   readonly inPlace?: true;
-  /**
-   * For an append in place that has to make a new file: why, in words that follow "because". Without `mode`, a missing
-   * file gets its last rights again.
-   */
+  /** For an append in place that has to make a new file: why, in words that follow "because". */
   readonly obstacle?: string | undefined;
   /** For an append that could not be made in place in this inode, or found no file (0). Any other file it tries anew. */
   readonly replacesOnly?: bigint | undefined;
@@ -195,7 +193,7 @@ export interface LinkRights {
 }
 
 /** One change of one or many paths, as it enters the pipeline. */
-export interface Operation {
+export interface Operation extends ModeOptions {
   readonly id: OperationId;
   /** Never empty. */
   readonly requestId: string;
@@ -244,7 +242,7 @@ export interface Operation {
 }
 
 /** Permission bits of a new directory when the request gives none. */
-export const DIRECTORY_MODE = 0o755;
+export const DIRECTORY_MODE = 0o777 & ~REPLICA_UMASK;
 
 /** Whether all new content is in memory, so that the operation is soon over. */
 export const isShortLived = ({ intents }: Pick<Operation, "intents">): boolean =>

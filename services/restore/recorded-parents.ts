@@ -37,7 +37,12 @@ export class RecordedParents {
   /** Undefined if there are none. */
   async at(path: FilePath): Promise<OwnAccess | undefined> {
     const seen = await this.seen.at(path);
-    return lastAccessOf(this.parts.archive.manifests.known.manifest, path, await this.ownOf(path), seen);
+    return lastAccessOf(
+      this.parts.archive.manifests.known.manifest,
+      path,
+      await ownAccessOf(this.parts.revisions, path),
+      seen,
+    );
   }
 
   /** As `at`, for the step of a plan. */
@@ -45,18 +50,18 @@ export class RecordedParents {
     const last = await this.at(path);
     return last && { mode: last.mode, rights: storedRights(last.rights) };
   }
+}
 
-  private async ownOf(path: FilePath): Promise<OwnAccess | undefined> {
-    const { revisions } = this.parts;
-    let count = 0;
-    for await (const { record } of revisions.back(path, await revisions.head(path))) {
-      const change = changeOf(record, path);
-      if (change && (change.kind === "MAKE_DIRECTORY" || change.directoryMode))
-        return { mode: change.directoryMode, rights: change.directoryRights, timeMs: record.timeMs };
-      if (++count === REVISIONS_MAX) break;
-    }
-    return undefined;
+/** The mode and rights in the newest revision of a directory that has them. */
+export async function ownAccessOf(revisions: PastParts["revisions"], path: FilePath): Promise<OwnAccess | undefined> {
+  let count = 0;
+  for await (const { record } of revisions.back(path, await revisions.head(path))) {
+    const change = changeOf(record, path);
+    if (change && (change.kind === "MAKE_DIRECTORY" || change.directoryMode))
+      return { mode: change.directoryMode, rights: change.directoryRights, timeMs: record.timeMs };
+    if (++count === REVISIONS_MAX) break;
   }
+  return undefined;
 }
 
 /**

@@ -82,6 +82,8 @@ export interface RestoreRequest {
   readonly lockId?: LeaseId | undefined;
   /** As in `JobRequest`. */
   readonly fencingLocks?: readonly LeaseId[] | undefined;
+  /** As in `JobRequest`. */
+  readonly umask?: number | undefined;
   readonly dryRun: boolean;
   readonly priority: number;
   readonly labels: Readonly<Record<string, string>>;

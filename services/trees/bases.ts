@@ -64,7 +64,7 @@ export const isHeadOf = (
   head.change.content !== undefined &&
   sameBytes(head.change.content.sha256, sha256);
 
-const NOTHING_THERE: LiveProbe = { stat: undefined, isChangeable: false, sha256: undefined };
+const NOTHING_THERE: LiveProbe = { stat: undefined, isChangeable: false, isNoDump: false, sha256: undefined };
 
 /**
  * Whether a live file provably equals its head. If its ctime is unchanged, it is enough to compare inode and mtime.
@@ -137,6 +137,11 @@ export class Bases {
     const ahead = this.ahead.get(path);
     if (ahead?.direction === direction && ahead.probe?.isChangeable) return undefined;
     return this.dependencies.volume.dryRun(path, direction, { verdicts: this.verdicts, restoredEntry });
+  }
+
+  /** Whether the live file has the flag "no dump". */
+  async isNoDump(path: FilePath): Promise<boolean> {
+    return this.ahead.get(path)?.probe?.isNoDump ?? (await this.dependencies.volume.isNoDump?.(path)) ?? false;
   }
 
   /**

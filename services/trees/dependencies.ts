@@ -11,6 +11,7 @@ import type { Clock } from "../storage/protocol/clock.js";
 import type { Fence } from "../storage/protocol/fence.js";
 import type { BackupChecks } from "../write/pipeline/backup-check.js";
 import type { Contents } from "../write/pipeline/contents.js";
+import type { LastDirectoryOf } from "../write/pipeline/last-rights.js";
 import type { Observer, Pipeline } from "../write/pipeline/pipeline.js";
 
 /** What large transactions work with. */
@@ -30,6 +31,7 @@ export interface TreeDependencies extends HistoryDependencies {
   readonly pipeline: Pick<Pipeline, "wasUsedWithin">;
   /** Checks new file contents against the configured rules. Undefined if there are no rules. */
   readonly contents: Contents | undefined;
+  readonly lastDirectoryOf: LastDirectoryOf;
   /** The paths of a tree that have revisions. */
   managedIn(tree: FilePath): AsyncIterable<FilePath>;
 }

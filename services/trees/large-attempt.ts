@@ -117,7 +117,7 @@ export class LargeAttempt {
     };
     await using drafts = new Drafts(dependencies, header, this.trees, new Throttle(0, signal));
     const bases = new Bases(dependencies, true, signal);
-    const targetDirs = new TargetDirectories(volume, intents, workDir);
+    const targetDirs = new TargetDirectories(dependencies, operation, intents, workDir);
     const survey = new TreeSurvey(volume, intents, bases, targetDirs);
     const sources = new ContentSources(dependencies, change);
     const staging = new Staging(dependencies, operation, sources, targetDirs, BigInt(header.timeMs) * 1_000_000n);

@@ -195,7 +195,7 @@ export class LargeTransactions {
   private async tryOut(operation: Operation, change: LargeChange, intents: TreeIntents): Promise<Receipt> {
     const { dependencies } = this;
     const bases = new Bases(dependencies, false, operation.signal);
-    const targetDirs = new TargetDirectories(dependencies.volume, intents, undefined);
+    const targetDirs = new TargetDirectories(dependencies, operation, intents, undefined);
     const survey = new TreeSurvey(dependencies.volume, intents, bases, targetDirs);
     const staging = new Staging(dependencies, operation, new ContentSources(dependencies, change), targetDirs, 0n);
     await eachOf(intents.checks, PATHS_PARALLEL, (check) => survey.check(check));

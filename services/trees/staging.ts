@@ -17,6 +17,7 @@ import type { Operation } from "../model/operation-request.js";
 import { parentOf } from "../model/paths/path.js";
 import { spend } from "../model/spent-buffers.js";
 import { readHandle } from "../storage/objects/store.js";
+import { ignoreDamage } from "../storage/protocol/heads.js";
 import { linkMoved } from "../storage/protocol/moved-files.js";
 import { cancellable } from "../volume/cancellation.js";
 import { type Made, VolumeFiller } from "../volume/fill/filler.js";
@@ -24,11 +25,12 @@ import type { StageStep } from "../volume/fill/job.js";
 import type { Attributes, Handle, Stat } from "../volume/volume.js";
 import { stepAttributesOf } from "../volume/xattr-writes.js";
 import { writeChunks } from "../write/pipeline/filling.js";
+import { lastRightsOf, takesLastRights } from "../write/pipeline/last-rights.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
 import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
 import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
 import { stageAttributes } from "./attributes-in-place.js";
-import { type Bases, BUFFERED_BYTES_MAX, type CurrentFile, NO_BODY } from "./bases.js";
+import { type Bases, BUFFERED_BYTES_MAX, type CurrentFile, NO_BODY, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { Flushes, UNFLUSHED_BYTES_MAX } from "./flushes.js";
 import { canBeDeltaBase } from "./head-deltas.js";
@@ -68,7 +70,7 @@ export interface StagingRequest {
 
 export type DeltaBaseOf = (unit: Unit, given: FileSource) => Promise<RevisionId | undefined>;
 
-type Wanted = FileRights & Pick<Attributes, "mtimeNs">;
+type Wanted = FileRights & Pick<Attributes, "mtimeNs" | "isNoDump">;
 
 /** A file that is about to be staged. */
 interface Planned extends StagingRequest {
@@ -216,11 +218,20 @@ export class Staging {
   }
 
   private async wantedFor(unit: Unit, { attributes }: FileSource): Promise<Wanted> {
-    const rights = await this.targetDirs.permissions.ofFile(asIntent(unit.intent), attributes, unit.intent.mode);
-    return { ...rights, mtimeNs: this.mtimeOf(unit) };
+    const { intent, base, isNoDump } = unit;
+    const isMadeAgain = !attributes && !base.stat && base.entry && takesLastRights(intent, this.operation);
+    const circumstances = { options: this.operation, last: isMadeAgain ? await this.lastRightsAt(base) : undefined };
+    const rights = await this.targetDirs.permissions.ofFile(asIntent(intent), attributes, intent.mode, circumstances);
+    return { ...rights, mtimeNs: this.mtimeOf(unit), isNoDump };
   }
 
-  /** The filler's step for a file; undefined if the file is too large and needs individual calls. */
+  private async lastRightsAt({ head, entry }: TreeBase) {
+    const { archive, heads } = this.dependencies;
+    const found = head ?? (entry && (await archive.changeAt(entry).catch(ignoreDamage)));
+    return found && (await lastRightsOf(heads, found));
+  }
+
+  /** The filler's step for a file; undefined if the file is too large or has a flag, and so needs individual calls. */
   private stepOf(file: Planned): StageStep | undefined {
     const { unit, name: path, given, deltaBase, wanted } = file;
     const { live: of, bytes, sizeBytes = Infinity } = given;
@@ -235,6 +246,7 @@ export class Staging {
           readBytes: isRead && sizeBytes <= BUFFERED_BYTES_MAX ? sizeBytes : undefined,
         }
       );
+    if (wanted.isNoDump) return undefined;
     const attributes = stepAttributesOf(wanted);
     const listsChunks = needsChunks(file, bytes?.length ?? sizeBytes);
     if (bytes && bytes.length <= this.wholeBytesMax)

@@ -49,6 +49,8 @@ export interface Unit extends CheckedPath {
    * inode by its old name.
    */
   readonly keepsOldName?: boolean;
+  /** The file that is replaced has the flag "no dump". */
+  readonly isNoDump?: boolean;
 }
 
 /**
@@ -117,6 +119,7 @@ export class TreeSurvey {
       moved,
       origin,
       keepsOldName: this.keepsOldName(intent),
+      isNoDump: base.stat?.type === "file" && (await this.bases.isNoDump(path)),
     };
   }
 

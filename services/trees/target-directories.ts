@@ -16,13 +16,16 @@ import {
 import { NO_XATTRS } from "../model/attributes/xattrs.js";
 import { entriesAtMost } from "../model/cache-limit.js";
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
+import type { Operation } from "../model/operation-request.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
 import { peekAnew } from "../read/query/tree.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { volumeUser } from "../volume/user.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
+import { type LastDirectory, takesLastRights } from "../write/pipeline/last-rights.js";
 import { parentsFor } from "../write/pipeline/parent-rights.js";
 import { FilePermissions, isUnowned } from "../write/pipeline/rights.js";
+import type { TreeDependencies } from "./dependencies.js";
 import type { TreeIntents } from "./intents.js";
 import { pathLimitError } from "./loads.js";
 
@@ -46,6 +49,8 @@ export interface WorkDir {
 const OWN_BITS = 0o700;
 /** Paths come roughly in order, so few directories are needed at a time. */
 const KEPT_MAX = 4096;
+/** How a directory is asked for that the request does not name. */
+const PARENT = { kind: "MAKE_DIRECTORY", mode: undefined } as const;
 
 /**
  * Finds and makes the directories of a transaction. A new directory is staged with all that is in it, so one rename
@@ -70,11 +75,16 @@ export class TargetDirectories {
   private readonly parents = new LRUCache<string, Promise<Uint8Array | undefined>>(entriesAtMost(KEPT_MAX));
   readonly oldNames: OldNames;
 
+  private readonly volume: Volume;
+
   constructor(
-    private readonly volume: Volume,
+    private readonly dependencies: Pick<TreeDependencies, "volume" | "archive" | "lastDirectoryOf">,
+    private readonly operation: Operation,
     private readonly intents: TreeIntents,
     readonly workDir: WorkDir | undefined,
   ) {
+    const { volume } = dependencies;
+    this.volume = volume;
     this.oldNames = new OldNames(volume);
     const rights = async (directory: string) => (await this.of(directory)).rights;
     this.permissions = new FilePermissions(Object.create(volume, { rights: { value: rights } }));
@@ -140,11 +150,20 @@ export class TargetDirectories {
     intent: TreeIntent | undefined,
     parent: TargetDirectory,
   ): TargetDirectory {
-    const mode = intent?.mode ?? stat.mode;
+    const isKept = intent && takesLastRights(intent, this.operation);
+    const mode = isKept ? stat.mode : (intent?.mode ?? stat.mode);
     const wanted = intent?.rights ?? found;
     const rights = { ...wanted, owner: intent?.owner ?? wanted.owner, acl: withMode(wanted.acl, mode) };
     if (mode !== stat.mode || !hasDirectoryRights(found, rights)) this.late.push([path, mode, rights]);
     return { staged: undefined, mode, rights: shared(rights, parent) };
+  }
+
+  /** The last rights of a directory that is made again, if it is to get them. */
+  private async lastAt(path: FilePath, intent: TreeIntent | undefined): Promise<LastDirectory | undefined> {
+    const { archive, lastDirectoryOf } = this.dependencies;
+    if (!this.workDir || !takesLastRights(intent ?? PARENT, this.operation)) return undefined;
+    // Most new directories have no history, which the head tables tell at little cost.
+    return (await archive.headOf(path)) && (await lastDirectoryOf(path));
   }
 
   private async make(
@@ -154,13 +173,9 @@ export class TargetDirectories {
   ): Promise<TargetDirectory> {
     const { volume } = this;
     const given = intent?.rights ?? (intent?.like && (await volume.rights(intent.like)));
-    const made = await this.permissions.ofDirectory({
-      ...intent,
-      path,
-      mode: intent?.mode,
-      rights: given,
-      like: undefined,
-    });
+    const last = await this.lastAt(path, intent);
+    const asked = { ...intent, path, mode: intent?.mode, rights: given, like: undefined };
+    const made = await this.permissions.ofDirectory(asked, this.operation, last);
     let { mode } = made;
     let rights = { ...made.rights, owner: intent?.owner ?? made.rights.owner };
     const staged = await this.nameFor(path, "");
@@ -171,7 +186,12 @@ export class TargetDirectories {
       // Set the default ACL only at publication. Otherwise the files that are staged in this directory would inherit
       // it, in place of the permissions that were computed for them.
       const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
-      const { mode: bits, rights: got } = await this.permissions.setOnStaged(name, mode | OWN_BITS, first, !!given);
+      const { mode: bits, rights: got } = await this.permissions.setOnStaged(
+        name,
+        mode | OWN_BITS,
+        first,
+        !!(given || last),
+      );
       if (isUnowned(rights.owner, got.owner)) this.unowned.add(path);
       if (lacksAttributes(got, first)) this.stripped.add(path);
       mode &= bits;

@@ -34,6 +34,7 @@ export interface Disk<
   locate(path: FilePath): Soon<Live>;
   find(path: FilePath): Soon<{ live: Live; stat: Stat | undefined }>;
   peek(path: FilePath): Soon<Stat | undefined>;
+  isNoDump?(path: FilePath): Soon<boolean>;
   dryRun(path: FilePath, direction: Direction): Soon<void>;
   rights(directory: FilePath | ""): Soon<DirectoryRights | undefined>;
   create(name: Name, mode: number): Soon<File>;

@@ -7,6 +7,7 @@ import { readCachedSync, stopAtime } from "./cached-read.js";
 import type { FileCalls } from "./calls.js";
 import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
+import { setNoDump } from "./no-dump.js";
 import { copyFile, fdatasync, ftruncate, setModeAndOwner, setOwner, some, writev } from "./pool.js";
 import { awaitWrites } from "./scan/untouched.js";
 import {
@@ -171,6 +172,7 @@ export class PosixHandle implements Handle {
    */
   private async setEarly(attributes: Attributes): Promise<number> {
     const mode = attributes.mode & 0o777;
+    if (attributes.isNoDump) await setNoDump(this.fd);
     if (!hasExtendedAttributes(attributes)) return mode;
     const refused = await writeXattrs(this.fd, earlyWritesOf(attributes), attributes.demandsXattrs);
     return modeAfter(mode, attributes.acl, refused);

@@ -1,6 +1,7 @@
 import { constants } from "node:fs";
 import { type DirectoryRights, hasEntries } from "../model/attributes/acl.js";
 import type { DirectoryAccess } from "../model/attributes/directory-access.js";
+import { DIRECTORY_MODE } from "../model/operation-request.js";
 import { ancestorsOf, baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/paths/path.js";
 import type { FileCalls } from "./calls.js";
 import { deniedAt, naming } from "./denied.js";
@@ -26,8 +27,6 @@ import {
 } from "./volume.js";
 
 export const OPEN_DIRECTORY = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
-/** Permission bits of parents that are made for a file. */
-const DIRECTORY_MODE = 0o755;
 const WRITE_BITS = 0o222;
 const WALK_ATTEMPTS_MAX = 16;
 
@@ -164,7 +163,7 @@ export class LiveDirectories {
     return this.hold(path, await this.untilFresh(parent, () => this.open(parent)));
   }
 
-  async locateWithParents(path: FilePath, isGuarded = false): Promise<{ live: HeldName; made: FilePath[] }> {
+  async locateWithParents(path: FilePath, isGuarded = false, umask = 0): Promise<{ live: HeldName; made: FilePath[] }> {
     const made: FilePath[] = [];
     const parent = parentOf(path) as FilePath;
     const directory = parent === "" ? undefined : await this.calls.openBeneath(this.root, parent);
@@ -172,14 +171,14 @@ export class LiveDirectories {
     // Create the missing directories, starting at the first missing one. The loop below is the fallback: it starts at
     // the root, which costs several calls for each existing component.
     const missing = await this.untilFresh(parent, () => this.firstMissing(parent));
-    if (missing) await unless(["ENOENT"], this.make(parent, missing.split("/").length, made, isGuarded));
+    if (missing) await unless(["ENOENT"], this.make(parent, missing.split("/").length, made, isGuarded, umask));
     for (let attempt = 1; ; attempt++) {
       try {
         return { live: await this.locate(path), made };
       } catch (error) {
         if (codeOf(error) !== "ENOENT" || attempt === WALK_ATTEMPTS_MAX) throw error;
         // Another operation may remove a new parent before its child is made. Ignore that ENOENT: the loop retries.
-        await unless(["ENOENT"], this.make(parent, 1, made, isGuarded));
+        await unless(["ENOENT"], this.make(parent, 1, made, isGuarded, umask));
       }
     }
   }
@@ -197,14 +196,14 @@ export class LiveDirectories {
   }
 
   /** Makes the directories of `path` from depth `from` on, and adds those that were missing to `made`. */
-  private async make(path: FilePath, from: number, made: FilePath[], isGuarded: boolean): Promise<void> {
+  private async make(path: FilePath, from: number, made: FilePath[], isGuarded: boolean, umask: number): Promise<void> {
     const parts = path.split("/");
     for (let depth = from; depth <= parts.length; depth++) {
       const directory = parts.slice(0, depth).join("/") as FilePath;
       await using name = await this.locate(directory);
       const over = await this.rights(parentOf(directory) as FilePath | "");
       // If the parent has a default ACL, request all permissions, so that the ACL alone decides.
-      const mode = over && hasEntries(over.defaultAcl) ? 0o777 : DIRECTORY_MODE;
+      const mode = over && hasEntries(over.defaultAcl) ? 0o777 : DIRECTORY_MODE & ~umask;
       const making = this.change(() => this.calls.mkdir(name.at, mode), isGuarded ? [] : [name]);
       if (await succeeded(making.catch(naming(directory)), ["EEXIST"])) made.push(directory);
     }

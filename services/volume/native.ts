@@ -203,6 +203,7 @@ export const STATX_BYTES = 256;
 const S_ISVTX = 0o1000;
 /** STATX_ATTR_IMMUTABLE and STATX_ATTR_APPEND. */
 const FROZEN = 0x10 | 0x20;
+const STATX_ATTR_NODUMP = 0x40;
 const STATX_ATTR_ENCRYPTED = 0x800;
 
 /** AT_STATX_FORCE_SYNC. */
@@ -254,6 +255,7 @@ export interface ExtendedStat {
   /** Immutable, or append-only. */
   readonly isFrozen: boolean;
   readonly isEncrypted: boolean;
+  readonly isNoDump: boolean;
   readonly isFile: boolean;
   readonly isSticky: boolean;
   readonly uid: number;
@@ -278,12 +280,15 @@ export function statxSync(directory: number, name: string, found: Uint8Array): "
   return koffi.errno() === osConstants.errno.ENOENT ? "missing" : "failed";
 }
 
+export const isNoDumpIn = (found: Buffer): boolean => (found.readUInt32LE(8) & STATX_ATTR_NODUMP) !== 0;
+
 /** Reads the fields of struct statx. */
 export const toExtendedStat = (found: Buffer): ExtendedStat => ({
   device: `${found.readUInt32LE(136)}:${found.readUInt32LE(140)}`,
   mount: found.readBigUInt64LE(144),
   isFrozen: (found.readUInt32LE(8) & FROZEN) !== 0,
   isEncrypted: (found.readUInt32LE(8) & STATX_ATTR_ENCRYPTED) !== 0,
+  isNoDump: isNoDumpIn(found),
   isFile: (found.readUInt16LE(28) & constants.S_IFMT) === constants.S_IFREG,
   isSticky: (found.readUInt16LE(28) & S_ISVTX) !== 0,
   uid: found.readUInt32LE(20),

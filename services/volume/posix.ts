@@ -14,7 +14,7 @@ import { judge, type VolumeKind } from "./kind.js";
 import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
 import { readEntries } from "./live-entries.js";
 import { ModeOverrides } from "./mode-overrides.js";
-import { CREATE, lacksXattrs, syncFileSystem } from "./native.js";
+import { CREATE, extendedStatOf, lacksXattrs, syncFileSystem } from "./native.js";
 import { Caches } from "./network/caches.js";
 import { cephCalls, isOnCephFs } from "./network/cephfs.js";
 import { DirectHandle } from "./network/direct.js";
@@ -180,8 +180,18 @@ export class PosixVolume implements Volume {
     return unless(["ENOENT"], this.openRead(name)).catch(ignoreNotPlain);
   }
 
-  locateWithParents(path: FilePath, isGuarded?: boolean): Promise<{ live: LiveName; made: FilePath[] }> {
-    return this.directories.locateWithParents(path, isGuarded);
+  locateWithParents(
+    path: FilePath,
+    isGuarded?: boolean,
+    umask?: number,
+  ): Promise<{ live: LiveName; made: FilePath[] }> {
+    return this.directories.locateWithParents(path, isGuarded, umask);
+  }
+
+  async isNoDump(path: FilePath): Promise<boolean> {
+    if (this.kind === "network") return false;
+    await using live = await unless(["ENOENT"], this.directories.locate(path));
+    return (live && (await extendedStatOf(live.directory, baseNameOf(path))))?.isNoDump ?? false;
   }
 
   async dryRun(path: FilePath, direction: Direction, { verdicts, ...how }: DryRunOptions = {}): Promise<void> {

@@ -99,6 +99,8 @@ export interface Attributes extends PartialMetadata {
   readonly demandsXattrs?: boolean | undefined;
   /** If true and the group of `owner` cannot be set, group permissions are reduced, so no other group gains them. */
   readonly isGroupBound?: boolean | undefined;
+  /** Sets the flag "no dump". Only a `Handle` does that. */
+  readonly isNoDump?: boolean | undefined;
 }
 
 export interface Stat {
@@ -300,8 +302,13 @@ export interface Volume {
   statAndRead(path: FilePath, bytesMax: number): Promise<StatAndBytes | undefined>;
   /** Like `peek`, with extended attributes. A plain file of exactly `sizeBytes` is also hashed. */
   examine(path: FilePath, sizeBytes: number): Promise<Examined | undefined>;
-  /** As `locate`, after making the missing parents. Returns the directories made, deepest last. */
-  locateWithParents(path: FilePath, isGuarded?: boolean): Promise<{ live: LiveName; made: FilePath[] }>;
+  /** Whether the file has the flag "no dump". False if that cannot be told, as on a network volume. */
+  isNoDump?(path: FilePath): Promise<boolean>;
+  /**
+   * As `locate`, after making the missing parents. Returns the directories made, deepest last. `umask` counts besides
+   * the replica's.
+   */
+  locateWithParents(path: FilePath, isGuarded?: boolean, umask?: number): Promise<{ live: LiveName; made: FilePath[] }>;
   /**
    * Checks that `path` can be created, replaced or removed, and changes nothing. Throws for a lasting obstacle: a
    * missing permission, an immutable entry, a mount, a quota or encryption. Calls that pass the same `verdicts` cache

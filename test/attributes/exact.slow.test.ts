@@ -88,15 +88,6 @@ test("a purge names the later revisions that contain the content, and their copi
   assert.deepEqual(named, ["copy,1", "log,2", "log,4"], said);
 });
 
-test("put says when it opens a file up, unless the caller has named the mode", async () => {
-  shell(local, "mkdir tree; echo new >tree/env; chmod 644 tree/env");
-  for (const words of ["put tree/env opened/env", "put -r tree opened", "put tree/env opened/env --mode 644"]) {
-    await world.client.write("opened/env", "old", { mode: 0o600 });
-    assert.equal(/1 file has got its local mode/.test(await run(words)), !words.includes("--mode"), words);
-    assert.equal(modeAt("opened/env"), 0o644);
-  }
-});
-
 test("sync gives the group no mask of an ACL, whatever the name, and also without getfacl", async () => {
   const name = 'é "a\\b"';
   shell(local, `mkdir bin masked; ln -s $(command -v xargs ls) bin; touch 'masked/${name}'`);

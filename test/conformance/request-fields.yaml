@@ -65,6 +65,15 @@ exceptions:
     fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
   - why: Only the console asks for a verdict without a comparison. Programs get theirs from `status`.
     fields: [ListCaptureSchedulesRequest.include_verdict, ListCaptureSchedulesRequest.comparison_tokens]
+  - why: Only the command copies as cp does. These clients name a mode or leave it, and programs can use the stubs.
+    clients: [go, python, java, rust]
+    fields: [MutationOptions.keep_rights]
+  - why: Only the command passes on the umask of its process. Programs set it through the generated stubs.
+    clients: [go, python, java, rust]
+    fields: [StartRestoreRequest.umask]
+  - why: Only the command passes on the umask of its process. Programs set it through the generated stubs.
+    clients: [python]
+    fields: [ImportHeader.umask, StartTreeJobRequest.umask]
   - why: Only the command compares each file of an archive with its digest.
     clients: [python]
     fields: [ExportTreeRequest.skip_digests]
@@ -109,7 +118,7 @@ builders:
     ReadFileRequest: [function rangeOf]
     ReadRevisionRequest: [function rangeOf]
     UploadFileRequest: ['case: "chunk"']
-    UploadHeader: ["return upload(source", "function upload(", "function uploadOneShot("]
+    UploadHeader: ["return upload(from", "function upload(", "function uploadOneShot("]
     AcquireLockRequest: ["async #acquire("]
     ContentChunk: [interface UploadChunk]
     CopyFileRequest: [function copyOf, function moveOf]

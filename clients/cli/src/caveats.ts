@@ -11,7 +11,6 @@ import { unsteadyLines } from "./unsteady.js";
 export interface Caveats extends Uncopied {
   readonly ownersNotKept?: number;
   readonly attributesNotKept?: number;
-  readonly modesWidened?: number;
   readonly filesUnsteady?: number;
   readonly hardLinksNotKept?: number;
   readonly directoryTimesNotKept?: number;
@@ -38,12 +37,6 @@ export function caveatsOf(document: Caveats): string[] {
       "entries did not keep all their",
       "ACLs, extended attributes or special bits: the volume cannot hold them, the service may not set them, " +
         "or this kind of change drops them",
-    ),
-    ...line(
-      document.modesWidened,
-      "file has got its local mode, which opens it",
-      "files have got their local modes, which open them",
-      "to more users than before. `safefile chmod` changes that, and --mode names another one",
     ),
     ...line(
       filesUnsteady,

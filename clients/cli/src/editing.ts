@@ -104,7 +104,7 @@ class Editing {
   }
 
   /**
-   * The `put` command to suggest. It reads from stdin, because `put` of a named file would also copy the local mode.
+   * The `put` command to suggest. It reads from stdin, so that the private mode of the local copy does not count.
    */
   #put({ file }: Version): string {
     const { path } = this;

@@ -4,6 +4,7 @@ import { accessFor, accessWords } from "./access.js";
 import type { CommandContext } from "./command-context.js";
 import { type PathUse, withRelease } from "./deployed-path.js";
 import { EXIT } from "./failure.js";
+import { UMASK } from "./local-rights.js";
 import { lockScopeOf } from "./lock-scope.js";
 import { Output, type Streams } from "./output.js";
 import { withRealCause } from "./real-cause.js";
@@ -84,6 +85,7 @@ export class Invocation {
       deadlineMs: timeoutMs,
       idleMs: timeoutMs,
       fencingLockIds,
+      umask: UMASK,
     });
     try {
       return await work({

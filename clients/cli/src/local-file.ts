@@ -1,10 +1,13 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import path from "node:path";
+import { newModeOf, plainFileAt, rightsKeeperFor } from "./local-rights.js";
 import { onDisk } from "./names.js";
 import { removeAbandoned, stagedBeside } from "./staged-names.js";
 
 export interface LocalOptions {
   readonly mode: number;
+  /** Takes `mode` as that of a source that is copied: an existing file keeps its rights, a new one obeys the umask. */
+  readonly keepRights?: boolean;
   /** The modification time for the file, in ns since 1970. Default: the present time. */
   readonly mtimeNs?: bigint | undefined;
   readonly onBytes: (bytes: number) => Promise<void>;
@@ -23,7 +26,7 @@ const EXAMINED_ENTRIES_MAX = 1_000;
 export async function replaceLocal(
   file: string,
   source: AsyncIterable<Uint8Array>,
-  { mode, mtimeNs, onBytes }: LocalOptions,
+  { mode, keepRights, mtimeNs, onBytes }: LocalOptions,
 ): Promise<void> {
   removeAbandoned(path.dirname(file), EXAMINED_ENTRIES_MAX);
   const staged = stagedBeside(file);
@@ -38,8 +41,10 @@ export async function replaceLocal(
       }
       // Sets the size, in case the file ends with a hole.
       await handle.truncate(at);
-      await handle.chmod(mode);
       if (mtimeNs !== undefined) await handle.utimes(secondsOf(mtimeNs), secondsOf(mtimeNs));
+      const replacement = { staged, file, mode };
+      if (keepRights && plainFileAt(file)) await (await rightsKeeperFor([replacement]))(replacement);
+      else await handle.chmod(keepRights ? newModeOf(mode) : mode);
       await handle.sync();
     } finally {
       await handle.close();

@@ -1135,8 +1135,20 @@ type MutationOptions struct {
 	// pass them. While it waits, deadlock detection counts it to the session of `lock_id`, or else to that of the first of
 	// these.
 	FencingLockIds []string `protobuf:"bytes,8,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
+	// mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
+	// both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
+	// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id is not compared in this
+	// field, nor in the next.
+	Umask uint32 `protobuf:"varint,9,opt,name=umask,proto3" json:"umask,omitempty"`
+	// Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
+	// file then keeps its rights; if only the source is executable, those who may read the file may execute it. A path
+	// that is made again gets its last rights in the same way, but none for the group or for others if the source has
+	// none for them. Any other gets `mode`, less what a default ACL denies, or else less all rights of the group or of
+	// others if a umask denies them reading. False sets `mode` as it is.
+	KeepRights    bool `protobuf:"varint,10,opt,name=keep_rights,json=keepRights,proto3" json:"keep_rights,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MutationOptions) Reset() {
@@ -1223,6 +1235,20 @@ func (x *MutationOptions) GetFencingLockIds() []string {
 		return x.FencingLockIds
 	}
 	return nil
+}
+
+func (x *MutationOptions) GetUmask() uint32 {
+	if x != nil {
+		return x.Umask
+	}
+	return 0
+}
+
+func (x *MutationOptions) GetKeepRights() bool {
+	if x != nil {
+		return x.KeepRights
+	}
+	return false
 }
 
 // How long one stage took.
@@ -2365,7 +2391,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x04etag\x18\x01 \x01(\tR\x04etag\x12$\n" +
 	"\vif_revision\x18\x02 \x01(\x03H\x00R\n" +
 	"ifRevision\x88\x01\x01B\x0e\n" +
-	"\f_if_revision\"\xa8\x03\n" +
+	"\f_if_revision\"\xdf\x03\n" +
 	"\x0fMutationOptions\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12#\n" +
@@ -2375,7 +2401,11 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\bpriority\x18\x05 \x01(\x05R\bpriority\x12@\n" +
 	"\x06labels\x18\x06 \x03(\v2(.safefile.v1.MutationOptions.LabelsEntryR\x06labels\x12\x17\n" +
 	"\alock_id\x18\a \x01(\tR\x06lockId\x12(\n" +
-	"\x10fencing_lock_ids\x18\b \x03(\tR\x0efencingLockIds\x1a9\n" +
+	"\x10fencing_lock_ids\x18\b \x03(\tR\x0efencingLockIds\x12\x14\n" +
+	"\x05umask\x18\t \x01(\rR\x05umask\x12\x1f\n" +
+	"\vkeep_rights\x18\n" +
+	" \x01(\bR\n" +
+	"keepRights\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +

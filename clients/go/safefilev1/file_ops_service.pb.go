@@ -886,8 +886,8 @@ type WriteFileRequest struct {
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
 	// The whole new content, at most 1 MiB; use UploadFile for more. Empty makes an empty file.
 	Data []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
-	// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps those of the file, and means 0644 for a
-	// new one.
+	// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
+	// last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
 	Mode *uint32 `protobuf:"varint,5,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// SHA-256 of `data`, 32 bytes. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.
 	Sha256 []byte `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
@@ -1210,8 +1210,8 @@ type UploadHeader struct {
 	// Options of the change. Unset means the defaults of MutationOptions. The server checks a precondition when it has
 	// all bytes.
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps those of the file, and means 0644 for a
-	// new one.
+	// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
+	// last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
 	Mode *uint32 `protobuf:"varint,4,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// The size of the whole content. Set it if you know it: then a stream that ends too early is CHECKSUM_MISMATCH, and
 	// is not taken for a shorter file. Unset means that the size is not known.
@@ -1500,8 +1500,7 @@ type AppendFileRequest struct {
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
 	// The bytes to add, at most 1 MiB. Empty is INVALID_ARGUMENT.
 	Data []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
-	// The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own. With `in_place`,
-	// unset gives a file that is created again its last rights.
+	// The permission bits for a new file, 0 to 0777. Unset is as in WriteFileRequest. An existing file keeps its own.
 	Mode *uint32 `protobuf:"varint,5,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// SHA-256 of `data`. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.
 	Sha256 []byte `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
@@ -2265,7 +2264,8 @@ type MakeDirectoryRequest struct {
 	// Options of the change. Unset means the defaults of MutationOptions. The only precondition allowed is an if_revision
 	// of zero: directories have no etag and no revision to compare.
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	// The permission bits, 0 to 0777. Unset means 0755, which missing parents always get.
+	// The permission bits, 0 to 0777. Unset gives a directory that is made again its last rights, and a new one 0777,
+	// less what the umasks or a default ACL deny; see MutationOptions. Missing parents are always made that way.
 	Mode *uint32 `protobuf:"varint,4,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// Succeeds also when the directory exists already. Without this, that is ALREADY_EXISTS.
 	AllowExisting bool `protobuf:"varint,5,opt,name=allow_existing,json=allowExisting,proto3" json:"allow_existing,omitempty"`

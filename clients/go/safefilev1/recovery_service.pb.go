@@ -1558,6 +1558,8 @@ type StartRestoreRequest struct {
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
 	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
 	FencingLockIds []string `protobuf:"bytes,21,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
+	// For the missing parents of `target_path`, as in MutationOptions. Also allowed with `plan_id`.
+	Umask uint32 `protobuf:"varint,22,opt,name=umask,proto3" json:"umask,omitempty"`
 	// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
 	// in an order that is a guess. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
 	// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo.
@@ -1770,6 +1772,13 @@ func (x *StartRestoreRequest) GetFencingLockIds() []string {
 		return x.FencingLockIds
 	}
 	return nil
+}
+
+func (x *StartRestoreRequest) GetUmask() uint32 {
+	if x != nil {
+		return x.Umask
+	}
+	return 0
 }
 
 func (x *StartRestoreRequest) GetMakeRoom() bool {
@@ -4923,8 +4932,10 @@ type ImportHeader struct {
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
 	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
 	FencingLockIds []string `protobuf:"bytes,12,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For the missing directories that the archive does not list, as in MutationOptions.
+	Umask         uint32 `protobuf:"varint,13,opt,name=umask,proto3" json:"umask,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ImportHeader) Reset() {
@@ -5039,6 +5050,13 @@ func (x *ImportHeader) GetFencingLockIds() []string {
 		return x.FencingLockIds
 	}
 	return nil
+}
+
+func (x *ImportHeader) GetUmask() uint32 {
+	if x != nil {
+		return x.Umask
+	}
+	return 0
 }
 
 // A part of an import.
@@ -6563,7 +6581,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\tlast_only\x18\x05 \x01(\bR\blastOnly\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc5\a\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -6590,7 +6608,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"keep_times\x18\x0f \x01(\bR\tkeepTimes\x12#\n" +
 	"\rallow_writers\x18\x12 \x01(\bR\fallowWriters\x12\x17\n" +
 	"\alock_id\x18\x13 \x01(\tR\x06lockId\x12(\n" +
-	"\x10fencing_lock_ids\x18\x15 \x03(\tR\x0efencingLockIds\x12\x1b\n" +
+	"\x10fencing_lock_ids\x18\x15 \x03(\tR\x0efencingLockIds\x12\x14\n" +
+	"\x05umask\x18\x16 \x01(\rR\x05umask\x12\x1b\n" +
 	"\tmake_room\x18< \x01(\bR\bmakeRoom\x12#\n" +
 	"\runsaved_paths\x18= \x03(\tR\funsavedPaths\x12\x16\n" +
 	"\x06rescue\x18P \x01(\bR\x06rescue\x1a9\n" +
@@ -6866,7 +6885,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
-	"\x04part\"\x8b\x04\n" +
+	"\x04part\"\xa1\x04\n" +
 	"\fImportHeader\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12G\n" +
@@ -6882,7 +6901,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x06labels\x18\n" +
 	" \x03(\v2%.safefile.v1.ImportHeader.LabelsEntryR\x06labels\x12\x17\n" +
 	"\alock_id\x18\v \x01(\tR\x06lockId\x12(\n" +
-	"\x10fencing_lock_ids\x18\f \x03(\tR\x0efencingLockIds\x1a9\n" +
+	"\x10fencing_lock_ids\x18\f \x03(\tR\x0efencingLockIds\x12\x14\n" +
+	"\x05umask\x18\r \x01(\rR\x05umask\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbc\x01\n" +

@@ -331,8 +331,8 @@ func (x *TreeDelete) GetRecursive() bool {
 // In a large transaction: makes the directory, unless it exists.
 type TreeDirectory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The permission bits, 0 to 0777, also for a directory that exists. Unset means 0755 for a new one, and keeps those of
-	// one that exists.
+	// The permission bits, 0 to 0777, also for a directory that exists. Unset keeps those of one that exists, and is as in
+	// MakeDirectoryRequest for a new one.
 	Mode          *uint32 `protobuf:"varint,1,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1222,8 +1222,10 @@ type StartTreeJobRequest struct {
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
 	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
 	FencingLockIds []string `protobuf:"bytes,10,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For the missing parents of `target_path`, as in MutationOptions.
+	Umask         uint32 `protobuf:"varint,11,opt,name=umask,proto3" json:"umask,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StartTreeJobRequest) Reset() {
@@ -1324,6 +1326,13 @@ func (x *StartTreeJobRequest) GetFencingLockIds() []string {
 		return x.FencingLockIds
 	}
 	return nil
+}
+
+func (x *StartTreeJobRequest) GetUmask() uint32 {
+	if x != nil {
+		return x.Umask
+	}
+	return 0
 }
 
 // The job that was started.
@@ -2113,7 +2122,7 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\x05ready\x18\x01 \x01(\v2\x16.safefile.v1.TreeReadyH\x00R\x05ready\x127\n" +
 	"\bprogress\x18\x02 \x01(\v2\x19.safefile.v1.TreeProgressH\x00R\bprogress\x121\n" +
 	"\x06result\x18\x03 \x01(\v2\x17.safefile.v1.TreeResultH\x00R\x06resultB\a\n" +
-	"\x05event\"\xab\x03\n" +
+	"\x05event\"\xc1\x03\n" +
 	"\x13StartTreeJobRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x122\n" +
@@ -2127,7 +2136,8 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\bpriority\x18\b \x01(\x05R\bpriority\x12D\n" +
 	"\x06labels\x18\t \x03(\v2,.safefile.v1.StartTreeJobRequest.LabelsEntryR\x06labels\x12(\n" +
 	"\x10fencing_lock_ids\x18\n" +
-	" \x03(\tR\x0efencingLockIds\x1a9\n" +
+	" \x03(\tR\x0efencingLockIds\x12\x14\n" +
+	"\x05umask\x18\v \x01(\rR\x05umask\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\">\n" +

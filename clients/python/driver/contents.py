@@ -55,7 +55,7 @@ class Content:
 
     def file(self) -> IO[bytes]:
         """A temporary file with the content."""
-        file = tempfile.TemporaryFile()  # noqa: SIM115 - the source of an upload, which ends with the process
+        file = tempfile.NamedTemporaryFile()  # noqa: SIM115 - the source of an upload, which ends with the process
         for piece in self.pieces():
             file.write(piece)
         file.seek(0)

@@ -20,7 +20,7 @@ from safefile.keywords import checks_keywords
 from safefile.options import CallOptions, ChangeOptions, plan_of
 from safefile.path import StrPath, path_of
 from safefile.settings import WHOLE_BYTES_MAX
-from safefile.source import Source, UploadSource
+from safefile.source import Source, UploadSource, umask_of
 from safefile.trees import Trees
 from safefile.upload import upload
 from safefile.upload_state import UploadState
@@ -99,6 +99,9 @@ class Contents(Trees):
         holds; of an iterable or a file that cannot seek, it keeps up to 16 MiB for that. With `size_bytes` and
         `sha256` of the whole the server refuses anything else.
 
+        Without `mode`, if the source is a path or a named file that the group or others may not read, a new file is
+        closed to them, too.
+
         `upload_id` is the name under which the service keeps the bytes when the stream breaks: give one to go on with
         an upload of an earlier process. `on_progress` is told how many bytes were sent, `on_resumed` from where the
         upload goes on.
@@ -107,7 +110,10 @@ class Contents(Trees):
             size_bytes = memoryview(source).nbytes if size_bytes is None else size_bytes
             sha256 = hashlib.sha256(source).digest() if sha256 is None else sha256
         opened = Source(source, is_steady=True)
-        header = requests.upload_header(self._volume(options), path, mode, update_time, size_bytes, sha256, options)
+        umask = umask_of(source) if mode is None else 0
+        header = requests.upload_header(
+            self._volume(options), path, mode, update_time, size_bytes, sha256, options, umask
+        )
         claim = self._connection.own_locks.claim(header)
         state = UploadState(
             header,

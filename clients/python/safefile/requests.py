@@ -92,11 +92,12 @@ def upload_header(
     size_bytes: int | None,
     sha256: bytes | None,
     options: ChangeOptions,
+    umask: int = 0,
 ) -> UploadHeader:
     return UploadHeader(
         volume=volume,
         path=path_of(path),
-        options=mutation_options(options),
+        options=mutation_options(options, umask),
         mode=mode,
         update_time=None if update_time is None else timestamp_of(update_time),
         size_bytes=size_bytes,

@@ -5,10 +5,11 @@ from __future__ import annotations
 import contextlib
 import io
 import os
+import stat
 import weakref
 from collections.abc import AsyncIterator, Callable, Generator, Iterable, Iterator
 from pathlib import Path
-from typing import Any, Protocol, TypeAlias, runtime_checkable
+from typing import IO, Any, Protocol, TypeAlias, cast, runtime_checkable
 
 from safefile.content import CHUNK_BYTES, Data
 
@@ -41,6 +42,22 @@ def spend(source: object) -> None:
         # Some built-in iterators, such as that of a list, allow no weak reference.
         with contextlib.suppress(TypeError):
             _spent[id(source)] = source
+
+
+def shut_out_by(mode: int) -> int:
+    """All permission bits of the group and of others, as far as `mode` denies them reading."""
+    return (0 if mode & 0o040 else 0o070) | (0 if mode & 0o004 else 0o007)
+
+
+def umask_of(source: object) -> int:
+    """The umask that shuts out those who may not read a local file. If it is missing, opening it reports so."""
+    # The mode of a temporary file without a name says nothing about its content.
+    path = source if isinstance(source, os.PathLike) else getattr(source, "name", None)
+    with contextlib.suppress(OSError, ValueError, AttributeError):
+        if isinstance(path, str | os.PathLike):
+            mode = os.stat(path if path is source else cast(IO[bytes], source).fileno()).st_mode
+            return shut_out_by(mode) if stat.S_ISREG(mode) or stat.S_ISDIR(mode) else 0
+    return 0
 
 
 class Source:

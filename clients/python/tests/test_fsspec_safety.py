@@ -49,6 +49,20 @@ def test_a_failed_parquet_file_spares_the_local_one(
     assert os.listdir() == [folder]
 
 
+def test_a_private_tree_stays_private_on_its_way_there_and_back(fs: Any, folder: str, tmp_path: Path) -> None:
+    (tmp_path / "sent").mkdir(0o700)
+    for name, mode in {"key": 0o600, "page": 0o644}.items():
+        (tmp_path / "sent" / name).touch(mode)
+    fs.put(str(tmp_path / "sent"), folder, recursive=True)
+    fs.get(folder, str(tmp_path / "got"), recursive=True)
+    for name, mode in {"": 0o700, "key": 0o600, "page": 0o644}.items():
+        assert fs.info(f"{folder}/{name}")["mode"] == mode
+        assert (tmp_path / "got" / name).stat().st_mode & 0o777 == mode
+    with fs.transaction:
+        fs.put_file(str(tmp_path / "sent" / "key"), f"{folder}/copy")
+    assert fs.info(f"{folder}/copy")["mode"] == 0o600
+
+
 def test_get_replaces_a_local_file_as_a_whole(fs: Any, folder: str, tmp_path: Path) -> None:
     def fail(_: object, value: int) -> None:
         if value:

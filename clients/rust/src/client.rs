@@ -219,14 +219,15 @@ impl Client {
         extras: WriteExtras,
     ) -> Result<v1::MutationResult> {
         check_guards(&options.change)?;
-        let source = source.into();
+        let mut source = source.into();
+        let umask = if options.mode.is_none() { source.umask().await } else { 0 };
         let size_bytes = options.size_bytes.or(source.bytes().map(|bytes| bytes.len() as u64));
         let digest = options.sha256.clone().or_else(|| source.bytes().map(|bytes| sha256(bytes)));
         let Carried { volume, options: carried, sent } = Carried::new(self, &options.change, &[path]);
         let header = v1::UploadHeader {
             volume,
             path: path.into(),
-            options: carried,
+            options: carried.map(|carried| v1::MutationOptions { umask, ..carried }),
             mode: options.mode,
             update_time: extras.modified_time.map(timestamp),
             size_bytes: size_bytes.map(number),

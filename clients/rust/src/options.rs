@@ -135,7 +135,7 @@ pub struct ReadOptions {
 pub struct WriteOptions {
     /// Options of every change.
     pub change: ChangeOptions,
-    /// The permission bits. Default: those of the file, or 0644 for a new one.
+    /// The permission bits. Default: those of the file, even if deleted, or else by the umask.
     pub mode: Option<u32>,
 }
 
@@ -160,7 +160,7 @@ impl WriteExtras {
 pub struct AppendOptions {
     /// Options of every change.
     pub change: ChangeOptions,
-    /// The permission bits of a file that the append creates. Default 0644.
+    /// The permission bits of a file that the append creates. Default: as for a write.
     pub mode: Option<u32>,
 }
 
@@ -171,7 +171,7 @@ type Told = Arc<dyn Fn(u64) + Send + Sync>;
 pub struct UploadOptions {
     /// Options of every change.
     pub change: ChangeOptions,
-    /// The permission bits. Default: those of the file, or 0644 for a new one.
+    /// The permission bits. Default: those of the file, even if deleted, or else by the umask.
     pub mode: Option<u32>,
     /// The size of the whole content, when known. A source that ends early is then an error and not a shorter file.
     pub size_bytes: Option<u64>,
@@ -267,7 +267,7 @@ pub struct CopyOptions {
 pub struct MakeDirectoryOptions {
     /// Options of every change.
     pub change: ChangeOptions,
-    /// The permission bits. Default 0755.
+    /// The permission bits. Default: the last ones if it is made again, or else by the umask.
     pub mode: Option<u32>,
     /// Succeed without a change when the directory exists already. Without it the call fails with `ALREADY_EXISTS`.
     pub allow_existing: bool,

@@ -20,7 +20,7 @@ trait ReadSeek: AsyncRead + AsyncSeek + Send + Unpin {}
 impl<T: AsyncRead + AsyncSeek + Send + Unpin> ReadSeek for T {}
 
 /// The source of an upload. All but a [`Source::reader`] can be read again.
-pub struct Source(Kind);
+pub struct Source(Kind, Option<PathBuf>);
 
 enum Kind {
     Bytes(Bytes),
@@ -38,27 +38,42 @@ impl Source {
         F: Future<Output = io::Result<R>> + Send + 'static,
         O: FnMut() -> F + Send + 'static,
     {
-        Source(Kind::Open(Box::new(move || {
-            let opening = open();
-            Box::pin(async move { Ok(Box::new(opening.await?) as BoxReader) })
-        })))
+        Source(
+            Kind::Open(Box::new(move || {
+                let opening = open();
+                Box::pin(async move { Ok(Box::new(opening.await?) as BoxReader) })
+            })),
+            None,
+        )
     }
 
-    /// A local file.
+    /// A local file. Whoever may not read it has no rights to a file that an upload without a mode creates.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         let path = path.into();
-        Source::open(move || File::open(path.clone()))
+        let opened = path.clone();
+        Source(Source::open(move || File::open(opened.clone())).0, Some(path))
     }
 
     /// A reader that can seek, from its beginning.
     pub fn seekable(reader: impl AsyncRead + AsyncSeek + Send + Unpin + 'static) -> Self {
-        Source(Kind::Seek(Box::new(reader)))
+        Source(Kind::Seek(Box::new(reader)), None)
     }
 
     /// A reader that can be read only once. An upload keeps up to 16 MiB that the service has not confirmed, so
     /// that it can resume.
     pub fn reader(reader: impl AsyncRead + Send + Unpin + 'static) -> Self {
-        Source(Kind::Once(Box::new(reader), BytesMut::new()))
+        Source(Kind::Once(Box::new(reader), BytesMut::new()), None)
+    }
+
+    /// The umask that shuts out those who may not read the local file. If that is missing, opening it reports so.
+    pub(crate) async fn umask(&mut self) -> u32 {
+        #[cfg(unix)]
+        if let Some(path) = &self.1 {
+            use std::os::unix::fs::MetadataExt;
+            let mode = tokio::fs::metadata(path).await.map_or(0, |found| found.mode());
+            return (if mode & 0o040 == 0 { 0o070 } else { 0 }) | (if mode & 0o004 == 0 { 0o007 } else { 0 });
+        }
+        0
     }
 
     pub(crate) fn is_replayable(&self) -> bool {
@@ -91,13 +106,13 @@ impl Source {
 
 impl From<Bytes> for Source {
     fn from(bytes: Bytes) -> Self {
-        Source(Kind::Bytes(bytes))
+        Source(Kind::Bytes(bytes), None)
     }
 }
 
 impl From<Vec<u8>> for Source {
     fn from(bytes: Vec<u8>) -> Self {
-        Source(Kind::Bytes(bytes.into()))
+        Source(Kind::Bytes(bytes.into()), None)
     }
 }
 

@@ -48,7 +48,7 @@ impl UpdateOptions {
         UpdateOptions { attempts: Some(attempts), ..self }
     }
 
-    /// The permission bits of a file that the update creates. Default 0644.
+    /// The permission bits of a file that the update creates. Default: as for a write.
     pub fn mode(self, bits: u32) -> Self {
         UpdateOptions { mode: Some(bits), ..self }
     }

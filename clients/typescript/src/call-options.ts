@@ -54,18 +54,27 @@ export interface ChangeOptions extends CallOptions, Condition {
   readonly fencingLockIds?: readonly string[];
   /** Stored with the revision, and readable by everyone who reads it: put no secrets here. */
   readonly labels?: Readonly<Record<string, string>>;
+  /** The bits that new files, directories and missing parents without a `mode` do not get. Default: the client's. */
+  readonly umask?: number | undefined;
+  /**
+   * Takes each `mode` as that of a source that is copied: an existing file keeps its rights, and a path that is made
+   * again gets its last ones.
+   */
+  readonly keepRights?: boolean | undefined;
 }
 
 /**
  * Converts the options to their protobuf message. The request id is chosen here, so all attempts of a call share it.
  */
-export function mutationOptions(options: ChangeOptions): MutationOptions {
+export function mutationOptions(options: ChangeOptions, umask = 0): MutationOptions {
   checkDryRun(options, "validateOnly");
   return create(MutationOptionsSchema, {
     requestId: guard("request_id", options.requestId) ?? newRequestId(),
     validateOnly: options.validateOnly ?? false,
     priority: options.priority ?? 0,
     labels: { ...options.labels },
+    umask: options.umask ?? umask,
+    keepRights: options.keepRights ?? false,
     lockId: guard("lock_id", options.lockId) ?? "",
     fencingLockIds: [...(options.fencingLockIds ?? [])],
     ...(options.lockWaitMs === undefined ? {} : { lockWait: durationFromMs(options.lockWaitMs) }),

@@ -99,7 +99,7 @@ async function send(
   options: TreeChangeOptions,
   settings: ImportSettings,
 ): Promise<TreeChanged> {
-  const carried = mutationOptions(options);
+  const carried = mutationOptions(options, settings.channel.umask);
   // With too many steps, skip reading their contents. The server will reject the call by the count in its header.
   const steps: MeasuredStep[] = [];
   for (const step of given.length > TREE_PATHS_MAX ? [] : given) {

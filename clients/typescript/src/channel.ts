@@ -32,6 +32,7 @@ export interface ChannelOptions extends Endpoint, Pick<ClientOptions, "intercept
   readonly receiveBytes: number;
   readonly retry: RetryPolicy;
   readonly fencingLockIds: readonly string[];
+  readonly umask?: number | undefined;
   /** How long a stream may make no progress. */
   readonly idleMsMax: number;
 }
@@ -83,10 +84,13 @@ export class Channel {
   readonly #closing = new LinkedAbort();
   /** The open watches and downloads, which end when the client is closed. */
   readonly #lasting = new Set<AnyCall>();
+  /** The default umask of changes. */
+  readonly umask: number | undefined;
   #drained: Promise<void> | undefined;
 
   constructor(given: ChannelOptions) {
-    const { interceptors = [], channelOptions, fencingLockIds, ...options } = given;
+    const { interceptors = [], channelOptions, fencingLockIds, umask, ...options } = given;
+    this.umask = umask;
     const { isDirect, serverName, token, receiveBytes, retry, idleMsMax, ...endpoint } = options;
     this.idleMsMax = idleMsMax;
     this.locks = new OwnLocks(fencingLockIds);

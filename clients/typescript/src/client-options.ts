@@ -58,6 +58,11 @@ export interface ClientOptions {
   readonly idleMs?: number;
   /** The volume of all calls. Default: the replica's only volume. */
   readonly volume?: string;
+  /**
+   * The bits that new files and directories without a `mode` do not get, besides those of the replica's umask. Pass
+   * `process.umask()` to obey that of this process. Default: 0.
+   */
+  readonly umask?: number | undefined;
   readonly windows?: Windows;
   readonly retry?: Partial<RetryPolicy>;
 }
@@ -99,7 +104,7 @@ export interface WholeReadOptions extends ReadOptions {
 }
 
 export interface WriteOptions extends ChangeOptions {
-  /** The permission bits. Default: those of the file, or 0644 for a new one. */
+  /** The permission bits. Default: those of the file, also if it is made again. A new one obeys the umask. */
   readonly mode?: number;
   /** The modification time to give the file, as `cp -p` does. Default: the time of the change. */
   readonly modifiedTime?: ModifiedTime;

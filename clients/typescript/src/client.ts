@@ -84,6 +84,7 @@ export class SafefileClient extends ChangeCalls {
     this.#channel = new Channel({
       ...endpointOf(options),
       fencingLockIds: options.fencingLockIds ?? [],
+      umask: options.umask,
       interceptors: options.interceptors,
       channelOptions: options.channelOptions,
       receiveBytes: options.windows?.receiveBytes ?? RECEIVE_BYTES,
@@ -338,7 +339,7 @@ export class SafefileClient extends ChangeCalls {
   }
 
   readonly #change: Change = async (method, options, request) => {
-    const carried = { volume: this.#volume(options), options: mutationOptions(options) };
+    const carried = { volume: this.#volume(options), options: mutationOptions(options, this.#channel.umask) };
     const message = request(carried);
     return this.#channel.locks.under({ volume: carried.volume, paths: pathsIn(message) }, options, (fencing) => {
       // The choice of lock depends on the paths, which are known only after `message` is built. `message` references

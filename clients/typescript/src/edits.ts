@@ -14,7 +14,7 @@ import {
 import { type ModifiedTime, updateTimeOf } from "./modified-time.js";
 
 export interface AppendOptions extends ChangeOptions {
-  /** The permission bits of a file that the append creates, 0 to 0o777. Default 0644. */
+  /** The permission bits of a file that the append creates, 0 to 0o777. Default: as for `write`. */
   readonly mode?: number;
   /**
    * Writes only the new bytes, into the existing file, as a log needs. A program that reads the volume directly may see

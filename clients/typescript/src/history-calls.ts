@@ -275,7 +275,7 @@ export abstract class HistoryCalls {
 
   async #start(path: string, point: Point, options: Omit<RestoreOptions, "asOf">): Promise<v1.StartRestoreResponse> {
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
-    const request = restoreRequest(path, volume, point, options, channel.locks.fencingLockIds);
+    const request = restoreRequest(path, volume, point, options, channel);
     const context = { deadlineMs, signal: options.signal, requestId: request.requestId };
     return channel.unary(methods().startRestore, request, context);
   }

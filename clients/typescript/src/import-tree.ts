@@ -62,6 +62,7 @@ export async function importTree(
     requestId,
     lockId: guard("lock_id", options.lockId),
     fencingLockIds: channel.locks.fencingLockIds,
+    umask: channel.umask,
     priority: options.priority,
     labels: options.labels,
   };

@@ -30,7 +30,7 @@ export interface AdoptOptions extends Omit<ChangeOptions, keyof Condition> {
 }
 
 export interface MakeDirectoryOptions extends ChangeOptions {
-  /** The permission bits, 0 to 0o777. Default 0755. */
+  /** The permission bits, 0 to 0o777. Default: the last ones if it is made again, or else by the umask. */
   readonly mode?: number;
   /** Succeed without a change when the directory exists already. Without it the call fails with ALREADY_EXISTS. */
   readonly allowExisting?: boolean;

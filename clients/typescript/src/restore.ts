@@ -116,7 +116,7 @@ export function restoreRequest(
   volume: string,
   point: Point,
   options: Omit<RestoreOptions, "asOf"> & PlanOptions,
-  fencingLockIds: string[],
+  { locks, umask = 0 }: Channel,
 ): StartRestoreRequest {
   checkDryRun(options, "dryRun");
   return create(StartRestoreRequestSchema, {
@@ -137,7 +137,8 @@ export function restoreRequest(
     dryRun: options.dryRun ?? false,
     requestId: guard("request_id", options.requestId) ?? randomUUID(),
     lockId: guard("lock_id", options.lockId) ?? "",
-    fencingLockIds,
+    fencingLockIds: locks.fencingLockIds,
+    umask,
     priority: options.priority ?? 0,
     labels: { ...options.labels },
   });

@@ -70,6 +70,7 @@ export class TreeJobs {
       requestId: guard("request_id", options.requestId) ?? newRequestId(),
       lockId: guard("lock_id", options.lockId),
       fencingLockIds: this.#channel.locks.fencingLockIds,
+      umask: this.#channel.umask,
       priority: options.priority,
       labels: { ...options.labels },
     };

@@ -11,7 +11,7 @@ import { isReason, SafefileError } from "./safefile-error.js";
 import { BEHIND_ALL, SentContent, UploadAttempt, type UploadSettings } from "./upload-attempt.js";
 
 export interface UploadOptions extends ChangeOptions {
-  /** The permission bits. Default: those of the file, or 0644 for a new one. */
+  /** The permission bits. Default: as for `write`. */
   readonly mode?: number;
   /** The modification time to give the file, as `cp -p` does. Default: the time of the change. */
   readonly modifiedTime?: ModifiedTime;

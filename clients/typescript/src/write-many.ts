@@ -21,7 +21,7 @@ export interface FileWrite<Data extends Content = Uint8Array> extends Omit<Chang
   readonly path: string;
   /** The whole new content, at most 1 MiB. Leave the bytes unchanged until the answer: they may be sent again. */
   readonly data: Data;
-  /** The permission bits, 0 to 0o777. Default: those of the file, or 0644 for a new one. */
+  /** The permission bits, 0 to 0o777. Default: as for `write`. */
   readonly mode?: number;
   /** The modification time to give the file, as `cp -p` does. Default: the time of the change. */
   readonly modifiedTime?: ModifiedTime;
@@ -189,7 +189,7 @@ export class WriteMany {
     if (this.#pending.has(requestId)) throw new RangeError(`the request id ${requestId} is in flight already`);
     let options: MutationOptions;
     try {
-      options = mutationOptions({ ...write, requestId, ...fencing });
+      options = mutationOptions({ ...write, requestId, ...fencing }, channel.umask);
       checkSize(data.length, "data", options);
       if (this.#failure !== undefined) {
         throw this.#failure.with({ outcome: "NOT_COMMITTED", metadata: { request_id: requestId } });

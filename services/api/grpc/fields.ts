@@ -8,6 +8,7 @@ import {
   PathInvalidError,
   VolumeUnknownError,
 } from "../../errors/index.js";
+import type { ModeOptions } from "../../model/attributes/umask.js";
 import { sameBytes } from "../../model/content.js";
 import type { LeaseId } from "../../model/operation.js";
 import { isConditional, type Precondition } from "../../model/operation-request.js";
@@ -25,7 +26,7 @@ import { TreeGlobs } from "../../read/query/tree-globs.js";
 // Each function here reads a field that several requests have. It throws INVALID_ARGUMENT for what the protos forbid.
 
 /** The options of a change, checked. */
-export interface Options {
+export interface Options extends ModeOptions {
   readonly requestId: string;
   readonly validateOnly: boolean;
   readonly precondition: Precondition;
@@ -54,6 +55,8 @@ export function fromOptions(options: v1.MutationOptions | undefined, limits: Con
     fencingLocks: readFencingLocks(options?.fencingLockIds ?? [], "options.fencing_lock_ids"),
     priority: checkPriority(options?.priority ?? 0, "options.priority"),
     labels: checkLabels(options?.labels ?? {}, "options.labels"),
+    umask: readUmask(options?.umask, "options.umask"),
+    keepRights: options?.keepRights ?? false,
   };
 }
 
@@ -113,6 +116,9 @@ export function checkMode(mode: number | undefined, field = "mode"): number | un
   if (mode !== undefined && mode > 0o777) refuse(field, "must have permission bits only, 0 to 0777");
   return mode;
 }
+
+/** The owner's bits are dropped, because the replica needs its rights. */
+export const readUmask = (umask: number | undefined, field: string): number => (checkMode(umask, field) ?? 0) & 0o077;
 
 /** The range of a protobuf Timestamp, the years 1 to 9999, in seconds since 1970. */
 export const SECONDS_MIN = -62_135_596_800n;

@@ -16,6 +16,7 @@ import {
   checkVolume,
   readFencingLocks,
   readLockId,
+  readUmask,
   refuse,
 } from "../grpc/fields.js";
 import { nextMessage } from "../grpc/next-message.js";
@@ -45,6 +46,7 @@ async function start(
   const priority = checkPriority(header.priority, "header.priority");
   const labels = checkLabels(header.labels, "header.labels");
   const lockId = readLockId(header.lockId, "header.lock_id");
+  const umask = readUmask(header.umask, "header.umask");
   if (keepOwners && volumeUser().uid !== 0) refuse("header.keep_owners", "needs a service that runs as root");
   if (requestId) facts.set("request_id", requestId);
   const fencingLocks = readFencingLocks(header.fencingLockIds, "header.fencing_lock_ids");
@@ -73,6 +75,7 @@ async function start(
       identity: caller.identity,
       lockId,
       fencingLocks,
+      umask,
     };
     rights.confirm();
     mutations.enter();

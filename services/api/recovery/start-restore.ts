@@ -23,6 +23,7 @@ import {
   checkVolume,
   readFencingLocks,
   readLockId,
+  readUmask,
   refuse,
 } from "../grpc/fields.js";
 import { type PointParts, readSnapshot, readTime } from "../grpc/point.js";
@@ -62,7 +63,8 @@ export const startRestore =
         : { shown: sent, read: await readResolved(on, sent, context) };
     const lockId = readLockId(sent.lockId, "lock_id");
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
-    const request = { ...read, identity: caller.identity, lockId, fencingLocks };
+    const umask = readUmask(sent.umask, "umask");
+    const request = { ...read, identity: caller.identity, lockId, fencingLocks, umask };
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
     // If the volume hung during the steps above, the server has already answered this call with an error that says
@@ -73,6 +75,7 @@ export const startRestore =
       volume: mutations.volumeName,
       lockId: "",
       fencingLockIds: [],
+      umask: 0,
     });
     const view = await restores.start(
       { request, asked, requestId, traceId, groups: caller.groups },
@@ -129,6 +132,7 @@ async function readPlan(on: ApiDependencies, sent: StartRestoreRequest, planId: 
     "plan_id",
     "lock_id",
     "fencing_lock_ids",
+    "umask",
     "make_room",
     "unsaved_paths",
     sent.overwritePolicy === OverwritePolicy.ALWAYS && "overwrite_policy",

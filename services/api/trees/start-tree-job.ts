@@ -11,6 +11,7 @@ import {
   checkVolume,
   readFencingLocks,
   readLockId,
+  readUmask,
   refuse,
 } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
@@ -28,7 +29,13 @@ export const startTreeJob =
     };
     const lockId = readLockId(sent.lockId, "lock_id");
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
-    const request = { ...asked, identity: caller.identity, lockId, fencingLocks };
+    const request = {
+      ...asked,
+      identity: caller.identity,
+      lockId,
+      fencingLocks,
+      umask: readUmask(sent.umask, "umask"),
+    };
     mutations.enter();
     const view = await treeJobs.start(
       { request, asked, requestId, traceId, groups: caller.groups },

@@ -6,6 +6,7 @@
  * The service creates each new file in a staging directory, and then renames it into place. A rename does not apply the
  * default ACL of the final directory, so these functions compute what the file would have inherited there.
  */
+import { type ModeRequest, REPLICA_UMASK, shutOutBy } from "./umask.js";
 import type { Xattrs } from "./xattrs.js";
 
 const HEADER_BYTES = 4;
@@ -22,13 +23,8 @@ export const NO_ACL: Uint8Array = new Uint8Array([2, 0, 0, 0]);
 /** Whether an ACL grants anything beyond the permission bits. */
 export const hasEntries = (acl: Uint8Array): boolean => acl.length > NO_ACL.length;
 
-/**
- * The initial mode of a new entry in a directory with a default ACL. The entry gets only the permissions that both this
- * mode and the ACL allow. The mode is permissive, so that the ACL alone decides.
- */
+/** The initial mode of a new entry. It is permissive, so that the default ACL or the umask alone decides. */
 const ASKED = { file: 0o666, directory: 0o777 };
-/** The mode in a directory without a default ACL, when the request gives none. */
-const PLAIN = { file: 0o644, directory: 0o755 };
 
 /**
  * Maps the ACL tags of owner and others to the position of their bits in the mode. The group bits belong to MASK or to
@@ -113,16 +109,20 @@ export interface DirectoryRights {
 }
 
 /**
- * The permissions of a new entry in a directory, the same as if a program had created it there directly. A `mode` given
- * by the request counts like a chmod(2) afterwards.
+ * The permissions of a new entry in a directory, the same as if a program had created it there directly. A chosen mode
+ * counts like a chmod(2) afterwards. A copy loses only the rights of users whom a umask shuts out, so that it has the
+ * mode of its source under the usual umasks.
  */
 export function permissionsIn(
   { defaultAcl }: Pick<DirectoryRights, "defaultAcl">,
   type: "file" | "directory",
-  mode: number | undefined,
+  chosen: number | undefined,
+  { copied, umask = 0 }: Omit<ModeRequest, "chosen"> = {},
 ): Permissions {
-  const made = hasEntries(defaultAcl) ? inherited(defaultAcl, ASKED[type]) : { mode: PLAIN[type], acl: NO_ACL };
-  return mode === undefined ? made : { mode, acl: withMode(made.acl, mode) };
+  const asked = copied ?? ASKED[type];
+  const denied = copied === undefined ? umask | REPLICA_UMASK : shutOutBy(umask | REPLICA_UMASK);
+  const made = hasEntries(defaultAcl) ? inherited(defaultAcl, asked) : { mode: asked & ~denied, acl: NO_ACL };
+  return chosen === undefined ? made : { mode: chosen, acl: withMode(made.acl, chosen) };
 }
 
 /** Entry types, indexed by the bit position of their tag. A name that ends in a colon is followed by the id. */

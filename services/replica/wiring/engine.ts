@@ -37,11 +37,13 @@ import { Revisions } from "../../read/query/revisions.js";
 import { CommitPauses } from "../../read/query/state/commit-pauses.js";
 import { RecentChanges } from "../../read/query/state/recent-changes.js";
 import { Timeline } from "../../read/query/timeline.js";
+import { ownAccessOf } from "../../restore/recorded-parents.js";
 import { Scheduler } from "../../scheduler/scheduler.js";
 import { Attempt } from "../../storage/protocol/attempt.js";
 import { Clock, type ClockReport } from "../../storage/protocol/clock.js";
 import { Fence } from "../../storage/protocol/fence.js";
 import { DoubtError, OutsideChangeError, SetAsideError } from "../../storage/protocol/found.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Part } from "../../storage/protocol/part.js";
 import { layoutOf, stagedNameIn } from "../../storage/protocol/staging.js";
@@ -241,7 +243,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const deltas = new ExternalDeltas(volume, store, digests, config);
   const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config, deltas);
   const appending = new Appending(volume, store, digests, config, contents);
-  const execute = new Execute(volume, store, config, contents, appending, parentRights);
+  const lastDirectoryOf = (path: FilePath) => ownAccessOf(revisions, path).catch(ignoreDamage);
+  const execute = new Execute(volume, store, config, contents, appending, parentRights, lastDirectoryOf);
   const verify = new Verify(volume, contents);
   const clock = new Clock(
     volume,
@@ -351,6 +354,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const large = new LargeTransactions({
     ...historyParts,
     ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline, pauses },
+    lastDirectoryOf,
     backups,
     managedIn: (tree) => managed.within(tree),
   });

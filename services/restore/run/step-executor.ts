@@ -267,6 +267,7 @@ export class StepExecutor {
       traceId,
       standing,
       ...locksOfJob(request),
+      umask: request.umask,
       linkRights: this.intents.linkRights,
       signal,
       isRestore: true,

@@ -58,6 +58,8 @@ After=${before.join(" ")}
 [Service]
 Type=exec
 User=${user}
+# For new files and directories without a mode. 0027 closes them to other users, and 0002 lets the group write.
+UMask=0022
 Environment=SAFEFILE_LISTEN=${listen}
 Environment=SAFEFILE_METRICS_LISTEN=${metrics}
 Environment=SAFEFILE_HEALTH_LISTEN=unix:/run/%N/health.sock

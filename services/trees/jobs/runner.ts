@@ -161,7 +161,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     const finished = await submit({
       ...{ intents: [], large, asked: [recorder.status.pending?.attempt], requestId, validateOnly: false },
       ...{ identity, labels: { ...labels, [JOB_LABEL]: job.id }, priority, traceId: job.traceId, linkRights },
-      ...{ standing, ...locksOfJob(job.request), lockWaitMs: limits.lockWaitMs },
+      ...{ standing, ...locksOfJob(job.request), lockWaitMs: limits.lockWaitMs, umask: job.request.umask },
       signal: standing ? AbortSignal.any([aborting, this.halt]) : aborting,
     });
     this.isCommitted = true;

@@ -101,6 +101,7 @@ export interface LiveProbe {
   readonly stat: Stat | undefined;
   /** Whether `Volume.dryRun` would succeed. */
   readonly isChangeable: boolean;
+  readonly isNoDump: boolean;
   readonly sha256: Uint8Array | undefined;
 }
 
@@ -150,7 +151,13 @@ export class VolumeFiller {
 
   async probe(steps: readonly ProbeStep[]): Promise<(LiveProbe | undefined)[]> {
     return (await this.run<PackedProbe>({ to: "probe", ...this.directories, steps })).map(
-      (each) => each && { stat: each[0] && unpackStat(each[0]), isChangeable: each[1], sha256: digestOf(each[2]) },
+      (each) =>
+        each && {
+          stat: each[0] && unpackStat(each[0]),
+          isChangeable: each[1],
+          sha256: digestOf(each[2]),
+          isNoDump: each[3],
+        },
     );
   }
 

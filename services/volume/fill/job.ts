@@ -95,7 +95,12 @@ export interface Filled {
  * changed, so it is hashed. A file with extended attributes or an ACL is never hashed here.
  */
 export type ProbeStep = readonly [path: FilePath, direction: Direction | undefined, sizeBytes: number, ctimeNs: bigint];
-export type PackedProbe = readonly [stat: PackedStat | undefined, isChangeable: boolean, sha256: string | undefined];
+export type PackedProbe = readonly [
+  stat: PackedStat | undefined,
+  isChangeable: boolean,
+  sha256: string | undefined,
+  isNoDump: boolean,
+];
 
 /** Renames a live entry to the name `through` below `.safefile/`, and removes it there. */
 export interface Removal {

@@ -5,7 +5,15 @@
 import fs from "node:fs";
 import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import { isChangeableSync, verdictKeyOf } from "../dry-run.js";
-import { hasXattrsSync, openBeneathSync, openFileSync, STATX_BYTES, statxSync, toExtendedStat } from "../native.js";
+import {
+  hasXattrsSync,
+  isNoDumpIn,
+  openBeneathSync,
+  openFileSync,
+  STATX_BYTES,
+  statxSync,
+  toExtendedStat,
+} from "../native.js";
 import { projectSync } from "../rename-boundary.js";
 import { packInspected, packStat } from "../stat.js";
 import { isComplete, statAt } from "../thread/survey.js";
@@ -79,12 +87,13 @@ export class SyncLiveTree implements Disposable {
 
   probe([path, direction, sizeBytes, ctimeNs]: ProbeStep): PackedProbe {
     const stat = statIn(this.parentOf(path).fd, baseNameOf(path));
+    const isNoDump = stat !== undefined && isNoDumpIn(statx);
     const isChangeable = direction !== undefined && this.isChangeable(path, direction, stat);
     const isInDoubt = stat?.type === "file" && stat.sizeBytes === sizeBytes && stat.ctimeNs !== ctimeNs;
     const read = (fd: number) => (hasXattrsSync(fd) ? undefined : inspectSync(fd, sizeBytes));
     const inspected = isInDoubt ? this.withFile(path, read) : undefined;
     const isConsistent = stat && inspected && isUnchanged(stat, inspected.stat);
-    return [stat && packStat(stat), isChangeable, isConsistent ? packInspected(inspected)[1] : undefined];
+    return [stat && packStat(stat), isChangeable, isConsistent ? packInspected(inspected)[1] : undefined, isNoDump];
   }
 
   /**

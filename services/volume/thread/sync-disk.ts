@@ -3,7 +3,7 @@ import type { DirectoryRights } from "../../model/attributes/acl.js";
 import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import type { Disk, DiskAttributes, DiskFile, DiskHeld, DiskLive } from "../disk.js";
 import { isChangeableSync } from "../dry-run.js";
-import { CREATE, OPEN_HELD, openBeneathSync, renameNewSync, writeBackSync } from "../native.js";
+import { CREATE, OPEN_HELD, openBeneathSync, renameNewSync, statusSync, writeBackSync } from "../native.js";
 import { onDisk, spelledNamesSync } from "../on-disk.js";
 import type { Direction, Inspected, Name, Stat } from "../volume.js";
 import { isOpenForWritingSync } from "./open-writers.js";
@@ -144,6 +144,10 @@ export class SyncDisk implements Disk<SyncFile, SyncLive, SyncHeld>, Disposable 
     const stat = this.stat(this.locate(path));
     this.enter(parentOf(path)).missing = stat ? undefined : path;
     return stat;
+  }
+
+  isNoDump(path: FilePath): boolean {
+    return statusSync(this.enter(parentOf(path)).directory, baseNameOf(path))?.isNoDump ?? false;
   }
 
   dryRun(path: FilePath, direction: Direction): void {

@@ -40,8 +40,8 @@ import type { Base, PathBase } from "./base.js";
 import { capture } from "./capture.js";
 import type { GroupFollower } from "./group.js";
 import type { ExternalDelta, ExternalDeltas } from "./in-place/external-deltas.js";
-import { lastRightsOf } from "./in-place/last-rights.js";
 import { checkWriters } from "./in-place/writers.js";
+import { lastRightsOf, takesLastRights } from "./last-rights.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { checkCondition, checkPreconditions, foundOf } from "./preconditions.js";
@@ -344,8 +344,8 @@ export class Backup {
     }
     if (!isStored && !delta && content && !(await this.store.holds(content)))
       throw new BackupStorageError({ path }, new Error("the base revision is not in the store"));
-    const isRotated = intent.obstacle && intent.mode === undefined && head && !content;
-    const lastRights = isRotated ? await lastRightsOf(this.heads, head) : undefined;
+    const isMadeAgain = head && !content && intent.source && takesLastRights(intent, locked.plan.operation);
+    const lastRights = isMadeAgain ? await this.lastRightsAt(head) : undefined;
     locked.assertHeld();
     const { mtimeNs = 0n, ctimeNs = 0n, inode = 0n } = seen.stat ?? {};
     const hasWholeSeconds = ctimeNs % 1_000_000_000n === 0n;
@@ -353,6 +353,12 @@ export class Backup {
     const stat = content && seen.stat;
     const found = { stat, isYoung: wasYoung, mtimeNs, inode, hasWholeSeconds };
     return { intent, live, head, external, content, revision, ...found, hash, lastRights };
+  }
+
+  private async lastRightsAt(head: Head) {
+    // The pipeline's copy of a head lacks the change from outside that its record has saved.
+    const whole = await this.heads.headAt(head.change.path, head.record.operation).catch(ignoreDamage);
+    return await lastRightsOf(this.heads, whole ?? head);
   }
 
   private async isStored(

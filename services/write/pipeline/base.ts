@@ -39,7 +39,7 @@ export interface PathBase {
   readonly hasWholeSeconds?: boolean;
   /** Set if `external` is a delta, which the store cannot read yet: the state of SHA-256 at the end of `content`. */
   readonly hash?: Hash | undefined;
-  /** The rights for a log that is created again. */
+  /** The rights that the file last had, if it is made again and is to get them. */
   readonly lastRights?: FileMetadata | undefined;
 }
 

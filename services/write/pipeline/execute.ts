@@ -21,7 +21,9 @@ import { type Group, intentOf } from "./group.js";
 import type { Appending } from "./in-place/appending.js";
 import { RestartAppend } from "./in-place/restart-append.js";
 import { KeptInodes } from "./kept-inodes.js";
+import { type LastDirectoryOf, takesLastRights } from "./last-rights.js";
 import type { LockedOperation } from "./locked-operation.js";
+import { MissingParents } from "./missing-parents.js";
 import type { ParentRights } from "./parent-rights.js";
 import type { Prefilled } from "./prefilled.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
@@ -63,6 +65,7 @@ export class Execute {
   private readonly rights: FilePermissions;
   private readonly deltaPlanner: DeltaPlanner;
   private readonly keptInodes: KeptInodes;
+  private readonly missingParents: MissingParents;
 
   constructor(
     private readonly volume: Volume,
@@ -75,7 +78,9 @@ export class Execute {
     private readonly contents: Contents | undefined,
     private readonly appending: Appending,
     private readonly parentRights: ParentRights,
+    private readonly lastDirectoryOf: LastDirectoryOf,
   ) {
+    this.missingParents = new MissingParents(volume, lastDirectoryOf);
     this.rights = new FilePermissions(volume);
     this.deltaPlanner = new DeltaPlanner(store, limits);
     this.keptInodes = new KeptInodes(volume, store, this.deltaPlanner, limits);
@@ -98,9 +103,11 @@ export class Execute {
     const directories: (NewDirectory | undefined)[] = [];
     const files: (StagedFile | undefined)[] = [];
     const paths = locked.group ? [await this.admit(locked.group, base.paths[0] as PathBase)] : base.paths;
+    const unplaced = paths.filter((path, part) => mayLackParent(path, prepared.paths[part]));
+    if (unplaced.length > 0) await this.missingParents.make(locked, unplaced);
     await eachOf(paths, PARALLEL, async (path, part) => {
       const { source, kind } = path.intent;
-      if (kind === "MAKE_DIRECTORY") directories[part] = await this.makeDirectory(locked, path.intent, part);
+      if (kind === "MAKE_DIRECTORY") directories[part] = await this.makeDirectory(locked, path, part);
       if (kind === "REMOVE_DIRECTORY") directories[part] = await this.removed(path.intent);
       const own = prepared.paths[part] as PreparedPath;
       const fill = () => this.fill(locked, own, path, paths, part, source as Source, timeMs);
@@ -144,17 +151,23 @@ export class Execute {
   }
 
   /** Sets the rights of a new directory before it is published. */
-  private async makeDirectory({ attempt }: LockedOperation, intent: Intent, part: number): Promise<NewDirectory> {
+  private async makeDirectory(
+    { attempt, plan: { operation } }: LockedOperation,
+    { intent, head }: PathBase,
+    part: number,
+  ): Promise<NewDirectory> {
     const before = intent.keepsDirectory ? await this.rights.ofExisting(intent.path) : undefined;
     const kept = before && { mode: intent.mode ?? before.mode, rights: intent.rights ?? before.rights };
-    const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept });
+    const isMadeAgain = head && !before && takesLastRights(intent, operation);
+    const last = isMadeAgain ? await this.lastDirectoryOf(intent.path) : undefined;
+    const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept }, operation, last);
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
     const owner = intent.owner ?? rights.owner;
     // The rights are first set on a staged directory, to learn which of them the service may set. An existing directory
     // is then changed in place. If it already has the wanted group, record that group even if it could not be set on
     // the staged directory.
     const hasGroup = before?.rights.owner.gid === owner.gid;
-    const isGroupBound = !hasGroup && (intent.rights ?? intent.like) !== undefined;
+    const isGroupBound = !hasGroup && (intent.rights ?? intent.like ?? last) !== undefined;
     const got = await this.rights.setOnStaged(name, mode, { ...rights, owner }, isGroupBound);
     const given = hasGroup ? { ...got.rights, owner: { ...got.rights.owner, gid: owner.gid } } : got.rights;
     const made = { mode: got.mode, before, isUnowned: isUnowned(owner, given.owner) };
@@ -208,9 +221,14 @@ export class Execute {
     const { sha256, sizeBytes, attributes, held, prefixes } = written;
     // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
     const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
-    const rights = await this.rights.ofFile(intent, attributes ?? base.lastRights, modeWanted, probe?.inheritsNothing);
+    const rights = await this.rights.ofFile(intent, attributes, modeWanted, {
+      options: locked.plan.operation,
+      last: base.lastRights,
+      inheritsNothing: probe?.inheritsNothing,
+    });
     const { mode } = rights;
-    const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined };
+    const isNoDump = base.stat?.type === "file" && (probe?.isNoDump ?? (await this.volume.isNoDump?.(intent.path)));
+    const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined, isNoDump };
     const filled = held && (await prefill.fill(held, wanted));
     // `keep` reopens the staged file to copy it into the store, which needs read permission. If the wanted mode denies
     // that to the owner (`isShut`), add the permission for now, and set the exact mode after the copy.
@@ -386,6 +404,10 @@ export class Execute {
     return { body: { ...body, ...sums }, inspected };
   }
 }
+
+/** Whether the intent creates an entry, and no earlier stage has seen its directory. */
+const mayLackParent = ({ intent, live, content }: PathBase, prepared: PreparedPath | undefined): boolean =>
+  !live && !content && !prepared?.probe && (intent.source !== undefined || intent.kind === "MAKE_DIRECTORY");
 
 async function readAll(handle: Handle, sizeBytes: number): Promise<Uint8Array> {
   const bytes = Buffer.alloc(sizeBytes);

@@ -131,7 +131,10 @@ const GROUP_BYTES_MAX = 480 * 1024;
  */
 function fits(operation: Operation, members: readonly Candidate[]): boolean {
   const first = (members[0] as Candidate).operation;
-  const isAlike = mayShareFile(intentOf(first), intentOf(operation));
+  const isAlike =
+    mayShareFile(intentOf(first), intentOf(operation)) &&
+    first.umask === operation.umask &&
+    first.keepRights === operation.keepRights;
   const isRepeated = members.some((member) => isSameRequest(member.operation, operation));
   return isAlike && first.priority === operation.priority && !isRepeated;
 }

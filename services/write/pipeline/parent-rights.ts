@@ -72,7 +72,7 @@ export class ParentRights {
       // An operation on several paths makes missing parents only when it is published.
       const rights = async (above: FilePath) => (await at(above))?.rights;
       const permissions = new FilePermissions(Object.create(this.volume, { rights: { value: rights } }));
-      return (await at(parentOf(path) as FilePath)) && (await permissions.ofDirectory({ path, mode: undefined }));
+      return (await at(parentOf(path) as FilePath)) && (await permissions.ofDirectory({ path, mode: undefined }, {}));
     };
     const at = (path: FilePath): Reading => known.get(path) ?? known.set(path, find(path)).get(path)!;
     const bytesMax = Math.min(PARENTS_BYTES_MAX, (RECORD_SHARE * this.limits.recordBytesMax) / intents.length);

@@ -18,6 +18,7 @@ const isRight = (prefill: Prefill, { stat }: Inspected, bytes: Uint8Array, wante
   (sameOwner(prefill.owner, wanted.owner) || sameOwner(stat.owner, wanted.owner)) &&
   (!wanted.isGroupBound || stat.owner.gid === wanted.owner?.gid) &&
   hasOnlyModeAndOwner(wanted) &&
+  !wanted.isNoDump &&
   (prefill.bytes === bytes || sameBytes(prefill.bytes, bytes));
 
 /** A staged file that may already hold all or part of a prefill. */

@@ -1,4 +1,6 @@
+import { NO_ACL, permissionsIn } from "../../model/attributes/acl.js";
 import { hasOnlyModeAndOwner } from "../../model/attributes/file-metadata.js";
+import { type ModeOptions, modeRequestOf } from "../../model/attributes/umask.js";
 import type { Content } from "../../model/content.js";
 import type { Intent } from "../../model/operation-request.js";
 import { pathHash } from "../../model/paths/path.js";
@@ -27,12 +29,12 @@ export class Prefills {
     private readonly inlineBytesMax: number,
   ) {}
 
-  async of(intents: readonly Intent[], timeMs: number): Promise<(Prefill | undefined)[]> {
+  async of(intents: readonly Intent[], timeMs: number, options: ModeOptions): Promise<(Prefill | undefined)[]> {
     if (intents.length > FAST_PATH_PATHS_MAX) return [];
     const prefills: (Prefill | undefined)[] = [];
     const nowNs = BigInt(timeMs) * 1_000_000n;
     try {
-      for (const intent of intents) prefills.push(await this.prefill(intent, nowNs));
+      for (const intent of intents) prefills.push(await this.prefill(intent, nowNs, options));
     } catch {
       // A prediction is optional, so ignore the error. A later stage that needs the same record reports it.
     }
@@ -42,6 +44,7 @@ export class Prefills {
   private async prefill(
     { path, source, mode, owner, mtimeNs, xattrs }: Intent,
     nowNs: bigint,
+    options: ModeOptions,
   ): Promise<Prefill | undefined> {
     if (xattrs || mtimeNs === "keep") return undefined;
     const bytesMax = Math.min(FAST_PATH_BYTES_MAX, this.inlineBytesMax);
@@ -63,6 +66,8 @@ export class Prefills {
       bytes = before && (before.length === 0 ? source.bytes : Buffer.concat([before, source.bytes]));
     }
     if (!bytes || bytes.length > bytesMax || (like && !hasOnlyModeAndOwner(like))) return undefined;
-    return { bytes, mode: mode ?? like?.mode ?? LIKELY_MODE, owner: owner ?? like?.owner, mtimeNs: mtimeNs ?? nowNs };
+    const request = modeRequestOf(mode, options);
+    const bits = request.chosen ?? like?.mode ?? permissionsIn({ defaultAcl: NO_ACL }, "file", undefined, request).mode;
+    return { bytes, mode: bits, owner: owner ?? like?.owner, mtimeNs: mtimeNs ?? nowNs };
   }
 }

@@ -57,7 +57,7 @@ export class Prepare {
     const { intents, checks } = operation;
     this.readAhead.begin(intents);
     const staged = intents[0]?.inPlace ? [] : locked.group ? [locked.group.intent] : intents;
-    const prefills = await this.prefills.of(staged, locked.timeMs);
+    const prefills = await this.prefills.of(staged, locked.timeMs, operation);
     // Looks up a path's last operation in the answer of the Redis index. It serves only to detect a lost baton file, so
     // ignore an error of the index here. The stage `backup` reports it.
     const indexed = (path: FilePath) =>

@@ -16,6 +16,13 @@ import {
 } from "../../model/attributes/file-metadata.js";
 import { favoursGroup, withoutGroup } from "../../model/attributes/lost-group.js";
 import {
+  keptMode,
+  type ModeOptions,
+  type ModeRequest,
+  modeAgain,
+  modeRequestOf,
+} from "../../model/attributes/umask.js";
+import {
   hasAnyXattr,
   isLabel,
   isPrivilege,
@@ -35,6 +42,10 @@ import {
   unless,
   type Volume,
 } from "../../volume/volume.js";
+import type { LastDirectory } from "./last-rights.js";
+
+const OWNER_WRITES = 0o200;
+const OWNER = 0o700;
 
 /** The attributes that a new file is to get. */
 export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes, "demandsXattrs" | "isGroupBound"> {
@@ -44,7 +55,21 @@ export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes
   readonly isStripped: boolean;
 }
 
-type IntentTarget = Pick<Intent, "path" | "kind" | "source" | "owner" | "xattrs">;
+type IntentTarget = Pick<Intent, "path" | "kind" | "source" | "owner" | "xattrs" | "obstacle">;
+
+/** What decides the rights of a new file, besides its source. */
+export interface FileCircumstances {
+  readonly options?: ModeOptions;
+  /** The rights of the file that was last at the path, if there is none now. */
+  readonly last?: FileMetadata | undefined;
+  /** The directory is known to pass on neither a group nor an ACL. */
+  readonly inheritsNothing?: boolean | undefined;
+}
+
+/** The mode of a file that is made again, and last had the mode `last`. */
+const lastModeFor = ({ obstacle }: IntentTarget, last: number, request: ModeRequest): number =>
+  // A log goes on after its rotation for the same readers. If it was made read-only, that must not block the next line.
+  obstacle ? last | OWNER_WRITES : modeAgain(keptMode(last, request.copied), request);
 
 /**
  * Whether the change only restores, moves or updates the attributes of a file, without a new owner. Only then does the
@@ -82,29 +107,33 @@ export class FilePermissions {
 
   /**
    * Computes the rights of a new file. `mode` is the requested mode. All else comes from `source`, the file that is
-   * copied, restored or replaced. Without a source, the rights are inherited from the directory.
+   * copied, restored or replaced. Without a source, the file gets its last rights, or else inherits from the directory.
    */
   async ofFile(
     intent: IntentTarget,
     source: FileMetadata | undefined,
     mode: number | undefined,
-    inheritsNothing = false,
+    { options = {}, last, inheritsNothing = false }: FileCircumstances = {},
   ): Promise<FileRights> {
-    const bits = mode ?? source?.mode;
-    const known = source && (await this.completed(intent, source));
+    const isWritten = intent.kind === "WRITE" || intent.kind === "APPEND";
+    const request = modeRequestOf(mode, isWritten ? options : { umask: options.umask });
+    const { chosen, copied } = request;
+    const bits = chosen ?? (source ? keptMode(source.mode, copied) : last && lastModeFor(intent, last.mode, request));
+    const like = source ?? last;
+    const known = like && (await this.completed(intent, like));
     // Keep setuid bits and capabilities only if the mode is unchanged, too. Otherwise a caller could make a privileged
     // program executable or writable for everyone.
     const kept = known && (bits === known.mode && isSameFile(intent) ? known : withoutPrivileges(known));
     const placed =
       kept?.acl && bits !== undefined
         ? { owner: kept.owner, mode: bits, acl: withMode(kept.acl, bits) }
-        : await this.inheritedBy(intent.path, bits, inheritsNothing);
+        : await this.inheritedBy(intent.path, bits, request, inheritsNothing);
     const xattrs = { ...source?.xattrs, ...intent.xattrs?.set };
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
     // If the service cannot assign the source's group, the file gets the service's group, which must not gain access by
     // that. `isGroupBound` reduces the group permissions in this case. It is not set if the caller chose the mode or
     // owner explicitly. In a restore, `mode` comes from the revision, so it does not count as chosen.
-    const isChosen = intent.owner !== undefined || (mode !== undefined && intent.source?.from !== "revision");
+    const isChosen = intent.owner !== undefined || (chosen !== undefined && intent.source?.from !== "revision");
     const isGroupBound = kept && !isChosen && favoursGroup(placed) && kept.owner.gid !== volumeUser().gid;
     return {
       ...(isGroupBound && { isGroupBound }),
@@ -161,23 +190,34 @@ export class FilePermissions {
     return { ...completed, systemXattrs: { ...xattrsWithout(live.systemXattrs, isPrivilege), ...privileges } };
   }
 
-  private async inheritedBy(path: FilePath, mode: number | undefined, inheritsNothing: boolean) {
-    if (inheritsNothing) return { owner: undefined, ...permissionsIn({ defaultAcl: NO_ACL }, "file", mode) };
+  private async inheritedBy(path: FilePath, mode: number | undefined, request: ModeRequest, inheritsNothing: boolean) {
+    if (inheritsNothing) return { owner: undefined, ...permissionsIn({ defaultAcl: NO_ACL }, "file", mode, request) };
     const parent = await this.inheritedAt(path);
     const owner = parent.setgid ? { ...volumeUser(), gid: parent.owner.gid } : undefined;
-    return { owner, ...permissionsIn(parent, "file", mode) };
+    return { owner, ...permissionsIn(parent, "file", mode, request) };
   }
 
   /**
    * Computes the rights of a new directory. Uses `intent.rights` if set, or else the rights of the source directory
-   * `intent.like`. Without either, they are inherited from the parent.
+   * `intent.like`. Without either, it gets its `last` rights, or else inherits from the parent.
    */
-  async ofDirectory(intent: Pick<Intent, "path" | "mode" | "like" | "rights" | "xattrs">): Promise<NewDirectory> {
+  async ofDirectory(
+    intent: Pick<Intent, "path" | "mode" | "like" | "rights" | "xattrs">,
+    options: ModeOptions,
+    last?: LastDirectory,
+  ): Promise<NewDirectory> {
     const { path, mode, like } = intent;
     const moved = intent.rights ?? (like && (await this.volume.rights(like)));
     if (moved) return { mode: mode as number, rights: { ...moved, acl: withMode(moved.acl, mode as number) } };
+    const request = modeRequestOf(mode, options);
+    // The directory is made to be filled, even if it was read-only.
+    const again = last && modeAgain(last.mode, request) | OWNER;
+    if (last?.rights && again) {
+      const { xattrs: _, ...rights } = last.rights;
+      return { mode: again, rights: { ...rights, acl: withMode(rights.acl, again) } };
+    }
     const { setgid, owner, defaultAcl } = await this.inheritedAt(path);
-    const made = permissionsIn({ defaultAcl }, "directory", mode);
+    const made = permissionsIn({ defaultAcl }, "directory", request.chosen ?? again, request);
     const rights = {
       owner: setgid ? { ...volumeUser(), gid: owner.gid } : volumeUser(),
       setgid,

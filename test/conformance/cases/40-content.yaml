@@ -132,6 +132,19 @@
   plants:
     - { on: UploadFile, set: { result.revision.labels: {} } }
 
+- name: upload-private-file
+  shows: the upload of a private file makes a private file, unless it names a mode or replaces one
+  steps:
+    - { do: upload, with: { path: a, content: { text: x }, source: file }, expect: { result: { file: { mode: 384 } } } }
+    - do: upload
+      with: { path: open/b, content: { text: x }, source: file, mode: 420 }
+    - { do: stat, with: { path: open }, expect: { file: { mode: 493 } } }
+    - do: upload
+      with: { path: open/b, content: { text: y }, source: file }
+      expect: { result: { file: { mode: 420 } } }
+  plants:
+    - { on: UploadFile, set: { result.file.mode: 420 } }
+
 - name: upload-stream
   shows: a stream of unknown length is uploaded as it comes, and its digest is compared afterwards
   steps:

@@ -94,7 +94,7 @@ async function upload({ client }: Party, args: Args, options: CallOptions): Prom
   const directory = source === "file" ? await mkdtemp(path.join(tmpdir(), "safefile-driver-")) : undefined;
   try {
     const file = path.join(directory ?? "", "content");
-    if (directory !== undefined) await writeFile(file, bytes);
+    if (directory !== undefined) await writeFile(file, bytes, { mode: 0o600 });
     const sources: Record<string, () => UploadSource> = {
       bytes: () => (failAfterBytes === undefined ? bytes : () => pieces(bytes, args)),
       file: () => () => createReadStream(file),

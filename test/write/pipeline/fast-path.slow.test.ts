@@ -85,7 +85,7 @@ test("I2: nothing of a wrong prefill is published", async (t) => {
     // Blocks of zeros are not written, so the prefill would show through.
     [() => writeFile(file, sparse), sparse, 0o640],
     [() => chmod(file, 0o604), "x".repeat(9_000), 0o604],
-    [() => rm(file), "", 0o644],
+    [() => rm(file), "", 0o640],
   ];
   for (const [change, content, mode] of others) {
     await core.changeAll([{ ...toWrite("f", "x".repeat(9_000)), mode: 0o640 }]);

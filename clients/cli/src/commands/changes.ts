@@ -83,9 +83,9 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .option("--dry-run", "with -r: only list what would be written")
     .option(
       "--if-changed",
-      "skip files that the volume has already, with the same SHA-256 and mode; a pipe goes through a temporary file",
+      "skip files that the volume has already, with the same SHA-256; a pipe goes through a temporary file",
     )
-    .option("--mode <octal>", "permission bits of files instead of the local ones", octal)
+    .option("--mode <octal>", "permission bits of all files; without it, existing ones keep theirs", octal)
     .option("-t, --keep-times", "give files their local modification times")
     .addOption(parallelOption(", where they go one by one; by default 16, or 64 of many small ones"))
     .addHelpText("after", PUT_HELP)
@@ -153,7 +153,7 @@ export function addChanges(program: Command, { connected, around }: Invocation):
   identified(program.command("mkdir <path>"))
     .description("make a directory and its missing parents")
     .option("-p, --parents", "succeed when the directory exists already, unless --mode names another mode")
-    .option("--mode <octal>", "permission bits instead of 755", octal)
+    .option("--mode <octal>", "permission bits, whatever the umask is", octal)
     .action(connected(move.mkdir));
   changing(program.command("chmod"))
     .argument("<mode>", "octal digits, 0 to 777", octal)

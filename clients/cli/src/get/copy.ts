@@ -6,6 +6,7 @@ import { localReason } from "@safefile/client/internal/sync/local-reason";
 import { unspelled } from "#services/model/paths/spelling.js";
 import { CliError } from "../failure.js";
 import { secondsOf } from "../local-file.js";
+import { haveSameRights, newModeOf, rightsKeeperFor } from "../local-rights.js";
 import { onDisk, shownName } from "../names.js";
 import { stagedBeside } from "../staged-names.js";
 import type { Entry, WithLocalPath } from "./entry.js";
@@ -124,14 +125,15 @@ export class Copy {
     const { file, staged, replaces } = arriving;
     const { keepTimes, hasSyncfs } = this.options;
     try {
-      staged.finish(file.mode, keepTimes ? file.mtimeNs : undefined, !hasSyncfs);
+      // A file that replaces another stays private until `settle` gives it the rights of that one.
+      staged.finish(replaces ? 0o600 : newModeOf(file.mode), keepTimes ? file.mtimeNs : undefined, !hasSyncfs);
     } catch (error) {
       staged.discard();
       return await this.fail(file, error);
     }
     this.#isFlushed &&= !hasSyncfs;
     if (hasSyncfs && !replaces) this.#flushEarly(staged.sizeBytes);
-    if (!replaces || !hasSyncfs) return await this.#name(staged.name, file);
+    if (!replaces) return await this.#name(staged.name, file);
     this.#waitingBytes += staged.sizeBytes;
     if (this.#waiting.push(arriving) >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) await this.settle();
   }
@@ -154,7 +156,14 @@ export class Copy {
     const staged = stagedBeside(file.into);
     try {
       this.names.makeParent(file.into);
-      if (this.names.isTaken(file.into)) await this.#flush();
+      if (this.names.isTaken(file.into)) {
+        // All names of a file have the same rights.
+        if (!haveSameRights(file.into, this.#intoOf(first))) {
+          this.report.refusedLinks.add(file.path);
+          return false;
+        }
+        await this.#flush();
+      }
     } catch (error) {
       await this.fail(file, error);
       return true;
@@ -175,16 +184,34 @@ export class Copy {
     const waiting = this.#waiting.splice(0);
     this.#waitingBytes = 0;
     if (waiting.length === 0) return;
+    let ready: Arriving[];
     try {
+      ready = await this.#keepRights(waiting);
       // Clear `#isFlushed`, so that `#flush` does not return early. `#flush` sets that flag when it starts, so the flag
       // may stem from a concurrent flush that has not finished yet.
-      this.#isFlushed = false;
+      this.#isFlushed = !this.options.hasSyncfs;
       await this.#flush();
     } catch (error) {
       for (const { staged } of waiting) staged.discard();
       throw error;
     }
-    for (const { staged, file } of waiting) await this.#name(staged.name, file);
+    for (const { staged, file } of ready) await this.#name(staged.name, file);
+  }
+
+  /** Gives the files the rights of those that they replace, and returns those for which that has worked. */
+  async #keepRights(waiting: readonly Arriving[]): Promise<Arriving[]> {
+    const replacementOf = ({ staged, file }: Arriving) => ({ staged: staged.name, file: file.into, mode: file.mode });
+    const keep = await rightsKeeperFor(waiting.map(replacementOf));
+    const ready: Arriving[] = [];
+    for (const arriving of waiting)
+      try {
+        await keep(replacementOf(arriving));
+        ready.push(arriving);
+      } catch (error) {
+        arriving.staged.discard();
+        await this.fail(arriving.file, error);
+      }
+    return ready;
   }
 
   /**

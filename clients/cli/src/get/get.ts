@@ -1,4 +1,4 @@
-import { mkdir } from "node:fs/promises";
+import { mkdir, stat } from "node:fs/promises";
 import path from "node:path";
 import type { Download } from "@safefile/client";
 import { unspelled } from "#services/model/paths/spelling.js";
@@ -74,14 +74,15 @@ async function getFile(
       bytesDone += bytes;
       await progress.update({ filesTotal: 1, filesDone: bytesDone === bytesTotal ? 1 : 0, bytesTotal, bytesDone });
     };
-    await writeTarget(target, download, { mode, mtimeNs: options.keepTimes ? mtimeNs : undefined, onBytes }, signal);
+    const how = { mode, keepRights: true, mtimeNs: options.keepTimes ? mtimeNs : undefined };
+    await writeTarget(target, download, { ...how, onBytes }, signal);
   } finally {
     download.cancel();
     progress.stop();
   }
   const { file, revision: stored } = download;
   const about = file ? { file: fileDocument(file) } : stored ? { revision: revisionDocument(stored) } : {};
-  const rights = target.kind === "file" ? `, mode ${modeText(mode)}` : "";
+  const rights = target.kind === "file" ? `, mode ${modeText((await stat(onDisk(target.path))).mode & 0o777)}` : "";
   const uncopied = target.kind === "file" && new Losses(download.defaultOwnership).add(attributes).counts;
   await output.result({ local: into, ...about, ...uncopied }, `${shownName(into)}: ${sizeText(bytesTotal)}${rights}`);
   if (file?.unsteady) output.note(unsteadyLines([file.path]).join());

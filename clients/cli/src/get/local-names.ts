@@ -1,5 +1,6 @@
 import { chmodSync, lstatSync, mkdirSync, statSync } from "node:fs";
 import path from "node:path";
+import { newModeOf } from "../local-rights.js";
 import { onDisk } from "../names.js";
 import { removeAbandoned } from "../staged-names.js";
 
@@ -76,15 +77,15 @@ export class LocalNames {
   }
 
   /**
-   * Creates a directory with `reportedMode`, its mode on the volume. If the directory exists, its mode is only
-   * narrowed: each bit of 0755 that `reportedMode` lacks is cleared. So private files do not become readable through
-   * it.
+   * Creates a directory with `reportedMode`, its mode on the volume (see `newModeOf`). If the directory exists, its
+   * mode is only narrowed: each bit of 0755 that `reportedMode` lacks is cleared. So private files do not become
+   * readable through it.
    */
   makeDirectory(local: string, reportedMode: number): void {
     const mode = knownMode(reportedMode);
     this.checkCollisions(local);
     const isNew = mkdirSync(onDisk(local), { recursive: true, mode: mode | OWNER }) !== undefined;
-    this.#prepare(local, isNew, (now) => (isNew ? (now & 0o7000) | mode : now & ~(~mode & 0o755)));
+    this.#prepare(local, isNew, (now) => (isNew ? (now & 0o7000) | newModeOf(mode) : now & ~(~mode & 0o755)));
     this.add(local);
   }
 

@@ -5,6 +5,7 @@ import { localReason } from "@safefile/client/internal/sync/local-reason";
 import type { LocalFile, LocalLink } from "@safefile/client/internal/sync/local-tree";
 import { isSameTime, stepOf } from "@safefile/client/internal/sync/plan";
 import { TargetTree } from "@safefile/client/internal/sync/target-tree";
+import { keptMode } from "#services/model/attributes/umask.js";
 import type { CommandContext } from "../command-context.js";
 import type { PutOptions } from "./file.js";
 
@@ -51,7 +52,7 @@ export async function sameIn(
     const there = target.entries.get(entry.relative);
     if (!there || (keepTimes && !isSameTime(entry.mtimeNs, there))) return false;
     if ("target" in entry) return there.type === FileType.SYMLINK && entry.target.equals(there.linkTarget);
-    return target.identicalTo(entry)?.mode === (mode ?? entry.mode);
+    return target.identicalTo(entry)?.mode === (mode ?? keptMode(there.mode, entry.mode));
   };
 }
 

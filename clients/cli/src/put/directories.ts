@@ -2,10 +2,11 @@ import { FileType, SafefileError, type TreeStep } from "@safefile/client";
 import type { LocalDirectory, LocalFile } from "@safefile/client/internal/sync/local-tree";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
 import type { CommandContext } from "../command-context.js";
+import { newModeOf } from "../local-rights.js";
 import { modeText } from "../shown.js";
 import type { PutOptions } from "./file.js";
 
-/** The mode of the missing parents that the service makes for a file. */
+/** A directory of this mode protects nothing, so it is left to the service, which makes the missing parents of a file. */
 const USUAL_MODE = 0o755;
 /** The owner always gets these permissions, or the replica could not write into the directory. */
 const OWNER = 0o700;
@@ -31,7 +32,7 @@ const SHIELDED: State = { exposed: 0, reason: "" };
 
 /**
  * Creates the directories for `put -r` with their local modes, before any file is written. Otherwise the service would
- * create them with mode 0755, and expose files that only their directory's mode protects. If a directory already exists
+ * create them by its umask, and expose files that only their directory's mode protects. If a directory already exists
  * with a wider mode, `obstacleTo` rejects the files that it would expose.
  */
 export class PutDirectories {
@@ -107,11 +108,18 @@ export class PutDirectories {
         });
     if (found?.type === FileType.DIRECTORY) return found.mode;
     if (this.way === "plan") {
-      this.steps.set(path, { action: "directory", path, mode });
+      this.steps.set(path, { action: "directory", path, mode: newModeOf(mode) });
       return mode;
     }
     try {
-      const { file } = await client.makeDirectory(path, { mode, allowExisting: true, labels, lockId, signal });
+      const { file } = await client.makeDirectory(path, {
+        mode,
+        keepRights: true,
+        allowExisting: true,
+        labels,
+        lockId,
+        signal,
+      });
       return file?.mode ?? mode;
     } catch (error) {
       // An access policy may allow writing files below the directory, but deny `makeDirectory`. The first write then

@@ -6,6 +6,7 @@ import { type FileInfo, FileType, isReason, type MutationResult } from "@safefil
 import { timeOf } from "@safefile/client/internal/modified-time";
 import type { LocalFile } from "@safefile/client/internal/sync/local-tree";
 import { verifying } from "@safefile/client/internal/sync/target-tree";
+import { keptMode } from "#services/model/attributes/umask.js";
 import { sizeText } from "#services/model/size-text.js";
 import { changeOptions } from "../change.js";
 import type { CommandContext } from "../command-context.js";
@@ -18,7 +19,7 @@ export interface PutOptions extends ExcludeFlags {
   readonly recursive?: boolean;
   readonly links?: boolean;
   readonly dryRun?: boolean;
-  /** Skip a file that the volume has already, with the same SHA-256 and mode. */
+  /** Skip a file that the volume has already, and that a write would leave as it is. */
   readonly ifChanged?: boolean;
   readonly parallel?: number;
   readonly requestId?: string;
@@ -34,20 +35,17 @@ export interface PutOptions extends ExcludeFlags {
 /** The largest content of one WriteFile call. A larger file is uploaded as a stream. */
 export const WRITE_BYTES_MAX = 1024 * 1024;
 
-/** A local file to send. Without a mode, the file on the volume keeps its own. */
+/** A local file to send. It has no mode if it only holds what came from a pipe. */
 export type SentFile = Omit<LocalFile, "mode"> & { readonly mode: number | undefined };
 
 export function changeOf(file: SentFile, options: PutOptions, requestId: string) {
   const modifiedTime = options.keepTimes ? { modifiedTime: timeOf(file.mtimeNs) } : {};
-  return { ...changeOptions(options), requestId, mode: options.mode ?? file.mode, ...modifiedTime };
+  const mode = options.mode ?? file.mode;
+  return { ...changeOptions(options), requestId, mode, keepRights: keepsRights(options), ...modifiedTime };
 }
 
-/**
- * Returns the JSON field that counts the overwritten files whose mode became more permissive. The field triggers a
- * warning, so it is omitted if the user chose the mode with `--mode`.
- */
-export const widenedDocument = ({ modesWidened }: MutationResult, { mode }: PutOptions) =>
-  modesWidened > 0n && mode === undefined ? { modesWidened: Number(modesWidened) } : undefined;
+/** Only `--mode` changes the rights of a file on the volume. */
+export const keepsRights = ({ mode }: PutOptions): boolean => mode === undefined;
 
 /** What became of one file. */
 export interface Sent {
@@ -135,7 +133,7 @@ async function isThere(
 }
 
 function isAlike(there: FileInfo, file: SentFile, options: PutOptions): boolean {
-  const { mode = file.mode ?? there.mode, keepTimes, etag = there.etag, ifRevision } = options;
+  const { mode = keptMode(there.mode, file.mode), keepTimes, etag = there.etag, ifRevision } = options;
   // File systems store times with different precision, so only milliseconds are compared.
   const isOfTime = !keepTimes || (there.updateTime && msOf(there.updateTime)) === msOf(timeOf(file.mtimeNs));
   const isAtRevision = ifRevision === undefined || (ifRevision > 0 && BigInt(ifRevision) === there.revision);

@@ -14,7 +14,7 @@ import { onDisk } from "../names.js";
 import { withProducer } from "../producer.js";
 import { counted, Progress } from "../progress.js";
 import { resultDocument } from "../shown.js";
-import { type PutOptions, type SentFile, send, WRITE_BYTES_MAX, widenedDocument } from "./file.js";
+import { type PutOptions, type SentFile, send, WRITE_BYTES_MAX } from "./file.js";
 import { putTree } from "./tree.js";
 
 /** `put LOCAL PATH` */
@@ -128,8 +128,5 @@ async function putFile(
     const document = { path: file.relative, unchanged: true, sha256, ...uncopied };
     await output.result(document, `${file.relative} is unchanged`);
   } else
-    await output.result(
-      { ...resultDocument(result), ...widenedDocument(result, options), ...resumed, ...uncopied },
-      changedLine(file.relative, result),
-    );
+    await output.result({ ...resultDocument(result), ...resumed, ...uncopied }, changedLine(file.relative, result));
 }

@@ -6,7 +6,6 @@ import { CliError, EXIT, failureOf } from "../failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "../left-out.js";
 import { shellWord } from "../names.js";
 import { ownersDocument } from "../shown.js";
-import { type PutOptions, widenedDocument } from "./file.js";
 
 export const sizeOf = (entry: LocalFile | LocalLink): number => ("target" in entry ? 0 : entry.sizeBytes);
 
@@ -20,7 +19,6 @@ export class PutReport {
   unanswered = 0;
   readonly operationIds: string[] = [];
   readonly #caveats = { ownersNotKept: 0n, attributesNotKept: 0n };
-  #modesWidened = 0;
   readonly #counts = { written: 0, unchanged: 0, failed: 0, leftOut: 0 };
   #exitCode: number = EXIT.ok;
 
@@ -71,10 +69,9 @@ export class PutReport {
     await this.context.output.item(document, isPlanned ? `would write ${path}` : undefined);
   }
 
-  countCaveats(result: MutationResult, options: PutOptions): void {
+  countCaveats(result: MutationResult): void {
     this.#caveats.ownersNotKept += result.ownersNotKept;
     this.#caveats.attributesNotKept += result.attributesNotKept;
-    this.#modesWidened += widenedDocument(result, options)?.modesWidened ?? 0;
   }
 
   /** Counts an entry as dealt with. */
@@ -112,7 +109,6 @@ export class PutReport {
         },
         ...ownersDocument(this.#caveats),
         ...this.tree.uncopied,
-        ...(this.#modesWidened > 0 && { modesWidened: this.#modesWidened }),
         ...(this.isDryRun && { dryRun: true }),
       },
       `${parts.join(", ")}; ${sizeText(this.bytesTotal)}`,

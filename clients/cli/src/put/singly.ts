@@ -57,7 +57,7 @@ export async function putSingly(
   const unknown = new Map<LocalFile | LocalLink, unknown>();
   const succeeded = async (entry: LocalFile | LocalLink, { result, resumedAtBytes }: Sent): Promise<void> => {
     unknown.delete(entry);
-    if (result) report.countCaveats(result, options);
+    if (result) report.countCaveats(result);
     const revision = Number(result?.revision?.revision ?? 0);
     const details = { ...(result ? { revision } : {}), ...(resumedAtBytes ? { resumedAtBytes } : {}) };
     await report.succeed(pathOf(entry), entry, result ? "written" : "unchanged", details);

@@ -12,7 +12,7 @@ import { shownName } from "../names.js";
 import { observed, transfer } from "../sync/transfer.js";
 import { isRefusal, type Piece, pieceOf, sameIn, writtenIn } from "./batches.js";
 import { PutDirectories } from "./directories.js";
-import type { PutOptions } from "./file.js";
+import { keepsRights, type PutOptions } from "./file.js";
 import { againWith, PutReport } from "./report.js";
 import { putSingly } from "./singly.js";
 
@@ -124,9 +124,13 @@ class TreePut {
     const writes = steps.filter(({ action }) => action !== "directory");
     const requestId = `${this.#run}.${digestOfSteps(writes.length > 0 ? writes : steps, options.label)}`;
     try {
-      const { result } = await transfer(context, `put ${this.target || "."}`, steps, { ...options, requestId });
+      const { result } = await transfer(context, `put ${this.target || "."}`, steps, {
+        ...options,
+        requestId,
+        keepRights: keepsRights(options),
+      });
       this.report.operationIds.push(result.operationId);
-      this.report.countCaveats(result, options);
+      this.report.countCaveats(result);
     } catch (error) {
       // REQUEST_ID_REUSED means that the service knows this id from a request with other steps. Here that counts as
       // success. The id is a digest of the file steps, so an earlier run has written exactly these files. That run also

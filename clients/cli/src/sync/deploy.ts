@@ -1,7 +1,11 @@
+import { stat } from "node:fs/promises";
 import * as library from "@safefile/client";
+import { asHint } from "#services/model/async/hint.js";
 import { type CommandContext, filePath } from "../command-context.js";
 import { type ExcludeFlags, excludesOf } from "../excludes.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
+import { UMASK } from "../local-rights.js";
+import { onDisk } from "../names.js";
 import { ownersDocument } from "../shown.js";
 import { listChanges, type ReportFlags, summaryOf } from "./report.js";
 import { explained, observed, type TransferFlags } from "./transfer.js";
@@ -17,7 +21,9 @@ export interface DeployFlags extends ExcludeFlags, Omit<TransferFlags, "requestI
 export async function deploy(context: CommandContext, local: string, typed: string, flags: DeployFlags): Promise<void> {
   const path = filePath(typed);
   const isExcluded = await excludesOf(context, { path, local }, flags);
-  const options = { ...flags, ...observed(context), labels: flags.label, isExcluded };
+  // The directories above the releases must let in all who may enter the tree.
+  const umask = UMASK & ~((await asHint(stat(onDisk(local))))?.mode ?? 0);
+  const options = { ...flags, ...observed(context), labels: flags.label, isExcluded, umask };
   const { client, output } = context;
   const deployed = await library.deploy(client, local, path, options).catch((error: unknown) => {
     throw explained(error, context);

@@ -6,6 +6,7 @@ import { type Document, isSeq, parseDocument, type YAMLSeq } from "yaml";
 import { type IdentityFile, parseIdentityFile, type TokenEntry } from "#services/access/identity-file.js";
 import { NamedFileError } from "#services/config/named-files.js";
 import { CliError, EXIT } from "../failure.js";
+import { UMASK } from "../local-rights.js";
 import { shownName } from "../names.js";
 import { textOf } from "../text.js";
 
@@ -13,10 +14,10 @@ import { textOf } from "../text.js";
 const LOCK_WAIT_MS_MAX = 10_000;
 const LOCK_POLL_MS = 25;
 /**
- * The mode of a new identity file. It is world-readable because the replicas must read it, and this command does not
- * know which user they run as. That is safe, since the file holds only hashes of tokens.
+ * The mode of a new identity file. Unless the umask forbids it, all may read it, because this command does not
+ * know which user the replicas run as. That is safe, since the file holds only hashes of tokens.
  */
-const NEW_MODE = 0o644;
+const NEW_MODE = 0o644 & ~UMASK;
 
 interface NewToken {
   readonly name: string;

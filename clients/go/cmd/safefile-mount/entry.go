@@ -43,10 +43,10 @@ func unknownEntry(at *point, path string, why error) *entry {
 	return &entry{name: nameOf(path), point: at, file: &v1.FileInfo{Path: path}, unknown: why}
 }
 
-// passage is a directory that only leads to the trees of a point. It has the mode that the service gives a directory of
-// which it knows only the entries.
+// passage is a directory that only leads to the trees of a point. Its rights are not known, so a copy of it must be
+// closed to others.
 func passage(at *point, path string) *entry {
-	file := &v1.FileInfo{Path: path, Type: v1.FileType_FILE_TYPE_DIRECTORY, Mode: 0o755}
+	file := &v1.FileInfo{Path: path, Type: v1.FileType_FILE_TYPE_DIRECTORY, Mode: 0o700}
 	return &entry{name: nameOf(path), point: at, file: file, isPassage: true}
 }
 

@@ -22,6 +22,7 @@ from safefile.keywords import checks_keywords
 from safefile.options import CallOptions, ChangeOptions, plan_of
 from safefile.path import StrPath, path_of
 from safefile.settings import WHOLE_BYTES_MAX
+from safefile.source import umask_of
 from safefile.upload_state import UploadState
 from safefile.v1.common_pb2 import FileInfo, MutationResult, Revision
 from safefile.v1.file_ops_service_pb2 import (
@@ -100,6 +101,9 @@ class Contents(Trees):
         holds; of an iterable or a file that cannot seek, it keeps up to 16 MiB for that. With `size_bytes` and
         `sha256` of the whole the server refuses anything else.
 
+        Without `mode`, if the source is a path or a named file that the group or others may not read, a new file is
+        closed to them, too.
+
         `upload_id` is the name under which the service keeps the bytes when the stream breaks: give one to go on with
         an upload of an earlier process. `on_progress` is told how many bytes were sent, `on_resumed` from where the
         upload goes on.
@@ -108,7 +112,10 @@ class Contents(Trees):
             size_bytes = memoryview(source).nbytes if size_bytes is None else size_bytes
             sha256 = hashlib.sha256(source).digest() if sha256 is None else sha256
         opened = AsyncSource(source, is_steady=True)
-        header = requests.upload_header(self._volume(options), path, mode, update_time, size_bytes, sha256, options)
+        umask = umask_of(source) if mode is None else 0
+        header = requests.upload_header(
+            self._volume(options), path, mode, update_time, size_bytes, sha256, options, umask
+        )
         claim = self._connection.own_locks.claim(header)
         state = UploadState(
             header,

@@ -25,6 +25,7 @@ from safefile.fsspec.transaction import SafefileTransaction, lineage_of
 from safefile.fsspec.write_cache import gives_up_half_written
 from safefile.options import ChangeOptions
 from safefile.path import path_of
+from safefile.source import umask_of
 from safefile.tree_transaction import TreeTransaction
 from safefile.v1.common_pb2 import MutationResult
 
@@ -103,15 +104,20 @@ class SafefileFileSystem(ReadingFileSystem):
             self._link(self._live(rpath), os.readlink(lpath), options)
             return
         if os.path.isdir(lpath):
-            self.makedirs(rpath, exist_ok=True, **given.for_directory(options))
+            closed = umask_of(Path(lpath))
+            bits = 0o755 & ~closed if closed else None
+            self.makedirs(rpath, exist_ok=True, mode=bits, **given.for_directory(options))
             return
         if gives_up_half_written(rpath):
             return
         path, size_bytes = self._live(rpath), os.path.getsize(lpath)
         callback.set_size(size_bytes)
         if self._intrans:
+            # A transaction has one umask for all its files, so a private one that is new needs a mode.
+            closed = umask_of(Path(lpath))
+            is_new = closed and (self.transaction.removes(path) or self._type_of(path) is None)
             with open(lpath, "rb") as content:
-                self.transaction.write(path, content, options)
+                self.transaction.write(path, content, options, 0o644 & ~closed if is_new else None)
             callback.absolute_update(size_bytes)
         else:
             self._fenced().upload(

@@ -8,6 +8,7 @@ import os
 import re
 import secrets
 import stat
+import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import IO
@@ -16,13 +17,14 @@ from safefile.path import StrPath
 
 # To replace the file behind a descriptor would cut off the program that holds it.
 _DESCRIPTOR = re.compile(r"/dev/std(out|err)|/(dev|proc/[^/]+)/fd/\d+")
+_ACL = "system.posix_acl_access"
 
 
 @contextlib.contextmanager
-def replacing(path: StrPath) -> Iterator[IO[bytes]]:
-    """The file gets all that the block writes, or stays as it is. It keeps its mode, and a link to it stays a link.
+def replacing(path: StrPath, umask: int = 0) -> Iterator[IO[bytes]]:
+    """The file gets all that the block writes, or stays as it is. It keeps its rights, and a link to it stays a link.
 
-    A pipe or a device is written to directly.
+    A new one lacks the bits of `umask`, besides those of the process. A pipe or a device is written to directly.
     """
     try:
         before = os.stat(path)
@@ -38,12 +40,13 @@ def replacing(path: StrPath) -> Iterator[IO[bytes]]:
     target = os.path.realpath(path)
     os.makedirs(os.path.dirname(target), exist_ok=True)
     staged = _staged_beside(target)
+    mode = 0o600 if before else 0o666 & ~umask
     try:
-        with open(staged, "xb", opener=lambda name, flags: os.open(name, flags, 0o600 if before else 0o666)) as file:
+        with open(staged, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
             yield file
             file.flush()
             if before:
-                _take_rights(staged, before)
+                _take_rights(staged, target, before)
                 # Otherwise a power cut could leave neither the old content nor the new one.
                 os.fsync(file.fileno())
         os.replace(staged, target)
@@ -53,13 +56,37 @@ def replacing(path: StrPath) -> Iterator[IO[bytes]]:
         raise
 
 
-def _take_rights(staged: str, before: os.stat_result) -> None:
+def _take_rights(staged: str, target: str, before: os.stat_result) -> None:
     # Only root may give a file away, and some file systems have neither owners nor modes.
     for owner in ((-1, before.st_gid), (before.st_uid, -1)) if hasattr(os, "chown") else ():
         with contextlib.suppress(OSError):
             os.chown(staged, *owner)
+    mode = before.st_mode & 0o777
+    if os.stat(staged).st_gid != before.st_gid:
+        # Another group gets only what all others had.
+        mode &= ~0o070 | (mode & 0o007) << 3
+    if not _take_acl(staged, target):
+        mode &= 0o700
     with contextlib.suppress(PermissionError):
-        os.chmod(staged, before.st_mode & 0o777)
+        os.chmod(staged, mode)
+
+
+def _take_acl(staged: str, target: str) -> bool:
+    """Gives `staged` the ACL of `target`, or none if that has none. False if that has failed."""
+    if sys.platform != "linux":
+        return True
+    try:
+        try:
+            acl = os.getxattr(target, _ACL)
+        except OSError as error:
+            if error.errno != errno.ENODATA:
+                raise
+            os.removexattr(staged, _ACL)
+        else:
+            os.setxattr(staged, _ACL, acl)
+    except OSError as error:
+        return error.errno in (errno.ENODATA, errno.ENOTSUP)
+    return True
 
 
 def _staged_beside(path: str) -> str:

@@ -87,7 +87,7 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
             self.check_untouched(path)
             self._removed[path] = recursive
 
-    def write(self, path: str, content: IO[bytes], options: ChangeOptions) -> None:
+    def write(self, path: str, content: IO[bytes], options: ChangeOptions, mode: int | None = None) -> None:
         """Keeps the content in a temporary file, so that many need neither memory nor descriptors."""
         if unknown := options.keys() - {"etag", "if_revision"}:
             raise TypeError(f"a file in a transaction takes no {min(unknown)}")
@@ -100,7 +100,7 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
         for name, value in options.items():
             if value is not None and cast(Any, condition).setdefault(name, value) != value:
                 _refuse(path)
-        self.add(path, lambda steps: steps.write(path, Path(copy.name), **condition), "write")
+        self.add(path, lambda steps: steps.write(path, Path(copy.name), mode=mode, **condition), "write")
 
     def complete(self, commit: bool = True) -> None:
         fs, unclosed = self.fs, [file for file in self.files if not file.closed]

@@ -264,7 +264,7 @@ class Precondition(_message.Message):
     def __init__(self, etag: _Optional[str] = ..., if_revision: _Optional[int] = ...) -> None: ...
 
 class MutationOptions(_message.Message):
-    __slots__ = ("request_id", "validate_only", "precondition", "lock_wait", "priority", "labels", "lock_id", "fencing_lock_ids")
+    __slots__ = ("request_id", "validate_only", "precondition", "lock_wait", "priority", "labels", "lock_id", "fencing_lock_ids", "umask", "keep_rights")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -280,6 +280,8 @@ class MutationOptions(_message.Message):
     LABELS_FIELD_NUMBER: _ClassVar[int]
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
     FENCING_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
+    UMASK_FIELD_NUMBER: _ClassVar[int]
+    KEEP_RIGHTS_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     validate_only: bool
     precondition: Precondition
@@ -288,7 +290,9 @@ class MutationOptions(_message.Message):
     labels: _containers.ScalarMap[str, str]
     lock_id: str
     fencing_lock_ids: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, request_id: _Optional[str] = ..., validate_only: _Optional[bool] = ..., precondition: _Optional[_Union[Precondition, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+    umask: int
+    keep_rights: bool
+    def __init__(self, request_id: _Optional[str] = ..., validate_only: _Optional[bool] = ..., precondition: _Optional[_Union[Precondition, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ..., keep_rights: _Optional[bool] = ...) -> None: ...
 
 class StageTiming(_message.Message):
     __slots__ = ("stage", "duration")

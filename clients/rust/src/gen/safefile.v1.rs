@@ -224,6 +224,20 @@ pub struct MutationOptions {
     /// these.
     #[prost(string, repeated, tag="8")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
+    /// mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
+    /// both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
+    /// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id is not compared in this
+    /// field, nor in the next.
+    #[prost(uint32, tag="9")]
+    pub umask: u32,
+    /// Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
+    /// file then keeps its rights; if only the source is executable, those who may read the file may execute it. A path
+    /// that is made again gets its last rights in the same way, but none for the group or for others if the source has
+    /// none for them. Any other gets `mode`, less what a default ACL denies, or else less all rights of the group or of
+    /// others if a umask denies them reading. False sets `mode` as it is.
+    #[prost(bool, tag="10")]
+    pub keep_rights: bool,
 }
 /// How long one stage took.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2942,8 +2956,8 @@ pub struct WriteFileRequest {
     /// The whole new content, at most 1 MiB; use UploadFile for more. Empty makes an empty file.
     #[prost(bytes="bytes", tag="4")]
     pub data: ::prost::bytes::Bytes,
-    /// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps those of the file, and means 0644 for a
-    /// new one.
+    /// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
+    /// last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
     #[prost(uint32, optional, tag="5")]
     pub mode: ::core::option::Option<u32>,
     /// SHA-256 of `data`, 32 bytes. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.
@@ -3015,8 +3029,8 @@ pub struct UploadHeader {
     /// all bytes.
     #[prost(message, optional, tag="3")]
     pub options: ::core::option::Option<MutationOptions>,
-    /// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps those of the file, and means 0644 for a
-    /// new one.
+    /// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
+    /// last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
     #[prost(uint32, optional, tag="4")]
     pub mode: ::core::option::Option<u32>,
     /// The size of the whole content. Set it if you know it: then a stream that ends too early is CHECKSUM_MISMATCH, and
@@ -3107,8 +3121,7 @@ pub struct AppendFileRequest {
     /// The bytes to add, at most 1 MiB. Empty is INVALID_ARGUMENT.
     #[prost(bytes="bytes", tag="4")]
     pub data: ::prost::bytes::Bytes,
-    /// The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own. With `in_place`,
-    /// unset gives a file that is created again its last rights.
+    /// The permission bits for a new file, 0 to 0777. Unset is as in WriteFileRequest. An existing file keeps its own.
     #[prost(uint32, optional, tag="5")]
     pub mode: ::core::option::Option<u32>,
     /// SHA-256 of `data`. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.
@@ -3274,7 +3287,8 @@ pub struct MakeDirectoryRequest {
     /// of zero: directories have no etag and no revision to compare.
     #[prost(message, optional, tag="3")]
     pub options: ::core::option::Option<MutationOptions>,
-    /// The permission bits, 0 to 0777. Unset means 0755, which missing parents always get.
+    /// The permission bits, 0 to 0777. Unset gives a directory that is made again its last rights, and a new one 0777,
+    /// less what the umasks or a default ACL deny; see MutationOptions. Missing parents are always made that way.
     #[prost(uint32, optional, tag="4")]
     pub mode: ::core::option::Option<u32>,
     /// Succeeds also when the directory exists already. Without this, that is ALREADY_EXISTS.
@@ -4942,6 +4956,9 @@ pub struct StartRestoreRequest {
     /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
     #[prost(string, repeated, tag="21")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// For the missing parents of `target_path`, as in MutationOptions. Also allowed with `plan_id`.
+    #[prost(uint32, tag="22")]
+    pub umask: u32,
     /// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
     /// in an order that is a guess. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
     /// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo.
@@ -5795,6 +5812,9 @@ pub struct ImportHeader {
     /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
     #[prost(string, repeated, tag="12")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// For the missing directories that the archive does not list, as in MutationOptions.
+    #[prost(uint32, tag="13")]
+    pub umask: u32,
 }
 /// A part of an import.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -6629,8 +6649,8 @@ pub struct TreeDelete {
 /// In a large transaction: makes the directory, unless it exists.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TreeDirectory {
-    /// The permission bits, 0 to 0777, also for a directory that exists. Unset means 0755 for a new one, and keeps those of
-    /// one that exists.
+    /// The permission bits, 0 to 0777, also for a directory that exists. Unset keeps those of one that exists, and is as in
+    /// MakeDirectoryRequest for a new one.
     #[prost(uint32, optional, tag="1")]
     pub mode: ::core::option::Option<u32>,
 }
@@ -6839,6 +6859,9 @@ pub struct StartTreeJobRequest {
     /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
     #[prost(string, repeated, tag="10")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// For the missing parents of `target_path`, as in MutationOptions.
+    #[prost(uint32, tag="11")]
+    pub umask: u32,
 }
 /// The job that was started.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -29,6 +29,8 @@ export interface DeployOptions extends LocalTreeOptions {
    * and it is replaced by a symbolic link. During that change, readers may briefly find files missing.
    */
   readonly replaceDirectory?: boolean | undefined;
+  /** The bits that the directories above the releases do not get, if they are new. Default: the client's. */
+  readonly umask?: number | undefined;
 }
 
 /** The result of a deploy. `changes` are the differences that readers of the deployed path see. */

@@ -11,6 +11,8 @@ import { LocalChangeError } from "./local-change.js";
 
 export interface TransferOptions extends Pick<LocalTreeOptions, "labels" | "lockId" | "dryRun"> {
   readonly requestId?: string | undefined;
+  readonly umask?: number | undefined;
+  readonly keepRights?: boolean | undefined;
 }
 
 /** The maximum number of steps in a batch. Tests lower it, because a tree above the real limit takes minutes. */
@@ -31,11 +33,13 @@ export async function transfer(
   steps: readonly TreeStep[],
   options: TransferOptions,
 ): Promise<TreeChanged> {
-  const { requestId, labels, lockId } = options;
+  const { requestId, labels, lockId, umask, keepRights } = options;
   const sent = {
     ...(requestId !== undefined && { requestId }),
     ...(labels && { labels }),
     ...(lockId !== undefined && { lockId }),
+    umask,
+    keepRights,
     validateOnly: options.dryRun ?? false,
     signal,
   };

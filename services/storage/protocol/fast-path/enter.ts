@@ -60,6 +60,7 @@ async function probeAndFill(
       const { live, stat } = holdsNames ? await disk.find(path) : { live: undefined, stat: await disk.peek(path) };
       const probe: PathProbe<DiskLive> = { live, stat, isChangeable: false, inheritsNothing: false, filled: undefined };
       probes.push(probe);
+      if (file && stat) probe.isNoDump = await disk.isNoDump?.(path);
       if (!holdsNames) {
         await disk.dryRun(path, file ? "in" : "out");
         probe.isChangeable = true;

@@ -65,6 +65,8 @@ export interface PathProbe<Live = LiveName> {
    * True if the path does not exist, and a new file there would inherit neither a group nor an ACL from its directory.
    */
   inheritsNothing: boolean;
+  /** Whether a file that is to be replaced has the flag "no dump". Undefined if that was not asked. */
+  isNoDump?: boolean | undefined;
   /** The stat and digest that were read back from the staged file. Set only if the whole prefill was written. */
   filled: Inspected | undefined;
 }

@@ -33,12 +33,13 @@ export const JOBS = {
     return [
       files.map((file) => file?.fd),
       batons.map(({ epoch, last }) => [epoch, last]),
-      probes.map(({ live, stat, isChangeable, inheritsNothing, filled }) => [
+      probes.map(({ live, stat, isChangeable, inheritsNothing, filled, isNoDump }) => [
         live?.directory,
         stat && packStat(stat),
         isChangeable,
         inheritsNothing,
         filled && packInspected(filled),
+        isNoDump,
       ]),
       isStillStaged,
       sentError(error),

@@ -48,11 +48,12 @@ export class ThreadFastPath implements FastPath {
         const { hash } = job.batons[at] as BatonLocation;
         return { hash, epoch, owner: job.operation, last };
       }),
-      probes: probes.map(([directory, stat, isChangeable, inheritsNothing, filled], at) => ({
+      probes: probes.map(([directory, stat, isChangeable, inheritsNothing, filled, isNoDump], at) => ({
         live: directory === undefined ? undefined : new HeldName(parts[at]?.[1] as FilePath, thread, directory),
         stat: stat && unpackStat(stat),
         isChangeable,
         inheritsNothing,
+        isNoDump,
         filled: filled && unpackInspected(filled),
       })),
       isStillStaged,

@@ -27,6 +27,7 @@ export type SentEntered = readonly [
     isChangeable: boolean,
     inheritsNothing: boolean,
     filled: PackedInspected | undefined,
+    isNoDump: boolean | undefined,
   ])[],
   isStillStaged: boolean,
   error: SentError | undefined,

@@ -536,8 +536,8 @@ export type WriteFileRequest = Message<"safefile.v1.WriteFileRequest"> & {
   data: Uint8Array;
 
   /**
-   * The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps those of the file, and means 0644 for a
-   * new one.
+   * The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
+   * last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
    *
    * @generated from field: optional uint32 mode = 5;
    */
@@ -708,8 +708,8 @@ export type UploadHeader = Message<"safefile.v1.UploadHeader"> & {
   options?: MutationOptions | undefined;
 
   /**
-   * The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps those of the file, and means 0644 for a
-   * new one.
+   * The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
+   * last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
    *
    * @generated from field: optional uint32 mode = 4;
    */
@@ -885,8 +885,7 @@ export type AppendFileRequest = Message<"safefile.v1.AppendFileRequest"> & {
   data: Uint8Array;
 
   /**
-   * The permission bits for a new file, 0 to 0777. Unset means 0644. An existing file keeps its own. With `in_place`,
-   * unset gives a file that is created again its last rights.
+   * The permission bits for a new file, 0 to 0777. Unset is as in WriteFileRequest. An existing file keeps its own.
    *
    * @generated from field: optional uint32 mode = 5;
    */
@@ -1314,7 +1313,8 @@ export type MakeDirectoryRequest = Message<"safefile.v1.MakeDirectoryRequest"> &
   options?: MutationOptions | undefined;
 
   /**
-   * The permission bits, 0 to 0777. Unset means 0755, which missing parents always get.
+   * The permission bits, 0 to 0777. Unset gives a directory that is made again its last rights, and a new one 0777,
+   * less what the umasks or a default ACL deny; see MutationOptions. Missing parents are always made that way.
    *
    * @generated from field: optional uint32 mode = 4;
    */

@@ -112,7 +112,7 @@ final class Contents {
         UploadHeader.Builder header = UploadHeader.newBuilder()
                 .setVolume(volume)
                 .setPath(path)
-                .setOptions(change)
+                .setOptions(change.toBuilder().setUmask(given.mode == null ? source.umask() : 0))
                 .setUploadId(uploadId)
                 .setExplicitEnd(true);
         // With replay_bytes the service keeps a broken upload for minutes, and a caller that names one expects a day.

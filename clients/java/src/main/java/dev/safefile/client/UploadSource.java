@@ -5,6 +5,8 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermission;
+import java.util.Set;
 
 /** The source of an upload. */
 public abstract sealed class UploadSource {
@@ -21,9 +23,9 @@ public abstract sealed class UploadSource {
         return new Bytes(bytes);
     }
 
-    /** A local file. */
+    /** A local file. Whoever may not read it has no rights to a file that an upload without a mode creates. */
     public static UploadSource of(Path file) {
-        return new Opened(() -> Files.newInputStream(file));
+        return new LocalFile(file);
     }
 
     /** A source that is opened again for each attempt. It must have the same bytes each time. */
@@ -44,6 +46,37 @@ public abstract sealed class UploadSource {
     /** Whether the source can be read again. */
     boolean isReplayable() {
         return true;
+    }
+
+    /** The umask that shuts out those who may not read the source. */
+    int umask() {
+        return 0;
+    }
+
+    private static final class LocalFile extends UploadSource {
+        private final Path file;
+
+        LocalFile(Path file) {
+            this.file = file;
+        }
+
+        @Override
+        InputStream open() throws IOException {
+            return Files.newInputStream(file);
+        }
+
+        @Override
+        int umask() {
+            try {
+                Set<PosixFilePermission> granted = Files.getPosixFilePermissions(file);
+                return (granted.contains(PosixFilePermission.GROUP_READ) ? 0 : 070)
+                        | (granted.contains(PosixFilePermission.OTHERS_READ) ? 0 : 07);
+            } catch (UnsupportedOperationException withoutModes) {
+                return 0;
+            } catch (IOException reportedByOpen) {
+                return 077;
+            }
+        }
     }
 
     static final class Bytes extends UploadSource {

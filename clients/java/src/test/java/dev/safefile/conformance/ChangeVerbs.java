@@ -116,8 +116,9 @@ final class ChangeVerbs {
             else if (kind.equals("bytes")) source = UploadSource.of(content.all());
             else if (kind.equals("file")) {
                 file = Files.createTempFile("safefile-", ".upload");
-                try (InputStream in = content.open()) {
-                    Files.copy(in, file, java.nio.file.StandardCopyOption.REPLACE_EXISTING);
+                try (InputStream in = content.open();
+                        java.io.OutputStream out = Files.newOutputStream(file)) {
+                    in.transferTo(out);
                 }
                 source = UploadSource.of(file);
             } else throw new IllegalArgumentException("unknown source " + kind);

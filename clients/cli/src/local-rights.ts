@@ -1,0 +1,84 @@
+/** The rights of local files that the command writes. */
+import { execFile } from "node:child_process";
+import { chmodSync, chownSync, closeSync, lstatSync, openSync, type Stats } from "node:fs";
+import { promisify } from "node:util";
+import { localAttributesOf } from "@safefile/client/internal/sync/local-attributes";
+import { modeWithoutGroup } from "#services/model/attributes/acl-text.js";
+import { keptMode, shutOutBy } from "#services/model/attributes/umask.js";
+import { onDisk } from "./names.js";
+
+const O_PATH = 0o10000000;
+
+export const UMASK = process.umask();
+
+/** The mode of a new copy: that of its source, but nothing for users whom the umask denies reading. */
+export const newModeOf = (copied: number): number => copied & ~shutOutBy(UMASK);
+
+/** A complete temporary file that is to replace `file`. `mode` is that of its source. */
+export interface Replacement {
+  readonly staged: string;
+  readonly file: string;
+  readonly mode: number;
+}
+
+/** The plain file at `local`, if there is one. */
+export function plainFileAt(local: string): Stats | undefined {
+  const found = lstatSync(onDisk(local), { throwIfNoEntry: false });
+  return found?.isFile() ? found : undefined;
+}
+
+/** Whether the file `other` may take the place of `local`, as far as their owners and modes tell. */
+export function haveSameRights(local: string, other: string): boolean {
+  const [one, two] = [plainFileAt(local), plainFileAt(other)];
+  return !one || (one.mode === two?.mode && one.uid === two.uid && one.gid === two.gid);
+}
+
+/**
+ * Reads the ACLs of many files at once, and returns a function that gives a temporary file the owner, mode and ACL of
+ * the file that it replaces. Where one of them cannot be kept, the mode is narrowed, so that nobody gains a right.
+ */
+export async function rightsKeeperFor(all: readonly Replacement[]): Promise<(one: Replacement) => Promise<void>> {
+  // The temporary file may have inherited an ACL that the old one lacks.
+  const entries = all.flatMap(({ staged, file }) => [staged, file].map((local) => ({ local, mode: 0o777 })));
+  const { plainModes } = await localAttributesOf(entries, new AbortController().signal);
+  return async ({ staged, file, mode }) => {
+    const old = plainFileAt(file);
+    if (!old) return chmodSync(onDisk(staged), newModeOf(mode));
+    const made = lstatSync(onDisk(staged));
+    const hasGroup = made.gid === old.gid || gives(staged, -1, old.gid);
+    let bits = keptMode(old.mode & 0o777, mode);
+    const mayHaveAcl = plainModes.has(file) || plainModes.has(staged);
+    if (mayHaveAcl && !(hasGroup && (await copiesAcl(file, staged))))
+      bits = modeWithoutGroup(bits & (plainModes.get(file) ?? 0o777));
+    chmodSync(onDisk(staged), hasGroup ? bits : modeWithoutGroup(bits));
+    if (made.uid !== old.uid) gives(staged, old.uid, -1);
+  };
+}
+
+/** Only root may give a file away, and some file systems have no owners. */
+function gives(local: string, uid: number, gid: number): boolean {
+  try {
+    chownSync(onDisk(local), uid, gid);
+    return true;
+  } catch (error) {
+    if (["EPERM", "EINVAL", "ENOTSUP", "ENOSYS"].includes((error as NodeJS.ErrnoException).code ?? "")) return false;
+    throw error;
+  }
+}
+
+/** Node cannot set an ACL, but GNU cp can. It gets descriptors, because an argument must be valid UTF-8. */
+async function copiesAcl(from: string, to: string): Promise<boolean> {
+  const held: number[] = [];
+  try {
+    for (const local of [from, to]) held.push(openSync(onDisk(local), O_PATH));
+    const names = held.map((fd) => `/proc/${process.pid}/fd/${fd}`);
+    await promisify(execFile)("cp", ["--attributes-only", "--preserve=mode", ...names]);
+    return true;
+  } catch (error) {
+    // The code is an errno's name or cp's exit code.
+    if ((error as NodeJS.ErrnoException).code === undefined) throw error;
+    return false;
+  } finally {
+    for (const fd of held) closeSync(fd);
+  }
+}

@@ -1,0 +1,222 @@
+/** Rights never widen unless the caller names a mode. */
+import assert from "node:assert/strict";
+import { readFileSync, statSync } from "node:fs";
+import { after, before, test } from "node:test";
+import type { SafefileClient } from "@safefile/client";
+import { Cleanup } from "../support/cleanup.js";
+import { MAIN, NODE, safefile, tempDir } from "../support/cli.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { hand, ownerToGive, rightsAt, setAcl } from "../support/rights.js";
+import { tempVolume } from "../support/volume.js";
+import { connect, startWorld, type World } from "../support/world.js";
+import { shell } from "./samples.js";
+
+const cleanup = new Cleanup();
+let world: World;
+let local: string;
+before(async () => {
+  local = await tempDir(cleanup);
+  world = await startWorld(cleanup);
+});
+after(() => cleanup.end());
+
+const modesIn = (root: string, ...paths: string[]) =>
+  paths.map((path) => (statSync(`${root}/${path}`).mode & 0o777).toString(8)).join(" ");
+const modes = (...paths: string[]) => modesIn(world.volume, ...paths);
+
+async function run(words: string): Promise<string> {
+  const { code, stdout, stderr } = await safefile(words.split(" "), { address: world.replica.address, cwd: local });
+  assert.equal(code, 0, `${words}: ${stderr}`);
+  return stdout;
+}
+
+const LARGE = Buffer.alloc(2 << 20, "x");
+type Options = { mode?: number; keepRights?: boolean; umask?: number };
+const WAYS: Record<string, (client: SafefileClient, path: string, options: Options) => Promise<unknown>> = {
+  write: (client, path, options) => client.write(path, "new", options),
+  upload: (client, path, options) => client.write(path, LARGE, options),
+  transaction: (client, path, { mode, ...options }) =>
+    client.transaction(
+      [path, `${path}2`].map((each) => ({
+        action: "write",
+        path: each,
+        data: Buffer.from("new"),
+        ...(mode && { mode }),
+      })),
+      options,
+    ),
+  tree: (client, path, { mode, ...options }) =>
+    client.changeTree([{ action: "write", path, data: Buffer.from("new"), ...(mode && { mode }) }], options),
+};
+const ONE_READER = [
+  ["owner", 6],
+  ["user", 4, 1234],
+  ["group", 0],
+  ["mask", 4],
+  ["others", 0],
+] as const;
+
+for (const [way, write] of Object.entries(WAYS)) {
+  test(`${way}: new files and their parents obey the caller's umask, or a default ACL`, async () => {
+    const { client, volume } = world;
+    const cases: [Options, string][] = [
+      [{}, "755 755 644"],
+      [{ umask: 0o077 }, "700 700 600"],
+      [{ umask: 0o027 }, "750 750 640"],
+      [{ umask: 0o077, mode: 0o644 }, "700 700 644"],
+      [{ umask: 0o022, mode: 0o775, keepRights: true }, "755 755 775"],
+      [{ umask: 0o077, mode: 0o775, keepRights: true }, "700 700 700"],
+    ];
+    for (const [at, [options, expected]] of cases.entries()) {
+      const top = `new-${way}${at}`;
+      await write(client, `${top}/in/file`, options);
+      assert.equal(modes(top, `${top}/in`, `${top}/in/file`), expected, JSON.stringify(options));
+    }
+    shell(volume, `mkdir acl-${way}`);
+    await setAcl(`${volume}/acl-${way}`, "default", [
+      ["owner", 7],
+      ["group", 7],
+      ["others", 0],
+    ]);
+    await write(client, `acl-${way}/in/file`, { umask: 0o077 });
+    await write(client, `acl-${way}/copy`, { mode: 0o644, keepRights: true });
+    assert.equal(modesIn(`${volume}/acl-${way}`, "in", "in/file", "copy"), "770 660 640");
+  });
+
+  test(`${way}: a copy over a file keeps its rights, and execute follows read`, async () => {
+    for (const [old, copied, expected] of [
+      [0o600, 0o644, "600"],
+      [0o640, 0o755, "750"],
+      [0o744, 0o755, "744"],
+      [0o664, 0o600, "664"],
+    ] as const) {
+      await world.client.write(`over-${way}`, "old", { mode: old });
+      await write(world.client, `over-${way}`, { mode: copied, keepRights: true });
+      assert.equal(modes(`over-${way}`), expected);
+    }
+  });
+
+  test(`${way}: a file and its directory get their last rights when they are made again`, async () => {
+    const { client, volume } = world;
+    const [top, file] = [`again-${way}`, `again-${way}/file`];
+    shell(volume, `mkdir ${top}; echo old >${file}`);
+    await hand(`${volume}/${top}`, ownerToGive(0, 4321).gid, 0o2750);
+    await setAcl(`${volume}/${file}`, "access", ONE_READER);
+    const rights = () => Promise.all([top, file].map((path) => rightsAt(`${volume}/${path}`)));
+    const first = await rights();
+    for (const options of [{}, { mode: 0o644, keepRights: true }]) {
+      await client.remove(top, { recursive: true });
+      await write(client, file, options);
+      assert.deepEqual(await rights(), first);
+    }
+    shell(volume, `rm ${file}`);
+    await write(client, file, {});
+    assert.deepEqual(await rights(), first);
+    for (const options of [{ umask: 0o077 }, { mode: 0o600, keepRights: true }]) {
+      await client.setAttributes(file, { mode: 0o644 });
+      await client.remove(file);
+      await write(client, file, options);
+      assert.equal(modes(file), "600", "a private content stays private at a path that was open");
+    }
+  });
+
+  test(`${way}: a replaced file keeps "no dump"`, async (t) => {
+    const { client, volume } = world;
+    const file = `cache-${way}`;
+    await client.write(file, "old");
+    const hasFlag = () => shell(volume, `lsattr ${file} 2>/dev/null | cut -d' ' -f1`).includes("d");
+    await write(client, file, {});
+    assert(!hasFlag());
+    shell(volume, `chattr +d ${file} 2>/dev/null || true`);
+    if (!hasFlag()) return t.skip("chattr +d does not work here");
+    await write(client, file, {});
+    assert(hasFlag());
+  });
+}
+
+test("a directory that is made again by name gets its last rights, unless a mode is named", async () => {
+  const { client } = world;
+  await client.makeDirectory("named", { mode: 0o710 });
+  await client.remove("named", { recursive: true });
+  await client.makeDirectory("named");
+  assert.equal(modes("named"), "710");
+  await client.remove("named", { recursive: true });
+  await client.makeDirectory("named", { mode: 0o755 });
+  assert.equal(modes("named"), "755");
+});
+
+test("a parent that only other programs have made and removed comes back as the file's last change saw it", async () => {
+  shell(world.volume, "mkdir -m 710 unrecorded");
+  await world.client.write("unrecorded/file", "old");
+  shell(world.volume, "rm -r unrecorded");
+  await world.client.write("unrecorded/file", "new");
+  assert.equal(modes("unrecorded"), "710");
+});
+
+test("the replica obeys its umask, but lets not everybody write", async (t) => {
+  for (const [umask, expected] of [
+    ["077", "700 600"],
+    ["000", "775 664"],
+  ]) {
+    const cleanup = Cleanup.of(t);
+    const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
+    const under = ["sh", "-c", `umask ${umask}; exec "$@"`, "sh"];
+    const { client } = connect(cleanup, await startReplica({ cleanup, volume, redis: [redis.url], under }));
+    for (const [way, write] of Object.entries(WAYS)) {
+      await write(client, `${way}/file`, {});
+      assert.equal(modesIn(volume, way, `${way}/file`), expected, way);
+    }
+    await client.makeDirectory("made");
+    await client.append("log", "line", { inPlace: true });
+    assert.equal(modesIn(volume, "made", "log"), expected);
+    await client.write("named", "new", { mode: 0o644 });
+    assert.equal(modesIn(volume, "named"), "644");
+  }
+});
+
+test("put keeps the rights of a file, unless the caller names a mode; sync copies them", async () => {
+  shell(local, "mkdir tree; echo new >tree/env; chmod 644 tree/env");
+  for (const [words, expected] of [
+    ["put tree/env opened/env", "600"],
+    ["put -r tree opened", "600"],
+    ["put -r tree opened --request-id one.singly-0", "600"],
+    ["put tree/env opened/env --mode 644", "644"],
+    ["sync tree opened", "644"],
+  ] as const) {
+    await world.client.write("opened/env", "old", { mode: 0o600 });
+    await run(words);
+    assert.equal(modes("opened/env"), expected, words);
+  }
+  await world.client.setAttributes("opened/env", { mode: 0o600 });
+  assert.match(await run("put tree/env opened/env --if-changed"), /unchanged/);
+  assert.match(await run("--json put -r tree opened --if-changed"), /"unchanged":1/);
+});
+
+test("get keeps the mode, group and ACL of a local file", async () => {
+  shell(
+    world.volume,
+    "mkdir got; cd got; echo new | tee acl group run first >/dev/null; ln first second; chmod +x run",
+  );
+  const names = ["acl", "group", "first", "second"];
+  const rights = () => Promise.all(names.map((name) => rightsAt(`${local}/got/${name}`)));
+  for (const commands of [["get -r got got"], [...names, "run"].map((name) => `get got/${name} got/${name}`)]) {
+    shell(local, "rm -rf got; mkdir got; cd got; touch acl group run first second; chmod 640 run; chmod 600 second");
+    await setAcl(`${local}/got/acl`, "access", ONE_READER);
+    await hand(`${local}/got/group`, ownerToGive(0, 4321).gid, 0o640);
+    const first = await rights();
+    for (const words of commands) await run(words);
+    assert.deepEqual(await rights(), first);
+    assert.equal(modesIn(local, "got/run"), "750");
+    for (const name of names) assert.equal(readFileSync(`${local}/got/${name}`, "utf8"), "new\n");
+  }
+});
+
+test("under umask 077, copies of an open tree are private, except those of deploy", () => {
+  shell(local, "mkdir -p open/in; touch open/in/file");
+  const script = `umask 077; sf() { '${NODE}' '${MAIN}' --address ${world.replica.address} "$@"; }
+    sf deploy open served/site; sf put -r open put; sf get -r served/site/in fetched/in`;
+  shell(local, script);
+  assert.equal(shell(world.volume, "find served ! -type l ! -perm -004"), "");
+  assert.equal(shell(local, `find fetched ${world.volume}/put -perm /077`), "");
+});
