@@ -106,8 +106,8 @@ class Captures(Service):
     ) -> v1.CaptureSchedule:
         """Has `path` captured every `interval` seconds.
 
-        `keep` says which of its captures stay as snapshots. An earlier schedule for the path keeps its excludes and each
-        rule that the call does not name, unless `replace` is true.
+        `keep` says which of its captures stay as snapshots. An earlier schedule for the path keeps its excludes and
+        each rule that the call does not name, unless `replace` is true.
         """
         request = v1.SetCaptureScheduleRequest(
             volume=self._volume(options),
