@@ -1,3 +1,4 @@
+import { missingPacks } from "../history/store/missing-packs.js";
 import { WINDOW } from "../history/store/window.js";
 import { BATCH, mapBatches, rebatched } from "../model/async/batches.js";
 import { allOf } from "../model/async/each.js";
@@ -35,6 +36,7 @@ import { unchangedSince } from "./unchanged-paths.js";
 const NO_HISTORY: RevisionAtPoint = { revision: undefined, next: undefined, undated: undefined };
 export const WRITTEN_LATER =
   "was written by another program later, so what it held and whether it existed then is not known";
+const MAY_BE_LOST = "may have existed then: it looks older, and the history has lost records through damage";
 const OUT_OF_REACH = "lies in a directory that the service may not enter";
 /** The most paths in a batch that `PastTree.within` yields. At most `BATCH` of them require reading a record. */
 const PATHS_MAX = 256;
@@ -77,6 +79,7 @@ export class PastTree {
   private readonly parents: ParentsThen | undefined;
   /** The paths that captures have missed in the tree that `within` walks. */
   private leftOut: readonly string[] = [];
+  private lostRecords: Promise<boolean> | undefined;
 
   constructor(
     private readonly parts: PastParts,
@@ -205,6 +208,17 @@ export class PastTree {
     return await allOf(asked.map(answer));
   }
 
+  /** A path whose records are all lost looks as if it had never existed. */
+  hasLostRecords(): Promise<boolean> {
+    const { archive, volume } = this.parts;
+    this.lostRecords ??= archive.manifests
+      .current()
+      .then(
+        async ({ manifest }) => manifest.keptForRepair.length > 0 || (await missingPacks(volume, manifest)).length > 0,
+      );
+    return this.lostRecords;
+  }
+
   private async wholeOf(path: string): Promise<Whole | undefined> {
     return this.snapshot ?? (await this.point?.captures?.of(path));
   }
@@ -243,8 +257,11 @@ export class PastTree {
     whole: Whole | undefined,
   ): Promise<PastContent> {
     const { revision, next, undated } = then;
-    if (whole && !undated && (this.hasSeen(whole, path) || isWrittenSince(revision, whole)))
-      return revision ? await this.heldIn(revision, live, then) : NOTHING;
+    if (whole && !undated && (this.hasSeen(whole, path) || isWrittenSince(revision, whole))) {
+      if (revision) return await this.heldIn(revision, live, then);
+      const seemsOlder = live && hasContent(live.type) && Number(live.mtimeNs / 1_000_000n) <= this.point!.timeMs;
+      return seemsOlder && (await this.hasLostRecords()) ? { is: "unknown", why: MAY_BE_LOST } : NOTHING;
+    }
     if (!this.point && live?.revision) return { is: "content", source: { ...plainOf(live), timeMs: 0 } };
     const outside = live && live.revision === 0 && !next ? live : undefined;
     const sinceMs = outside && (await this.sinceMs(outside, then));

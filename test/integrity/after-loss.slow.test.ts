@@ -95,3 +95,21 @@ test("an accepted loss covers the contents that the rewritten pack lacks, but no
   flip(stored(root, "objects/*/*").find((each) => readFileSync(each).equals(bytesOf(`second ${NAMES[0]}`)))!, 0);
   assert.deepEqual([await damagedOf(served), await isSafe(served)], [1, false]);
 });
+
+test("a restore deletes no file as extra because its records are lost", async (t) => {
+  const { root, site } = await captured(t);
+  {
+    await using served = await site.serve();
+    assert.equal((await safefile(["snapshot", "create", "share", "monday"], served)).code, 0);
+  }
+  for (const each of stored(root, "history/packs/*")) rmSync(each);
+  await site.repair();
+  await using served = await site.serve();
+  const { code, stdout, stderr } = await safefile(
+    ["restore", "share", "--snapshot", "monday", "--delete-extra"],
+    served,
+  );
+  assert.equal(code, 7, stdout + stderr);
+  assert.match(stdout + stderr, /the history has lost records/);
+  for (const name of NAMES) assert.deepEqual(readFileSync(`${root}/${name}`), bytesOf(name));
+});

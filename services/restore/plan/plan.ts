@@ -1,4 +1,3 @@
-import { missingPacks } from "../../history/store/missing-packs.js";
 import { BATCH, inBatches, mapBatches } from "../../model/async/batches.js";
 import { batchesOf } from "../../model/async/each.js";
 import { chained, flattened, type Items, mapped, repeatable } from "../../model/async/sequences.js";
@@ -184,7 +183,7 @@ export class Planner {
     using selected = await this.stepsOf(withoutNeeded(withoutCovered(spill, compared)));
     const wanted = await logs.addTo(selected, selection, this.comparison());
     this.remarks = { ...selection.extra, pointNote: noteOn(point), alarm: alarm?.incident };
-    if (selected.length === 0 && (await this.hasLostRecords())) this.remarks.hasLostRecords = true;
+    if (selected.length === 0 && (await past.hasLostRecords())) this.remarks.hasLostRecords = true;
     const parents = new Parents(past, request, spill);
     const parentOf = (directory: FilePath) => parents.at(directory);
     const { snapshot } = request;
@@ -198,13 +197,6 @@ export class Planner {
     const after = await timesAfter(dependencies, job, spill, this.directories, steps, this.times, timeOf);
     const all = chained(await parents.leftBeside(steps), steps);
     return { steps: chained(all, await switchSteps(dependencies, request, all)), after };
-  }
-
-  /** A path whose records are all lost looks as if it had never existed. */
-  private async hasLostRecords(): Promise<boolean> {
-    const { archive, volume } = this.dependencies;
-    const { manifest } = await archive.manifests.current();
-    return manifest.keptForRepair.length > 0 || (await missingPacks(volume, manifest)).length > 0;
   }
 
   private async ofArchive(): Promise<Outline> {
