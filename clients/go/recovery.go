@@ -133,8 +133,9 @@ func (c *Client) watchRestore(
 	return resumed(ctx, c.conn, from, start, (*safefilev1.WatchRestoreResponse).GetCursor, false)
 }
 
-// Undo starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below
-// the path; "" is the whole volume. Files that were changed afterwards are left alone and reported.
+// Undo starts a job that takes back a restore, an import, an operation, or the changes of one caller or with some
+// labels, at and below the path; "" is the whole volume. Files that were changed afterwards are left alone and
+// reported.
 func (c *Client) Undo(
 	ctx context.Context, path string, changes *safefilev1.UndoSelector, options ...RestoreOption,
 ) (*safefilev1.StartRestoreResponse, error) {

@@ -15,10 +15,14 @@ export type Cause =
    * the capture.
    */
   | { readonly by: "capture"; readonly id: string; readonly mark: string; readonly sinceMs: number }
+  /** All changes through the service, from `sinceMs` to before `untilMs`, that have these labels and this caller. */
   | {
       readonly by: "labels";
       readonly labels: Readonly<Record<string, string>>;
+      /** Empty for anonymous callers, and undefined for any caller. */
+      readonly identity?: string | undefined;
       readonly sinceMs: number | undefined;
+      readonly untilMs?: number | undefined;
       readonly isLastOnly: boolean;
     };
 
@@ -38,6 +42,8 @@ export interface RestoreRequest {
   readonly alarms?: readonly AlarmScope[];
   /** Makes the job an undo, which has no use for `asOfMs`. */
   readonly undo?: Cause;
+  /** For the undo of a deployed path: the directory of its releases, which the undo covers, too. */
+  readonly releases?: FilePath | undefined;
   /** The id of a dry run whose plan this job carries out. The other fields are copied from the dry run's request. */
   readonly planId?: string;
   /** Makes the job an import into `path`. `name` is the file below `.safefile/` that holds the archive. */

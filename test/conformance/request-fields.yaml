@@ -47,6 +47,9 @@ exceptions:
   - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
     clients: [go, java, rust]
     fields: [GetWaitGraphRequest, WatchLocksRequest]
+  - why: The command gets its path from a person. A program knows whether it restores a tree.
+    clients: [go, python, java, rust]
+    fields: [StartRestoreRequest.tree_if_directory]
   - why: Only the command compares trees by their digests. Programs set it through the generated stubs.
     clients: [go, python, java, rust]
     fields: [StatFileRequest.verify, ListFilesRequest.verify]

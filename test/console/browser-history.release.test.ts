@@ -82,6 +82,9 @@ test("in the history of a tree, a person", { skip: whyNoBrowser, timeout: 600_00
     assert.equal(await page.getByText("Not listed").count(), 0);
 
     await tab.press(`Undo: ${PAGES[0]} and 6 others`);
+    await tab.sees("Apply 7 changes");
+    assert.equal(await tab.row("docs/pages.md").count(), 0);
+    await tab.press("Preview for the whole volume");
     await tab.sees("Delete", tab.row("docs/pages.md"));
     await writeFile(at("web/robots.txt"), "by hand\n");
     await tab.press("Apply 8 changes");

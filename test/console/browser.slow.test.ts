@@ -172,6 +172,35 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     await tab.inspect("restores");
   });
 
+  await step("undoes what one caller did in one folder", async () => {
+    for (const name of ["co/photos/a", "co/photos/b", "co/reports/a"]) await write(name, "good");
+    await deploy.transaction((tx) => tx.remove("co/photos/a").write("co/reports/a", "work"));
+    await deploy.write("co/photos/b", "ruined");
+    await write("co/photos/b", "newer");
+    await open("co/photos", "&view=operations");
+    await page.getByRole("listitem").filter({ hasText: "token:deploy" }).getByLabel("Undo: co/photos/a").click();
+    await tab.sees("Changes outside co/photos stay");
+    await tab.sees("Apply 1 change");
+    await open("co/photos", "&view=operations");
+    await page.getByRole("button", { name: /^co.photos.a.*token:deploy/, expanded: false }).click();
+    await tab.follow("Undo all that token:deploy did from here on…");
+    await tab.inspect("undo-form");
+    await page.getByLabel("Keep its newest changes").check();
+    await page.getByLabel("Directory").fill("co");
+    await tab.press("Preview");
+    await tab.sees("Apply 2 changes");
+    await page.goBack();
+    assert.equal(await page.getByLabel("Directory").inputValue(), "co");
+    await page.getByLabel("Keep its newest changes").uncheck();
+    await page.getByLabel("Directory").fill("co/photos");
+    await tab.press("Preview");
+    await tab.row(/photos.b.*token:ci changed it afterwards.*Leave alone/).waitFor();
+    await tab.press("Apply 1 change");
+    await tab.sees("Incomplete");
+    const texts = await Promise.all(["co/photos/a", "co/photos/b", "co/reports/a"].map(onVolume));
+    assert.deepEqual(texts, ["good", "newer", "work"]);
+  });
+
   await step("follows a restore that waits for a lock, and cancels it", async () => {
     const { acquireLock, releaseLock } = LockService.method;
     await open("web", "&view=operations");

@@ -91,6 +91,9 @@ test("an answer says what history does not know: files of other programs, and re
     reason: "BACKUP_VERSION",
     message: /oldest kept revision is 3/,
   });
+  const refusal = await client.exportTree("mixed/pruned", { asOf: time }).then(() => "", String);
+  const [, kept = ""] = /such as (\S+), or leave out .*--allow-incomplete/.exec(refusal) ?? assert.fail(refusal);
+  await collect(await client.exportTree("mixed/pruned", { asOf: new Date(kept) }));
   const compared = await run("diff", "mixed", "--from", time.toISOString());
   assert.equal(compared.code, 7);
   assert.match(compared.stdout, /^\? changed\n\? pruned\n\? sub\/\n/);

@@ -1412,8 +1412,8 @@ func (x *PinRevisionResponse) GetTraceId() string {
 	return ""
 }
 
-// The changes to take back: set exactly one of `restore_id`, `operation_id` and `labels`. Each path goes back to what it
-// held before them. A path that was changed afterwards stays as it is, and is reported as LEFT.
+// The changes to take back: set `restore_id`, or `operation_id`, or one or both of `identity` and `labels`. Each path
+// goes back to what it held before them. A path that was changed afterwards stays as it is, and is reported as LEFT.
 type UndoSelector struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All changes of this restore, undo or import, which must have ended. Files also get their modification times back.
@@ -1423,10 +1423,17 @@ type UndoSelector struct {
 	OperationId string `protobuf:"bytes,2,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
 	// All changes that have each of these labels. The caller must be allowed to read all that `path` and `tree` select.
 	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Only changes from this time on. Unset means all. Only with `labels`.
+	// Only changes from this time on. Needed with `identity`. With `labels` alone, unset means all. Only with these two.
 	SinceTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=since_time,json=sinceTime,proto3" json:"since_time,omitempty"`
-	// Only the newest such change of each path. Only with `labels`.
-	LastOnly      bool `protobuf:"varint,5,opt,name=last_only,json=lastOnly,proto3" json:"last_only,omitempty"`
+	// Only the newest such change of each path. Only with `identity` or `labels`.
+	LastOnly bool `protobuf:"varint,5,opt,name=last_only,json=lastOnly,proto3" json:"last_only,omitempty"`
+	// All changes of this caller, as its revisions name it, such as "token:worker". "anonymous" stands for all callers
+	// without a name. What other programs wrote is no change of a caller, whoever captured it. Whoever starts the undo
+	// must be allowed to read all that `path` and `tree` select.
+	Identity string `protobuf:"bytes,6,opt,name=identity,proto3" json:"identity,omitempty"`
+	// Only changes before this time, which must be after `since_time`. Unset means no end. A later change stays, also one
+	// of the same caller. Only with `identity` or `labels`.
+	UntilTime     *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=until_time,json=untilTime,proto3" json:"until_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1496,6 +1503,20 @@ func (x *UndoSelector) GetLastOnly() bool {
 	return false
 }
 
+func (x *UndoSelector) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *UndoSelector) GetUntilTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UntilTime
+	}
+	return nil
+}
+
 // What to restore, and to which point.
 type StartRestoreRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1507,6 +1528,9 @@ type StartRestoreRequest struct {
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Restores everything at and below `path`. Without this, one file.
 	Tree bool `protobuf:"varint,3,opt,name=tree,proto3" json:"tree,omitempty"`
+	// Sets `tree` if the call would otherwise be refused because `path` is or was a directory. The caller then needs the
+	// rights for a tree. For tools that get the path from a person.
+	TreeIfDirectory bool `protobuf:"varint,70,opt,name=tree_if_directory,json=treeIfDirectory,proto3" json:"tree_if_directory,omitempty"`
 	// The point to go back to. INVALID_ARGUMENT when it is not set.
 	//
 	// Types that are valid to be assigned to Point:
@@ -1627,6 +1651,13 @@ func (x *StartRestoreRequest) GetPath() string {
 func (x *StartRestoreRequest) GetTree() bool {
 	if x != nil {
 		return x.Tree
+	}
+	return false
+}
+
+func (x *StartRestoreRequest) GetTreeIfDirectory() bool {
+	if x != nil {
+		return x.TreeIfDirectory
 	}
 	return false
 }
@@ -1822,7 +1853,8 @@ type StartRestoreRequest_AsOfOperation struct {
 type StartRestoreRequest_Undo struct {
 	// The state before certain changes. `path`, `tree` and the globs narrow them; for all, set `tree` and no path. Not
 	// with target_path, delete_extra or a policy other than ALWAYS. Its revisions get the labels `undo` and `undo-to`.
-	// Both paths of a move go back, or both are LEFT.
+	// Both paths of a move go back, or both are LEFT. So the other end of a move also goes back if it lies outside
+	// `path`, but not if the globs leave it out.
 	Undo *UndoSelector `protobuf:"bytes,16,opt,name=undo,proto3,oneof"`
 }
 
@@ -6570,7 +6602,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\foperation_id\x18\x02 \x01(\tR\voperationId\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xa2\x02\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xf9\x02\n" +
 	"\fUndoSelector\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12!\n" +
@@ -6578,14 +6610,18 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x06labels\x18\x03 \x03(\v2%.safefile.v1.UndoSelector.LabelsEntryR\x06labels\x129\n" +
 	"\n" +
 	"since_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tsinceTime\x12\x1b\n" +
-	"\tlast_only\x18\x05 \x01(\bR\blastOnly\x1a9\n" +
+	"\tlast_only\x18\x05 \x01(\bR\blastOnly\x12\x1a\n" +
+	"\bidentity\x18\x06 \x01(\tR\bidentity\x129\n" +
+	"\n" +
+	"until_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tuntilTime\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc5\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf1\a\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
-	"\x04tree\x18\x03 \x01(\bR\x04tree\x12:\n" +
+	"\x04tree\x18\x03 \x01(\bR\x04tree\x12*\n" +
+	"\x11tree_if_directory\x18F \x01(\bR\x0ftreeIfDirectory\x12:\n" +
 	"\n" +
 	"as_of_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\basOfTime\x12(\n" +
 	"\x0fas_of_operation\x18\x05 \x01(\tH\x00R\rasOfOperation\x12/\n" +
@@ -7191,131 +7227,132 @@ var file_safefile_v1_recovery_service_proto_depIdxs = []int32{
 	78,  // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
 	75,  // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
 	84,  // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
-	84,  // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	19,  // 16: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
-	0,   // 17: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	76,  // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
-	26,  // 19: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
-	1,   // 20: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
-	85,  // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
-	86,  // 22: safefile.v1.RestoreProgress.incomplete_error:type_name -> google.rpc.Status
-	23,  // 23: safefile.v1.RestoreProgress.room:type_name -> safefile.v1.RestoreRoom
-	24,  // 24: safefile.v1.RestoreProgress.dropped:type_name -> safefile.v1.DroppedContent
-	2,   // 25: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
-	86,  // 26: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
-	87,  // 27: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
-	20,  // 28: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
-	22,  // 29: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
-	25,  // 30: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
-	86,  // 31: safefile.v1.Restore.error:type_name -> google.rpc.Status
-	84,  // 32: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
-	84,  // 33: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
-	26,  // 34: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
-	26,  // 35: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
-	22,  // 36: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
-	25,  // 37: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
-	26,  // 38: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
-	3,   // 39: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
-	85,  // 40: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
-	36,  // 41: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
-	37,  // 42: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
-	38,  // 43: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
-	46,  // 44: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	85,  // 45: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
-	41,  // 46: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
-	85,  // 47: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
-	4,   // 48: safefile.v1.RemainingRevision.reason:type_name -> safefile.v1.RemainingReason
-	41,  // 49: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
-	44,  // 50: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
-	84,  // 51: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
-	85,  // 52: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
-	85,  // 53: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
-	46,  // 54: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	46,  // 55: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	46,  // 56: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	84,  // 57: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	79,  // 58: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
-	80,  // 59: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
-	81,  // 60: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	0,   // 61: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	77,  // 62: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
-	53,  // 63: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
-	80,  // 64: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
-	81,  // 65: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
-	26,  // 66: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
-	85,  // 67: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
-	88,  // 68: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
-	74,  // 69: safefile.v1.CloseIncidentResponse.suspects:type_name -> safefile.v1.SuspectSnapshots
-	60,  // 70: safefile.v1.CloseIncidentResponse.remains:type_name -> safefile.v1.AlarmRemains
-	84,  // 71: safefile.v1.AlarmRemains.expire_time:type_name -> google.protobuf.Timestamp
-	88,  // 72: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
-	84,  // 73: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
-	84,  // 74: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
-	85,  // 75: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
-	85,  // 76: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
-	85,  // 77: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
-	63,  // 78: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	63,  // 79: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	70,  // 80: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
-	71,  // 81: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
-	70,  // 82: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
-	5,   // 83: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
-	7,   // 84: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
-	9,   // 85: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
-	11,  // 86: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
-	13,  // 87: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
-	15,  // 88: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
-	17,  // 89: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
-	20,  // 90: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
-	27,  // 91: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
-	29,  // 92: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
-	31,  // 93: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
-	33,  // 94: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
-	35,  // 95: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
-	40,  // 96: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
-	43,  // 97: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
-	64,  // 98: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
-	66,  // 99: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
-	68,  // 100: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
-	72,  // 101: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
-	47,  // 102: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
-	49,  // 103: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
-	51,  // 104: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
-	54,  // 105: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
-	56,  // 106: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
-	61,  // 107: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
-	58,  // 108: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
-	6,   // 109: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
-	8,   // 110: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
-	10,  // 111: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
-	12,  // 112: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
-	14,  // 113: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
-	16,  // 114: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
-	18,  // 115: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
-	21,  // 116: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
-	28,  // 117: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
-	30,  // 118: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
-	32,  // 119: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
-	34,  // 120: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
-	39,  // 121: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
-	42,  // 122: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
-	45,  // 123: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
-	65,  // 124: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
-	67,  // 125: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
-	69,  // 126: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
-	73,  // 127: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
-	48,  // 128: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
-	50,  // 129: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
-	52,  // 130: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
-	55,  // 131: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
-	57,  // 132: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
-	62,  // 133: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
-	59,  // 134: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
-	109, // [109:135] is the sub-list for method output_type
-	83,  // [83:109] is the sub-list for method input_type
-	83,  // [83:83] is the sub-list for extension type_name
-	83,  // [83:83] is the sub-list for extension extendee
-	0,   // [0:83] is the sub-list for field type_name
+	84,  // 15: safefile.v1.UndoSelector.until_time:type_name -> google.protobuf.Timestamp
+	84,  // 16: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	19,  // 17: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
+	0,   // 18: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
+	76,  // 19: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
+	26,  // 20: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
+	1,   // 21: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
+	85,  // 22: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
+	86,  // 23: safefile.v1.RestoreProgress.incomplete_error:type_name -> google.rpc.Status
+	23,  // 24: safefile.v1.RestoreProgress.room:type_name -> safefile.v1.RestoreRoom
+	24,  // 25: safefile.v1.RestoreProgress.dropped:type_name -> safefile.v1.DroppedContent
+	2,   // 26: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
+	86,  // 27: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
+	87,  // 28: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
+	20,  // 29: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
+	22,  // 30: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
+	25,  // 31: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
+	86,  // 32: safefile.v1.Restore.error:type_name -> google.rpc.Status
+	84,  // 33: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
+	84,  // 34: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
+	26,  // 35: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
+	26,  // 36: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
+	22,  // 37: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
+	25,  // 38: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
+	26,  // 39: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
+	3,   // 40: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
+	85,  // 41: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
+	36,  // 42: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
+	37,  // 43: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
+	38,  // 44: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
+	46,  // 45: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	85,  // 46: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
+	41,  // 47: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
+	85,  // 48: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
+	4,   // 49: safefile.v1.RemainingRevision.reason:type_name -> safefile.v1.RemainingReason
+	41,  // 50: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
+	44,  // 51: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
+	84,  // 52: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
+	85,  // 53: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
+	85,  // 54: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
+	46,  // 55: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	46,  // 56: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	46,  // 57: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	84,  // 58: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	79,  // 59: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
+	80,  // 60: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
+	81,  // 61: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	0,   // 62: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
+	77,  // 63: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
+	53,  // 64: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
+	80,  // 65: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
+	81,  // 66: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
+	26,  // 67: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
+	85,  // 68: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
+	88,  // 69: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
+	74,  // 70: safefile.v1.CloseIncidentResponse.suspects:type_name -> safefile.v1.SuspectSnapshots
+	60,  // 71: safefile.v1.CloseIncidentResponse.remains:type_name -> safefile.v1.AlarmRemains
+	84,  // 72: safefile.v1.AlarmRemains.expire_time:type_name -> google.protobuf.Timestamp
+	88,  // 73: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
+	84,  // 74: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
+	84,  // 75: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
+	85,  // 76: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
+	85,  // 77: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
+	85,  // 78: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
+	63,  // 79: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	63,  // 80: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	70,  // 81: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
+	71,  // 82: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
+	70,  // 83: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
+	5,   // 84: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
+	7,   // 85: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
+	9,   // 86: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
+	11,  // 87: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
+	13,  // 88: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
+	15,  // 89: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
+	17,  // 90: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
+	20,  // 91: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
+	27,  // 92: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
+	29,  // 93: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
+	31,  // 94: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
+	33,  // 95: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
+	35,  // 96: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
+	40,  // 97: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
+	43,  // 98: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
+	64,  // 99: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
+	66,  // 100: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
+	68,  // 101: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
+	72,  // 102: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
+	47,  // 103: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
+	49,  // 104: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
+	51,  // 105: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
+	54,  // 106: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
+	56,  // 107: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
+	61,  // 108: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
+	58,  // 109: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
+	6,   // 110: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
+	8,   // 111: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
+	10,  // 112: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
+	12,  // 113: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
+	14,  // 114: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
+	16,  // 115: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
+	18,  // 116: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
+	21,  // 117: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
+	28,  // 118: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
+	30,  // 119: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
+	32,  // 120: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
+	34,  // 121: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
+	39,  // 122: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
+	42,  // 123: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
+	45,  // 124: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
+	65,  // 125: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
+	67,  // 126: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
+	69,  // 127: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
+	73,  // 128: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
+	48,  // 129: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
+	50,  // 130: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
+	52,  // 131: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
+	55,  // 132: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
+	57,  // 133: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
+	62,  // 134: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
+	59,  // 135: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
+	110, // [110:136] is the sub-list for method output_type
+	84,  // [84:110] is the sub-list for method input_type
+	84,  // [84:84] is the sub-list for extension type_name
+	84,  // [84:84] is the sub-list for extension extendee
+	0,   // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_recovery_service_proto_init() }

@@ -267,7 +267,7 @@ class History:
     def undo(
         self, path: StrPath, changes: v1.UndoSelector, **options: Unpack[RestoreOptions]
     ) -> v1.StartRestoreResponse:
-        """Starts a job that takes back a restore, an import, an operation, or all changes with some labels.
+        """Starts a job that takes back a restore, an import, an operation, or changes by caller or labels.
 
         It works at and below the path; "" is the whole volume. Files that were changed afterwards are left alone.
         """

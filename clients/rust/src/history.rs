@@ -214,8 +214,9 @@ impl Client {
         self.caller.unary(context, request, stub).await.map_err(|error| obstacle.explain(error))
     }
 
-    /// Starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below
-    /// the path; "" is the whole volume. Files that were changed afterwards are left alone and reported.
+    /// Starts a job that takes back a restore, an import, an operation, or the changes of one caller or with some
+    /// labels, at and below the path; "" is the whole volume. Files that were changed afterwards are left alone and
+    /// reported.
     pub async fn undo(
         &self,
         path: &str,

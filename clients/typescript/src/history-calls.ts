@@ -260,12 +260,15 @@ export abstract class HistoryCalls {
   }
 
   /**
-   * Starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below the
-   * path; "" is the whole volume. Files that were changed afterwards are left alone and reported.
+   * Starts a job that takes back a restore, an import, an operation, or the changes of one caller or with some
+   * labels, at and below the path; "" is the whole volume. Files that were changed afterwards are left alone and
+   * reported.
    */
   undo(path: string, changes: UndoChanges, options: UndoOptions = {}): Promise<v1.StartRestoreResponse> {
     const sinceTime = "since" in changes && changes.since ? timestampFromDate(changes.since) : undefined;
-    return this.#start(path, { case: "undo", value: { ...changes, sinceTime } }, { ...options, tree: true });
+    const untilTime = "until" in changes && changes.until ? timestampFromDate(changes.until) : undefined;
+    const value = { ...changes, sinceTime, untilTime };
+    return this.#start(path, { case: "undo", value }, { ...options, tree: true });
   }
 
   /** Starts a job that does exactly what the dry run with this id has listed. */

@@ -27,6 +27,8 @@ const POLICIES = {
 export interface RestoreOptions extends CallOptions {
   /** Restore everything at and below the path. */
   readonly tree?: boolean;
+  /** Let the service set `tree` if the path is or was a directory. */
+  readonly treeIfDirectory?: boolean;
   /** The state to go back to: as of a time, right after an operation, or a snapshot. */
   readonly asOf: AsOf;
   /** What to do with files that exist. Default: "always", which replaces them. */
@@ -85,11 +87,17 @@ export interface RestoreWaitOptions extends CallOptions {
   readonly onItem?: (item: RestoreItem) => void | Promise<void>;
 }
 
-/** The changes to take back. With `lastOnly`, only the newest such change of each path. */
+/**
+ * The changes to take back. `identity` names a caller as its revisions do, or is "anonymous". The span begins at `since`
+ * and ends before `until`. With `lastOnly`, only the newest such change of each path.
+ */
 export type UndoChanges =
   | { readonly restoreId: string }
   | { readonly operationId: string }
-  | { readonly labels: Readonly<Record<string, string>>; readonly since?: Date; readonly lastOnly?: boolean };
+  | ({ readonly until?: Date; readonly lastOnly?: boolean } & (
+      | { readonly identity: string; readonly since: Date; readonly labels?: Readonly<Record<string, string>> }
+      | { readonly labels: Readonly<Record<string, string>>; readonly since?: Date }
+    ));
 
 export type UndoOptions = CallOptions &
   Pick<RestoreOptions, "include" | "exclude" | "keepTimes" | "dryRun" | "lockId" | "requestId" | "priority" | "labels">;
@@ -123,6 +131,7 @@ export function restoreRequest(
     volume,
     path,
     tree: options.tree ?? false,
+    treeIfDirectory: options.treeIfDirectory ?? false,
     point,
     overwritePolicy: policyOf(options.overwrite),
     allowWriters: options.allowWriters ?? false,

@@ -10,7 +10,7 @@ import { linkTo } from "../data/route.js";
 import { useScan } from "../data/scan.js";
 import { Difference } from "../files/difference.js";
 import { Kind } from "../files/revision.js";
-import { count, counted, msOf, visible } from "../parts/format.js";
+import { callerName, count, counted, msOf, visible } from "../parts/format.js";
 import { Name } from "../parts/names.js";
 import { Loaded, Scanning } from "../parts/status.js";
 import { Badge } from "../parts/text.js";
@@ -44,7 +44,8 @@ const changeOf = (revision: Revision): PathChange => ({
 /** What an entry of the list did to each path of a tree. */
 export function DeedChanges({ tree, deed }: { tree: string; deed: Deed }) {
   const [newest] = deed;
-  const { operationId, restoreId, capture, paths, revisions } = newest;
+  const { operationId, restoreId, capture, paths, revisions, identity } = newest;
+  const since = String(msOf(deed.at(-1)?.createTime));
   // A capture counts as a whole from the time of its entry on.
   const before = { at: String(msOf(deed.at(-1)?.createTime) - 1) };
   const after = { operation: operationId };
@@ -55,6 +56,11 @@ export function DeedChanges({ tree, deed }: { tree: string; deed: Deed }) {
         <a href={linkTo("files", { path: tree, view: "past", ...before })}>The tree before</a>
         <a href={linkTo("files", { path: tree, view: "past", ...after })}>The tree afterwards</a>
         <a href={linkTo("restores", { view: "new", path: tree, ...before })}>Restore the tree to before this…</a>
+        {!capture && (
+          <a href={linkTo("restores", { view: "undo", path: tree, identity: identity || "anonymous", at: since })}>
+            Undo all that {callerName(identity)} did from here on…
+          </a>
+        )}
       </p>
       {isLarge ? (
         <div class="card">

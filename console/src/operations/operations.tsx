@@ -104,6 +104,7 @@ function Log({ path, missing, tabs }: { path: string; missing: ComponentChildren
         <div class="card-head log-head">
           {tabs}
           <a href={linkTo("files", { path, view: "protection" })}>What no capture has stored yet</a>
+          <a href={linkTo("restores", { view: "undo", path })}>Undo what a caller did…</a>
           <FilterField label="Caller, label or path" text={text} onChange={setText} />
           {isBehind && (
             <button type="button" onClick={catchUp}>
@@ -151,11 +152,10 @@ function Entry({ tree, deed, isOpen, onToggle }: EntryProps) {
   const paths = deed.reduce((sum, each) => sum + each.paths, 0n);
   const others = paths > 1 ? ` and ${counted(paths - 1n, "other")}` : "";
   const title = first ? visible(first.path) + others : counted(paths, "path");
-  // All of it, also what lies outside of this tree: half a transaction is a state that never was.
   const undo = useAction(async () => {
-    const undoAlone = () => preview({ point: { case: "undo", value: { operationId } } });
+    const undoAlone = () => preview({ path: tree, point: { case: "undo", value: { operationId } } });
     if (!restoreId) return await undoAlone();
-    await preview({ point: { case: "undo", value: { restoreId } } }).catch((error: unknown) => {
+    await preview({ path: tree, point: { case: "undo", value: { restoreId } } }).catch((error: unknown) => {
       if (!hasCode(error, Code.NotFound)) throw error;
       if (deed.length === 1) return undoAlone();
       throw new Error(

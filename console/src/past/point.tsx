@@ -149,12 +149,20 @@ export function PointFields({ point, offered, onChange }: PointFieldsProps) {
   );
 }
 
-function TimeField({ ms, onChange }: { ms: number; onChange(ms: number): void }) {
+export function TimeField({
+  label = "As it was at",
+  ms,
+  onChange,
+}: {
+  label?: string;
+  ms: number;
+  onChange(ms: number): void;
+}) {
   // The field keeps its own text, so that a date that is half typed is not overwritten.
   const [first] = useState(fieldOf(ms));
   return (
     <label>
-      As it was at ({Intl.DateTimeFormat().resolvedOptions().timeZone})
+      {label} ({Intl.DateTimeFormat().resolvedOptions().timeZone})
       <input
         type="datetime-local"
         step={1}

@@ -28,6 +28,7 @@ import { Progress } from "./progress.js";
 import { Rest } from "./rest.js";
 import { ConfirmDrops, Dropped, type Drops, DropWarning, noDrops, noteDrops, Room } from "./room.js";
 import { hasEnded, isThrough, Point, State, titleOf } from "./summary.js";
+import { UndoLimit } from "./undo-limit.js";
 import { Unfinished } from "./unfinished.js";
 
 const REPLACED = "replaced";
@@ -157,6 +158,7 @@ function Job({ started, rest, onEnd }: { started: Restore; rest: string; onEnd()
       {!isPreview && isComplete && request?.point.case === "asOfSnapshot" && (
         <AlarmLeft snapshot={request.point.value} />
       )}
+      <UndoLimit restore={restore} />
       {restore.progress && <Caveats progress={restore.progress} />}
       {restore.progress && <Progress progress={restore.progress} isPreview={isPreview} />}
       <Room restore={restore} />

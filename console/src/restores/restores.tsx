@@ -10,9 +10,11 @@ import { withPoint } from "./plan.js";
 import { RestoreForm } from "./restore-form.js";
 import { RestoreJob } from "./restore-job.js";
 import { Point, State, titleOf } from "./summary.js";
+import { UndoForm } from "./undo-form.js";
 
 export function Restores({ args }: { args: Arguments }) {
   if (args.id) return <RestoreJob restoreId={args.id} rest={args.rest ?? ""} />;
+  if (args.view === "undo") return <UndoForm args={args} />;
   return args.view === "new" ? <RestoreForm args={args} /> : <List />;
 }
 

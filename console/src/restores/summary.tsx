@@ -44,6 +44,18 @@ export function Point({ restore: { request } }: { restore: Restore }) {
   if (point?.case === "asOfOperation") return <>operation {point.value}</>;
   if (point?.case === "asOfSnapshot") return <>snapshot {point.value}</>;
   if (point?.case === "undo" && point.value.operationId) return <>before operation {point.value.operationId}</>;
+  if (point?.case === "undo" && point.value.identity)
+    return (
+      <>
+        before the changes of {visible(point.value.identity)} from <Time at={point.value.sinceTime} />
+        {point.value.untilTime && (
+          <>
+            {" "}
+            until <Time at={point.value.untilTime} />
+          </>
+        )}
+      </>
+    );
   if (point?.case === "undo") return <>before {point.value.restoreId ? "an earlier restore" : "certain changes"}</>;
   return <>the point of its preview</>;
 }

@@ -133,8 +133,8 @@ export function restore({ path, targetPath, tree, deleteExtra, makeRoom, point }
   // say which paths will change, so the restore job authorizes each change when it makes it.
   if (point?.case === "planId") return [];
   if (point?.case === "undo") {
-    const { labels = {} } = point.value as { readonly labels?: object };
-    return Object.keys(labels).length > 0 ? [need("read", path, "path", extent)] : [];
+    const { labels = {}, identity } = point.value as { readonly labels?: object; readonly identity?: string };
+    return identity || Object.keys(labels).length > 0 ? [need("read", path, "path", extent)] : [];
   }
   const target =
     targetPath === "" ? need("restore", path, "path", extent) : need("write", targetPath, "target_path", extent);

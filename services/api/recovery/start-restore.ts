@@ -5,9 +5,9 @@ import {
   StartRestoreRequestSchema,
   type UndoSelector,
 } from "#gen/recovery_service_pb.js";
+import { ArgumentInvalidError } from "../../errors/index.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
-import { hasEnded } from "../../restore/job.js";
-import { type Cause, isPlannedAnew, type Overwrite, type RestoreRequest } from "../../restore/request.js";
+import { isPlannedAnew, type Overwrite, type RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
 import { RestoreStateError } from "../../restore/state-error.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -32,6 +32,7 @@ import { followedBy } from "../jobs.js";
 import { linkWarnings } from "../snapshots/link-warnings.js";
 import { suspectsFor } from "../snapshots/messages.js";
 import { askedOf, toRestore } from "./messages.js";
+import { readCause, releasesOf } from "./undo-selector.js";
 
 const POLICIES: Readonly<Record<OverwritePolicy, Overwrite>> = {
   [OverwritePolicy.UNSPECIFIED]: "always",
@@ -49,10 +50,11 @@ export const readOverwrite = (policy: OverwritePolicy, field = "overwrite_policy
 
 export const startRestore =
   (on: ApiDependencies): Handler<"startRestore"> =>
-  async (sent, context) => {
+  async (given, context) => {
     const { mutations, restores } = on;
     const { caller, traceId, rights } = context;
-    checkVolume(sent.volume, mutations.volumeName);
+    checkVolume(given.volume, mutations.volumeName);
+    const sent = await withTree(on, given, context);
     const requestId = checkRequestId(sent.requestId, "request_id");
     // `read` is the parsed request that the job runs. If its path leads through the symlink of a deploy, it is resolved
     // into the *release* directory behind that symlink. `shown` keeps the path as it was sent. Retries are compared
@@ -95,10 +97,24 @@ export const startRestore =
     };
   };
 
+/** Applies `tree_if_directory`. */
+async function withTree(on: ApiDependencies, sent: StartRestoreRequest, context: CallContext) {
+  if (!sent.treeIfDirectory || sent.tree || sent.point.case === "planId" || sent.point.case === "undo") return sent;
+  try {
+    await on.restores.check({ ...(await readResolved(on, sent, context)), identity: context.caller.identity });
+    return sent;
+  } catch (error) {
+    if (!(error instanceof ArgumentInvalidError && error.metadata.field === "tree")) throw error;
+    const request = { ...sent, tree: true };
+    context.rights.admit(request);
+    return request;
+  }
+}
+
 /** Parses a request, resolves a deployed path to its release, and collects warnings. */
 async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, context: CallContext) {
   const { request, switchTo, missingRelease, warning } = await resolveRestore(on, sent, context);
-  const read = await readRestore(request, on, context);
+  const read = { ...(await readRestore(request, on, context)), releases: await releasesOf(on, request, context) };
   const { snapshot } = read;
   const warnings = snapshot ? await linkWarnings(on, snapshot, context.rights) : [];
   if (warning) warnings.push(warning);
@@ -163,29 +179,6 @@ function readUnsaved({ unsavedPaths, makeRoom }: StartRestoreRequest): FilePath[
   if (unsavedPaths.length > UNSAVED_PATHS_MAX)
     refuse("unsaved_paths", `has more than ${UNSAVED_PATHS_MAX} paths: make a new dry run`);
   return unsavedPaths.map((path) => canonicalPath(path, "unsaved_paths"));
-}
-
-async function readCause(undo: UndoSelector, restores: Restores, context: CallContext): Promise<Cause> {
-  const { restoreId, operationId, labels, sinceTime, lastOnly } = undo;
-  const hasLabels = Object.keys(labels).length > 0;
-  if ([restoreId, operationId, hasLabels].filter(Boolean).length !== 1)
-    refuse("undo", "needs exactly one of restore_id, operation_id and labels");
-  if (hasLabels) {
-    const sinceMs = sinceTime && readTime(sinceTime, "undo.since_time");
-    return { by: "labels", labels: checkLabels(labels, "undo.labels"), sinceMs, isLastOnly: lastOnly };
-  }
-  if (sinceTime || lastOnly) refuse(sinceTime ? "undo.since_time" : "undo.last_only", "is allowed only with labels");
-  if (operationId) {
-    const record = await restores.recordOf(operationId);
-    if (!record?.changes.some(({ path }) => context.rights.mayRead(path)))
-      refuse("undo.operation_id", "names no operation that is kept");
-    return { by: "operation", id: operationId };
-  }
-  const { job, status } = await restores.find(restoreId, followedBy(context));
-  if (job.request.dryRun)
-    throw new RestoreStateError(restoreId, "is a dry run", "give the id of the job that carried it out");
-  if (!hasEnded(status)) throw new RestoreStateError(restoreId, "is still running", "cancel it or wait for its end");
-  return { by: "restore", id: restoreId, identity: job.request.identity };
 }
 
 async function readUndo(

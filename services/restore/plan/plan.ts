@@ -146,8 +146,9 @@ export class Planner {
     const { undo, archive } = this.job.request;
     if (this.planId) return this.ofDryRun(this.planId);
     if (!undo) return archive ? this.ofArchive() : this.ofPoint();
-    const { steps, after } = await new Undo(this.dependencies, this.job, undo, this.spill, this.stop).plan(this.onPath);
     const earlier = undo.by === "restore" ? await this.dependencies.jobs.find(undo.id) : undefined;
+    const planner = new Undo(this.dependencies, this.job, undo, this.spill, this.stop, earlier);
+    const { steps, after } = await planner.plan(this.onPath);
     const link = earlier?.request.switchTo?.link;
     return { steps: link ? withSwitchFirst(steps, link) : steps, after };
   }

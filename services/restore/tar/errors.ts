@@ -1,4 +1,8 @@
 import { SafeOperationError, ValidationError } from "../../errors/index.js";
+import { asHint } from "../../model/async/hint.js";
+import type { FilePath } from "../../model/paths/path.js";
+import { RevisionRemovedError } from "../../read/query/removed.js";
+import type { Revisions } from "../../read/query/revisions.js";
 
 /** An archive cannot be imported. */
 export class ArchiveInvalidError extends ValidationError {
@@ -34,6 +38,17 @@ export class ExportTornError extends ValidationError {
       { metadata: { path } },
     );
   }
+}
+
+/** The error of one path, with the ways on that an export has. It takes no revision, so this names a time. */
+export async function inExport(error: unknown, path: FilePath, revisions: Pick<Revisions, "find">): Promise<unknown> {
+  if (!(error instanceof RevisionRemovedError)) return error;
+  const next = await asHint(revisions.find(path, error.after));
+  const time = next
+    ? `a time at which this file is kept, such as ${new Date(next.record.timeMs).toISOString()}`
+    : "another time";
+  const advice = `export a snapshot or ${time}, or leave out all such files with allow_incomplete (--allow-incomplete)`;
+  return new RevisionRemovedError(path, { first: error.before + 1, last: error.after - 1 }, undefined, advice);
 }
 
 /** A live file without a revision changed after the export selected it, and before it was completely read. */

@@ -19,7 +19,7 @@ import { isDenied } from "../../volume/denied.js";
 import type { Spill, SpillList, SpillSet } from "../../volume/spill/spill.js";
 import { volumeUser } from "../../volume/user.js";
 import { TAR_ENTRIES_MAX } from "./entry.js";
-import { ExportIncompleteError, ExportTornError, TORN } from "./errors.js";
+import { ExportIncompleteError, ExportTornError, inExport, TORN } from "./errors.js";
 import { atOneInstant } from "./instant.js";
 import { archivedBytesOf, type WrittenEntry } from "./tar-writer.js";
 import { storedEntry } from "./written-entries.js";
@@ -165,7 +165,7 @@ export class ExportPlan {
         const { held } = each;
         if (held.is === "content" ? held.isDoubtful : held.is !== "nothing") {
           missing += 1;
-          this.leaveOut(each);
+          await this.leaveOut(each);
         }
         if (held.is !== "content") continue;
         const { source } = held;
@@ -241,9 +241,10 @@ export class ExportPlan {
     return { path, from: "directory", entry: { path, type: "directory", sizeBytes: 0, ...attributes } };
   }
 
-  private leaveOut({ path, held }: PastPath): void {
+  private async leaveOut({ path, held }: PastPath): Promise<void> {
     const { allowIncomplete } = this.request;
-    if (held.is === "unknown" && held.error && !(allowIncomplete && isUnknown(held.error))) throw held.error;
+    if (held.is === "unknown" && held.error && !(allowIncomplete && isUnknown(held.error)))
+      throw await inExport(held.error, path, this.parts.revisions);
     // A snapshot made without a capture is meant to contain only files that have a history. So other files get a
     // warning, and do not fail the export.
     if (this.past.snapshot?.hasCapture === false && held.is === "unknown" && held.why.startsWith(WRITTEN_LATER))

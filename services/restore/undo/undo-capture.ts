@@ -1,5 +1,6 @@
 import { BackupError, ValidationError } from "../../errors/index.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";
+import type { Items } from "../../model/async/sequences.js";
 import { type CapturedTree, capturedUntil } from "../../model/captured-state.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -62,6 +63,11 @@ export class UndoCapture {
       if (unpacked.delete(path) || timeMs >= this.cause.sinceMs) yield path;
     }
     yield* unpacked;
+  }
+
+  /** Has the other candidates, if the captured tree reaches beyond `asked`. */
+  candidatesOutside(asked: string, stop: AbortSignal): Items<FilePath> {
+    return isWithin(this.tree, asked) ? [] : this.candidates("", stop);
   }
 
   /**

@@ -1,11 +1,13 @@
 import { isJobId } from "../../jobs/job-store.js";
+import { TREE_JOB_LABEL } from "../../jobs/tree-job-label.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf } from "../../model/record.js";
 import { heldFrom, NOTHING, type PastContent } from "../../past/past-content.js";
 import { type StoredRights, storedRights } from "../../past/stored-rights.js";
-import type { Revisions } from "../../read/query/revisions.js";
+import { MoveEndFinder, type MoveEnds } from "../../read/query/move-ends.js";
 import { isOutside } from "../../read/query/timeline.js";
+import type { RestoreDependencies } from "../dependencies.js";
 import { requestPrefixOf } from "../job.js";
 import type { Cause } from "../request.js";
 
@@ -21,7 +23,10 @@ export const DROPPED = "dropped";
 /** What an undo needs of a revision. Whole records would not fit into memory (I14). */
 export interface UndoRevision extends Pick<RevisionInfo, "revision"> {
   readonly kind: RevisionInfo["kind"] | "REMOVED";
-  readonly operation?: RevisionInfo["operation"];
+  /** The id of its job in batches, or else of its operation. Both ends of a move have the same. */
+  readonly deed?: string;
+  /** Only for a selected revision. */
+  readonly move?: MoveEnds | undefined;
   readonly held: PastContent;
   readonly isSelected: boolean;
   readonly author: string;
@@ -54,17 +59,19 @@ const removed = (revision: number, disposition = "is no longer kept"): UndoRevis
   author: "an unknown caller",
 });
 
-const isTooOld = ({ timeMs, record }: RevisionInfo, cause: Cause): boolean =>
-  cause.by === "capture" ? record.timeMs < cause.sinceMs : cause.by === "labels" && timeMs < (cause.sinceMs ?? 0);
+/** The time of the record counts, because a file of another program may be older than the revision before it. */
+const isTooOld = ({ record }: RevisionInfo, cause: Cause): boolean =>
+  (cause.by === "capture" || cause.by === "labels") && record.timeMs < (cause.sinceMs ?? 0);
 
 function isCaused(info: RevisionInfo, cause: Cause): boolean {
-  const { operation, requestId, identity, labels, traceId } = info.record;
+  const { operation, requestId, identity, labels, traceId, timeMs } = info.record;
   if (cause.by === "capture")
     return info.isCaptured === true && (cause.mark ? traceId === cause.mark : operation === cause.id);
   // An external change is stored in the record of the operation that found it, but was not caused by that operation.
   if (isOutside(info) || isTooOld(info, cause)) return false;
   if (cause.by === "operation") return operation === cause.id;
   if (cause.by === "restore") return identity === cause.identity && requestId.startsWith(requestPrefixOf(cause.id));
+  if (identity !== (cause.identity ?? identity) || timeMs >= (cause.untilMs ?? Number.POSITIVE_INFINITY)) return false;
   return Object.entries(cause.labels).every(([key, value]) => labels[key] === value);
 }
 
@@ -85,8 +92,10 @@ function undoToOf(info: RevisionInfo): number | undefined {
   return isUndo && target < info.revision ? target : undefined;
 }
 
-function revisionOf(info: RevisionInfo, cause: Cause): UndoRevision {
+async function revisionOf(info: RevisionInfo, cause: Cause, moveEnds: MoveEndFinder): Promise<UndoRevision> {
   const { revision, kind, operation, record } = info;
+  const isSelected = isCaused(info, cause);
+  const { movedFrom, movedTo } = isSelected ? await moveEnds.of(info) : ({} as MoveEnds);
   const directory = kind.endsWith("_DIRECTORY") ? changeOf(record, info.path) : undefined;
   // Read `directoryBefore` for changes of any kind, since a large transaction can replace a directory with a file.
   const before = isOutside(info) ? undefined : changeOf(record, info.path)?.directoryBefore;
@@ -94,9 +103,10 @@ function revisionOf(info: RevisionInfo, cause: Cause): UndoRevision {
   return {
     revision,
     kind,
-    operation,
+    deed: record.labels[TREE_JOB_LABEL] ?? operation,
+    move: (movedFrom ?? movedTo) && { movedFrom, movedTo },
     held: heldFrom(info),
-    isSelected: isCaused(info, cause),
+    isSelected,
     author: isOutside(info) ? "another program" : caller,
     isCaptured: info.isCaptured,
     isMinor: info.isMinor,
@@ -111,13 +121,15 @@ function revisionOf(info: RevisionInfo, cause: Cause): UndoRevision {
 }
 
 /**
- * The revisions of one path that an undo needs, newest first. The undo's *cause* is the job, operation, capture or
- * labels whose changes it reverts, and those changes are *selected*. The list reaches back to the state before them.
+ * The revisions of one path that an undo needs, newest first. The undo's *cause* is the job, operation, capture, or
+ * caller and labels whose changes it reverts, and those changes are *selected*. The list reaches back to the state
+ * before them.
  */
 export class UndoHistory {
   private constructor(private readonly revisions: ReadonlyMap<number, UndoRevision>) {}
 
-  static async read(revisions: Revisions, path: FilePath, cause: Cause): Promise<UndoHistory> {
+  static async read({ revisions, journals }: RestoreDependencies, path: FilePath, cause: Cause): Promise<UndoHistory> {
+    const moveEnds = new MoveEndFinder(journals, revisions);
     const found = new Map<number, UndoRevision>();
     let expected = 0;
     let hasSelected = false;
@@ -127,12 +139,12 @@ export class UndoHistory {
           ? removed(info.revision, "is lost")
           : wasDropped(info)
             ? removed(info.revision, "was dropped to make room")
-            : revisionOf(info, cause);
+            : await revisionOf(info, cause, moveEnds);
       if (each.revision < expected) found.set(expected, removed(expected));
       found.set(each.revision, each);
       expected = each.revision - 1;
       // The changes of one job or operation are consecutive, so stop at the first unselected revision before them.
-      // Changes selected by labels may be scattered, so only their age ends the search.
+      // Changes selected by caller or labels may be scattered, so only their age ends the search.
       if (cause.by === "labels" ? isTooOld(info, cause) : !each.isSelected && (hasSelected || isTooOld(info, cause)))
         return new UndoHistory(found);
       hasSelected ||= each.isSelected;
@@ -175,9 +187,34 @@ export class UndoHistory {
     return this.before(change)?.held ?? NOTHING;
   }
 
-  /** The moves that the cause has made, newest first, including those that are already undone. */
-  get moves(): UndoRevision[] {
-    return [...this.revisions.values()].filter(({ kind, isSelected }) => kind === "MOVE" && isSelected);
+  /** The changes of the cause, newest first, including those that are already undone. */
+  get selected(): UndoRevision[] {
+    return [...this.revisions.values()].filter(({ isSelected }) => isSelected);
+  }
+
+  /**
+   * Maps each change of a *visit* to the number of that visit's first revision. A visit is a run of selected changes in
+   * effect that begins at an empty path and leaves it empty, as the use of a temporary name does. There is nothing to
+   * take back at this path, whatever came before or after.
+   *
+   * An undo of an older change of the path goes back past a visit, whose moves may have stayed. So a visit that is
+   * wholly out of effect counts, too.
+   */
+  visits(): Map<UndoRevision, number> {
+    const visits = new Map<UndoRevision, number>();
+    const inEffect = new Set(this.inEffect());
+    const all = [...this.revisions.values()];
+    const passed = all.map((each) => (inEffect.has(each) || each.undoTo !== undefined ? undefined : each));
+    let run: UndoRevision[] = [];
+    for (const each of [...inEffect, undefined, ...passed]) {
+      if (!each?.isSelected) run = [];
+      else if (each.held.is === "nothing") run = [each];
+      else if (run.length > 0) run.push(each);
+      if (!each || run.length < 2 || each.before || this.heldBefore(each).is !== "nothing") continue;
+      for (const change of run) visits.set(change, each.revision);
+      run = [];
+    }
+    return visits;
   }
 
   /**

@@ -1,16 +1,24 @@
 import { byText, yieldIfDue } from "../../model/async/event-loop.js";
 import { type Items, mapped } from "../../model/async/sequences.js";
-import type { OperationId } from "../../model/operation.js";
 import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
 import type { Spill, SpillList, SpillMap, SpillSet } from "../../volume/spill/spill.js";
 import { left, type RestoreStep } from "../step.js";
 
 /** One end of a move. A move is recorded as two changes: a removal at its source, and a creation at its target. */
 export interface UndoMoveEnd {
-  readonly operation: OperationId;
   readonly side: "source" | "target";
-  /** The digest of the moved file, by which the two ends are paired; "" if retention has removed it. */
-  readonly digest: string;
+  /** The same for both ends. */
+  readonly key: string;
+  /** As in `UndoRevision`. */
+  readonly deed: string;
+  /** The path of the other end, if that is known. */
+  readonly other: FilePath | undefined;
+  /** How many levels the path lies below the directory that was moved. */
+  readonly depth: number;
+  /** The visit of which this end is a part (see `UndoHistory.visits`), or 0. */
+  readonly visit: number;
+  /** The ends of a directory are found together, but each goes back by itself. */
+  readonly isDirectory: boolean;
   /**
    * What the undo would do with this end, ignoring the other end: revert it ("taken back"), leave it ("stays"), or
    * nothing, because an earlier undo has reverted it ("undone").
@@ -23,9 +31,20 @@ export interface UndoPath {
   readonly path: FilePath;
   readonly steps: readonly RestoreStep[];
   readonly ends: readonly UndoMoveEnd[];
+  /** In the undo of a capture: the files that came or went, which another program may have moved. */
+  readonly renames?: readonly UndoMoveEnd[] | undefined;
 }
 
-/** The two ends of a move. An end is undefined if it is unknown, or the caller may not read it. */
+/** The key of a move. `source` is its source's path, or the file's digest if the record does not tell that path. */
+export const keyOf = (deed: string, source: string): string => `${deed} ${source}`;
+
+/** Joins a path and the number of a visit. No path has this character. */
+const VISIT = "\0";
+
+/**
+ * The two ends of a move. An end is undefined if it is unknown, or the caller may not read it. Each visit has a `path`
+ * of its own here, which no step has, so that the files that used the same temporary name do not depend on each other.
+ */
 export interface UndoMove {
   readonly source: { readonly path: FilePath; readonly disposition: UndoMoveEnd["disposition"] } | undefined;
   readonly target: UndoMove["source"];
@@ -34,7 +53,7 @@ export interface UndoMove {
 type Paths = SpillMap<FilePath, readonly FilePath[]>;
 
 /**
- * Pairs the sources and targets of each operation by digest. Identical files are paired in path order, which a moved
+ * Pairs the sources and targets of files by their keys. Ends with the same key are paired in path order, which a moved
  * tree preserves.
  */
 export async function movesOf(spill: Spill, paths: Items<UndoPath>): Promise<SpillList<UndoMove>> {
@@ -43,8 +62,10 @@ export async function movesOf(spill: Spill, paths: Items<UndoPath>): Promise<Spi
   using sources = spill.list(byKey);
   using targets = spill.list(byKey);
   for await (const { path, ends } of paths)
-    for (const { side, operation, digest, disposition } of ends)
-      await (side === "source" ? sources : targets).push({ key: `${operation} ${digest}`, end: { path, disposition } });
+    for (const { side, key, visit, disposition, isDirectory } of ends) {
+      const end = { path: visit ? (`${path}${VISIT}${visit}` as FilePath) : path, disposition };
+      if (!isDirectory) await (side === "source" ? sources : targets).push({ key, end });
+    }
   const pathOf = ({ source, target }: UndoMove) => (source ?? target)?.path ?? "";
   const moves = spill.list<UndoMove>((one, other) => byText(pathOf(one), pathOf(other)));
   const rest = targets[Symbol.asyncIterator]();
@@ -210,4 +231,4 @@ const addTo = (lists: Paths, key: FilePath, path: FilePath) =>
   lists.update(key, (paths = []) => (paths.includes(path) ? paths : [...paths, path]));
 
 const reasonWith = (other: FilePath | undefined): string =>
-  `it is one end of a move, and the other end${other ? `, ${other},` : ""} is not taken back`;
+  `it is one end of a move, and the other end${other ? `, ${other.split(VISIT)[0]},` : ""} is not taken back`;

@@ -4,13 +4,10 @@ import { byText, yieldIfDue } from "../../model/async/event-loop.js";
 import { chained, flattened, type Items, mapped } from "../../model/async/sequences.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { hasContent } from "../../model/link.js";
-import type { OperationId } from "../../model/operation.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { FoundDirectories } from "../../past/found-directories.js";
 import type { PastContent } from "../../past/past-content.js";
-import { ignoreUnknown } from "../../past/past-tree.js";
-import { TreeGlobs } from "../../read/query/tree-globs.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
 import { findRecord } from "../admission.js";
@@ -26,9 +23,12 @@ import { SPARED, Spared } from "../plan/spared.js";
 import { RecordedParents } from "../recorded-parents.js";
 import type { Cause } from "../request.js";
 import { blank, failed, left, marked, type RestorePlan, type RestoreStep, stateOf } from "../step.js";
+import { endsOf } from "./ends-of.js";
+import { OtherEnds } from "./other-ends.js";
 import { UndoCapture } from "./undo-capture.js";
 import { UndoHistory, type UndoRevision } from "./undo-history.js";
-import { movesOf, type UndoMove, type UndoMoveEnd, UndoMoves, type UndoPath } from "./undo-moves.js";
+import { movesOf, type UndoMove, UndoMoves, type UndoPath } from "./undo-moves.js";
+import { UndoScope } from "./undo-scope.js";
 
 /**
  * The most passes of `Undo.arrange`. A pass may find that a file move cannot be reverted. The file then stays, and may
@@ -42,12 +42,12 @@ const UNPROVEN = "no complete capture had it before, so it may have been there a
 const idle = (path: FilePath): RestoreStep => ({ ...blank, path, type: "file", action: "UNCHANGED" });
 
 /**
- * Plans the reversal of the changes of one cause (a job, an operation, a capture or labels). Each path is reverted only
- * as far as the newest change with a different cause, so that nobody else's work is lost. The state to restore comes
- * from the revision before a change, not from a point in time.
+ * Plans the reversal of the changes of one cause (a job, an operation, a capture, or a caller and labels). Each path is
+ * reverted only as far as the newest change with a different cause, so that nobody else's work is lost. The state to
+ * restore comes from the revision before a change, not from a point in time.
  */
 export class Undo {
-  private readonly globs: TreeGlobs;
+  private readonly scope: UndoScope;
   private readonly hidden: SpillList<FilePath>;
   private readonly hardLinks: HardLinks;
   /** The mtimes that directories had before the changes that are undone. */
@@ -61,11 +61,13 @@ export class Undo {
     private cause: Cause,
     private readonly spill: Spill,
     private readonly stop: AbortSignal,
+    /** The job that is undone, if any. */
+    undone: RestoreJob | undefined,
   ) {
     this.hidden = spill.list();
     this.hardLinks = new HardLinks(spill);
     this.times = spill.map();
-    this.globs = new TreeGlobs(job.request);
+    this.scope = new UndoScope(job.request, undone?.request);
     this.oldNames = new OldNames(dependencies.volume);
   }
 
@@ -73,9 +75,7 @@ export class Undo {
     const { dependencies, cause, spill } = this;
     const earlier = cause.by === "restore" ? await dependencies.jobs.readPlan(cause.id) : undefined;
     using found = await this.find(earlier, onPath);
-    const { moves, others = [] } = earlier
-      ? { moves: await this.movesBack(earlier.steps, found), others: [] }
-      : await this.movesAt(found);
+    const { moves, others } = earlier ? await this.movesBack(earlier.steps, found) : await this.movesAt(found);
     const paired = await UndoMoves.of(spill, moves);
     using wanted = spill.list<RestoreStep>();
     using kept = spill.list<FilePath>();
@@ -94,7 +94,7 @@ export class Undo {
     const touched = await spill.setOf(steps, directoriesOf);
     // The job has also set the times of directories in which it has changed nothing.
     for await (const { path } of earlier.after)
-      if (dependencies.rights.allows(this.job, "restore", path) && (await this.globs.selects(path)))
+      if (dependencies.rights.allows(this.job, "restore", path) && (await this.scope.selects(path)))
         await touched.add(path);
     const after = mapped(earlier.before, async (state) =>
       state.mtimeNs !== undefined && (await touched.has(state.path)) ? state : undefined,
@@ -135,15 +135,15 @@ export class Undo {
 
   private async paths(): Promise<Items<FilePath>> {
     const { dependencies, cause } = this;
-    const { path, tree } = this.job.request;
-    if (cause.by !== "operation") return tree ? dependencies.managed.within(path) : [path as FilePath];
+    const { path } = this.job.request;
+    if (cause.by !== "operation") return this.scope.paths(dependencies.managed);
     const record = await findRecord(dependencies, cause.id);
     if (!record?.changes[0]?.captured) return await this.spill.listOf(this.pathsOf(record), byText);
     this.capture = await UndoCapture.of(dependencies, record);
     this.cause = this.capture.cause;
     // Include a path whose history is unreadable: the capture may have changed it, and its step reports the error.
     const isFound = (each: FilePath) =>
-      UndoHistory.read(dependencies.revisions, each, this.cause).then(
+      UndoHistory.read(dependencies, each, this.cause).then(
         ({ hasSelected }) => hasSelected,
         () => true,
       );
@@ -164,12 +164,12 @@ export class Undo {
   private async *selected(paths: Items<FilePath>, onPath: () => void) {
     for await (const path of paths) {
       await yieldIfDue();
-      if (!this.dependencies.rights.allows(this.job, "read", path)) {
+      if (!this.mayRead(path)) {
         await this.hidden.push(path);
         continue;
       }
       onPath();
-      if (await this.globs.selects(path)) yield path;
+      if (await this.scope.selects(path)) yield path;
     }
   }
 
@@ -210,71 +210,55 @@ export class Undo {
     }
   }
 
-  /**
-   * Finds the file moves that involve the selected paths. A move is reverted only if both its source and its target are
-   * selected. The exception is an undo of one file's last change, since that request can name only one path. The move's
-   * other path is then reverted too, and returned in `others`.
-   */
-  private async movesAt(found: Items<UndoPath>): Promise<{ moves: Items<UndoMove>; others?: Items<UndoPath> }> {
-    const { cause, job, spill } = this;
-    const outside = await this.pathsBeside(found);
-    if (cause.by === "labels" && cause.isLastOnly && !job.request.tree) {
-      const going = ({ source, target }: UndoMove) =>
-        [source, target].filter((end) => end?.disposition === "taken back");
-      const has = (move: UndoMove, path: string) => going(move).some((end) => end?.path === path);
-      const moves: UndoMove[] = [];
-      for await (const move of await movesOf(spill, chained(found, outside)))
-        if (has(move, job.request.path)) moves.push(move);
-      const others = mapped(outside, (each) => (moves.some((move) => has(move, each.path)) ? each : undefined));
-      return { moves, others };
-    }
-    const stays = (end: UndoMoveEnd): UndoMoveEnd =>
-      end.disposition === "undone" ? end : { ...end, disposition: "stays" };
-    const kept = mapped(outside, (each) => (each.steps.length === 0 ? each : { ...each, ends: each.ends.map(stays) }));
-    return { moves: await movesOf(spill, chained(found, kept)) };
+  /** Finds the file moves that involve the selected paths. `others` has the paths outside that go back with them. */
+  private async movesAt(found: Items<UndoPath>): Promise<{ moves: Items<UndoMove>; others: Items<UndoPath> }> {
+    const { spill, scope, capture, stop } = this;
+    const reader = { mayRead: this.mayRead, pathOf: (path: FilePath) => this.pathOf(path, false) };
+    const ends = new OtherEnds(spill, scope, reader, stop);
+    if (capture) return await ends.ofCapture(found, capture.candidatesOutside(this.job.request.path, stop));
+    const others = await ends.of(found);
+    return { moves: await movesOf(spill, chained(found, others)), others };
   }
 
   /**
-   * Finds the other paths of the operations that moved the selected files. If only a move's source or only its target
-   * is selected, its counterpart is among these.
-   */
-  private async pathsBeside(found: Items<UndoPath>): Promise<Items<UndoPath>> {
-    const { dependencies, job, spill } = this;
-    using paths = spill.set<FilePath>();
-    using operations = await spill.setOf(found, ({ ends }) => ends.map((end) => end.operation));
-    for await (const operation of operations.keys())
-      for await (const path of this.pathsOf(await findRecord(dependencies, operation).catch(ignoreUnknown))) {
-        if (dependencies.rights.allows(job, "read", path)) await paths.add(path);
-        await yieldIfDue();
-      }
-    for await (const { path } of found) await paths.delete(path);
-    return await spill.listOf(flattened(inBatches(paths.keys(), (path) => this.pathOf(path, false))));
-  }
-
-  /**
-   * Finds the file moves when the job being undone was itself an undo. That job reverted each move by a restore and a
+   * Like `movesAt`, when the job being undone was itself an undo. That job reverted each move by a restore and a
    * deletion, which must again be reverted together. Its plan pairs the two paths in `RestoreStep.after`.
    */
-  private async movesBack(earlier: Items<RestoreStep>, found: Items<UndoPath>): Promise<Items<UndoMove>> {
-    using planned = await this.spill.setOf(found, ({ path, steps }) => (steps[0]?.change ? [path] : []));
+  private async movesBack(earlier: Items<RestoreStep>, found: Items<UndoPath>) {
+    const { spill } = this;
+    using planned = await spill.setOf(found, ({ path, steps }) => (steps[0]?.change ? [path] : []));
+    const pairs = flattened(mapped(earlier, ({ path, after }) => after?.map((origin) => [path, origin] as const)));
+    const others = spill.list<UndoPath>();
+    for await (const pair of pairs)
+      for (const [own, path] of [pair, [pair[1], pair[0]] as const]) {
+        if (!this.scope.isOutside(path) || !this.mayRead(path)) continue;
+        if (!(await planned.has(own)) || (await planned.has(path))) continue;
+        const other = await this.pathOf(path, false);
+        if (!other.steps[0]?.change) continue;
+        await planned.add(path);
+        await others.push(other);
+      }
     const endAt = async (path: FilePath): Promise<UndoMove["source"]> => {
-      if (!this.dependencies.rights.allows(this.job, "read", path)) return undefined;
+      if (!this.mayRead(path)) return undefined;
       if (await planned.has(path)) return { path, disposition: "taken back" };
       return { path, disposition: (await this.pathOf(path, false)).steps.length === 0 ? "undone" : "stays" };
     };
-    const pairs = flattened(mapped(earlier, ({ path, after }) => after?.map((origin) => [path, origin] as const)));
     const moves = inBatches(pairs, async ([from, to]) => ({ source: await endAt(from), target: await endAt(to) }));
-    return await this.spill.listOf(flattened(moves));
+    return { moves: await spill.listOf(flattened(moves)), others };
   }
+
+  private readonly mayRead = (path: FilePath): boolean => this.dependencies.rights.allows(this.job, "read", path);
 
   private async pathOf(path: FilePath, isParent: boolean, isSelected = false): Promise<UndoPath> {
     try {
-      const history = await UndoHistory.read(this.dependencies.revisions, path, this.cause);
-      const { steps, fromRevision } = await this.stepsOf(path, history);
+      const history = await UndoHistory.read(this.dependencies, path, this.cause);
+      const { cause } = this;
+      const visits = cause.by === "labels" && !cause.isLastOnly ? history.visits() : new Map<UndoRevision, number>();
+      const { steps, fromRevision } = await this.stepsOf(path, history, visits);
       const mtimeNs = isSelected ? history.directoryTimeBefore : undefined;
       if (mtimeNs !== undefined) await this.times.set(path, mtimeNs);
-      const ends = endsOf(history, steps[0]?.action === "LEFT" ? undefined : fromRevision);
-      return { path, ends, steps: steps.length === 0 && isParent ? await this.withoutParent(path) : steps };
+      const ends = endsOf(path, history, visits, steps[0]?.action === "LEFT" ? undefined : fromRevision);
+      return { path, ...ends, steps: steps.length === 0 && isParent ? await this.withoutParent(path) : steps };
     } catch (error) {
       return { path, ends: [], steps: [failed(idle(path), error)] };
     }
@@ -284,18 +268,19 @@ export class Undo {
   private async stepsOf(
     path: FilePath,
     history: UndoHistory,
+    visits: ReadonlyMap<UndoRevision, number>,
   ): Promise<{ steps: RestoreStep[]; fromRevision?: number }> {
     const { cause } = this;
     if (history.hasOnlyMinor) return { steps: [] };
-    const changes = [...history.inEffect()];
+    const changes = [...history.inEffect()].filter((each) => !visits.has(each));
     const other = changes.find(({ isSelected }) => !isSelected);
     const onTop = other ? changes.indexOf(other) : changes.length;
     const isLastOnly = cause.by === "labels" && cause.isLastOnly;
     const oldest = changes[(isLastOnly ? Math.min(onTop, 1) : onTop) - 1];
     const step = oldest && (await this.stepBefore(path, history, oldest));
     // `isBuried`: a change to undo lies below somebody else's change, which the user is told. Retention may have
-    // removed the buried revision, so a removed revision counts too. That does not apply to an undo by labels, which
-    // visits all paths of a tree, including those that no labelled change has touched.
+    // removed the buried revision, so a removed revision counts too. That does not apply to an undo by caller or
+    // labels, which reads all paths of a tree, including those that no selected change has touched.
     const mayBeRemoved = onTop === 0 && cause.by !== "labels" && other?.kind !== "REMOVED";
     const isBuried =
       other && changes.slice(onTop).some(({ isSelected, kind }) => isSelected || (mayBeRemoved && kind === "REMOVED"));
@@ -364,7 +349,7 @@ export class Undo {
     (await this.dependencies.revisions.head(path))?.change.revision ?? 0;
 
   private readonly isMadeOnPurpose = async (path: FilePath): Promise<boolean> => {
-    const [newest] = (await UndoHistory.read(this.dependencies.revisions, path, this.cause)).inEffect();
+    const [newest] = (await UndoHistory.read(this.dependencies, path, this.cause)).inEffect();
     return newest?.kind === "MAKE_DIRECTORY" && !newest.isCaptured;
   };
 }
@@ -378,21 +363,6 @@ const withoutParents = (steps: Items<RestoreStep>): Items<RestoreStep> =>
   mapped(steps, (step) => (step.type === "directory" && step.note === NOT_EMPTY ? undefined : step));
 
 const typeOf = (held: PastContent): RestoreStep["type"] | "" => (held.is === "content" ? held.source.type : "");
-
-/**
- * Lists each move in which this path was the source or the target, with what the undo does about it. The undo reverts
- * the path's revisions from `fromRevision` on.
- */
-function endsOf(history: UndoHistory, fromRevision = Number.POSITIVE_INFINITY): UndoMoveEnd[] {
-  const inEffect = new Set(history.inEffect());
-  return history.moves.map((move) => {
-    const side = move.held.is === "content" ? "target" : "source";
-    const moved = side === "target" ? move.held : history.heldBefore(move);
-    const digest = Buffer.from((moved.is === "content" && moved.source.sha256) || []).toString("hex");
-    const disposition = !inEffect.has(move) ? "undone" : move.revision >= fromRevision ? "taken back" : "stays";
-    return { operation: move.operation as OperationId, side, digest, disposition };
-  });
-}
 
 /**
  * Whether the live entry still matches the path's newest revision. A live directory matches any revision without

@@ -10,11 +10,6 @@ import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { StoredWarnings } from "../../model/warnings.js";
 
-/**
- * The key of the label that holds the job's id on every revision that the job makes. An undo finds the revisions by it.
- */
-export const JOB_LABEL = "tree-job";
-
 export type TreeWork = { readonly path: FilePath } & (
   | { readonly action: "delete"; readonly target?: undefined; readonly merge?: undefined }
   | { readonly action: "move" | "copy"; readonly target: FilePath; readonly merge: boolean }

@@ -6,6 +6,7 @@ import { linkRightsOf } from "../../jobs/job-rights.js";
 import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";
 import { Recorder } from "../../jobs/recorder.js";
 import { Runner, type Summary } from "../../jobs/runner.js";
+import { TREE_JOB_LABEL } from "../../jobs/tree-job-label.js";
 import type { TreeLease } from "../../locks/leases/tree-lease.js";
 import type { LargeChange } from "../../model/large-change.js";
 import { unknownKind } from "../../model/unknown-kind.js";
@@ -16,14 +17,7 @@ import { skipped } from "../expansion.js";
 import { TreeJobBatch } from "./batch.js";
 import { OtherContentError } from "./copies.js";
 import type { TreeJobDependencies } from "./dependencies.js";
-import {
-  JOB_LABEL,
-  neededRightsOf,
-  type TreeJobEntry,
-  type TreeJobRequest,
-  type TreeJobView,
-  treesOfJob,
-} from "./job.js";
+import { neededRightsOf, type TreeJobEntry, type TreeJobRequest, type TreeJobView, treesOfJob } from "./job.js";
 import { isCounted, remainderOf, targetOf } from "./remainder.js";
 
 /**
@@ -135,7 +129,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
 
   /** The idempotency key of the next batch. All attempts share it, so at most one commits (I5). */
   private get requestId(): string {
-    return `${JOB_LABEL}/${this.job.id}/${this.recorder.progress.batchesDone}`;
+    return `${TREE_JOB_LABEL}/${this.job.id}/${this.recorder.progress.batchesDone}`;
   }
 
   /**
@@ -160,7 +154,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     const linkRights = linkRightsOf(rights, job);
     const finished = await submit({
       ...{ intents: [], large, asked: [recorder.status.pending?.attempt], requestId, validateOnly: false },
-      ...{ identity, labels: { ...labels, [JOB_LABEL]: job.id }, priority, traceId: job.traceId, linkRights },
+      ...{ identity, labels: { ...labels, [TREE_JOB_LABEL]: job.id }, priority, traceId: job.traceId, linkRights },
       ...{ standing, ...locksOfJob(job.request), lockWaitMs: limits.lockWaitMs, umask: job.request.umask },
       signal: standing ? AbortSignal.any([aborting, this.halt]) : aborting,
     });

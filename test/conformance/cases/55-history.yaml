@@ -98,6 +98,40 @@
   plants:
     - { on: GetRestore, set: { restore.progress.filesRestored: 2 } }
 
+- name: undo-of-a-caller
+  shows: an undo selects the changes of one caller from a time on, before another time, and below a path
+  steps:
+    - { do: write, with: { path: t/a, content: { text: good } } }
+    - { file: { path: t/a, text: good } }
+    - { do: write, with: { path: beside, content: { text: stays } }, as: first }
+    - { do: write, with: { path: t/a, content: { text: ruined } } }
+    - { file: { path: t/a, text: ruined } }
+    - { do: write, with: { path: t/b, content: { text: mended } }, as: mended }
+    - do: undo
+      with: { path: t, undo: { identity: "token:other", sinceTime: $first.result.revision.createTime } }
+      as: other
+    - { do: watchRestore, with: { restoreId: $other.restoreId } }
+    - { file: { path: t/a, text: ruined } }
+    - do: undo
+      with:
+        path: t
+        undo:
+          identity: anonymous
+          sinceTime: $first.result.revision.createTime
+          untilTime: $mended.result.revision.createTime
+      as: job
+    - { do: watchRestore, with: { restoreId: $job.restoreId } }
+    - {
+        do: getRestore,
+        with: { restoreId: $job.restoreId },
+        expect: { progress: { filesRestored: 1, complete: true } },
+      }
+    - { file: { path: t/a, text: good } }
+    - { file: { path: t/b, text: mended } }
+    - { file: { path: beside, text: stays } }
+  plants:
+    - { on: GetRestore, set: { restore.progress.filesRestored: 2 } }
+
 - name: export-and-import
   shows: an earlier state of a tree streams out as an archive, and in as a job
   steps:

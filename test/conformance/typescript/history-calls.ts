@@ -46,7 +46,10 @@ export const HISTORY_CALLS: Readonly<Record<string, Call>> = {
     events: (await allOf(client.verifyMirror(args))).map((event) => json(VerifyMirrorResponseSchema, event)),
   }),
   pruneMirror: async ({ client }) => value(PruneMirrorResponseSchema, await client.pruneMirror()),
-  undo: async ({ client }, { path, undo }) => value(StartRestoreResponseSchema, await client.undo(path, undo)),
+  undo: async ({ client }, { path, undo: { sinceTime, untilTime, ...changes } }) => {
+    const span = { since: sinceTime && new Date(sinceTime), until: untilTime && new Date(untilTime) };
+    return value(StartRestoreResponseSchema, await client.undo(path, { ...changes, ...span }));
+  },
   startPlan: async ({ client }, { planId }) => value(StartRestoreResponseSchema, await client.startPlan(planId)),
   getRestore: async ({ client }, { restoreId }) => value(RestoreSchema, await client.getRestore(restoreId)),
   restores: async ({ client }, args) => ({

@@ -76,14 +76,16 @@ export function addRestores(program: Command, { connected, around }: Invocation)
   program
     .command("undo [path]")
     .description(
-      "take back a restore, a transaction or all changes with a label, in the volume or below a path; later changes of others stay",
+      "take back a restore, a transaction, or the changes of one caller or with a label, in the volume or below a path; later changes of others stay",
     )
     .option("--restore <id>", "the restore, undo or import, from `safefile jobs`")
     .option("--operation <id>", "the transaction or other operation, from `safefile log`")
+    .option("--identity <name>", "the caller, such as token:worker from `safefile log`, or anonymous; needs --since")
     .option("--label <key=value>", "the label, such as agent=importer-7; if repeated, a change needs all", distinctPair)
     .option("--since <time>", "only changes since 10:30 or yesterday, or of the last 10min, 2h, 1d", (text) =>
       parseWhen(text, around.now()),
     )
+    .option("--until <time>", "only changes before this time", (text) => parseWhen(text, around.now()))
     .addOption(include())
     .addOption(exclude())
     .addOption(excludeFrom())

@@ -53,7 +53,7 @@ const QUIET: ReadonlySet<RestoreAction> = new Set([RestoreAction.UNCHANGED, Rest
 /** Saving can take hours. If others fill the volume meanwhile, `--save-to` makes up to this many plans. */
 const PLANS_MAX = 3;
 
-/** `restore PATH` to a point in the past. Retries as a tree if the service reports that the path is a directory. */
+/** `restore PATH` to a point in the past. */
 export async function restoreAt(context: CommandContext, typed: string, flags: RestoreFlags): Promise<void> {
   const { client, signal } = context;
   if (flags.deleteExtra && (flags.to !== undefined || flags.overwrite === "never"))
@@ -70,12 +70,7 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
   const exclude = await treeExcludes(context, path, flags);
   const start = (more: Partial<RestoreOptions>) => {
     const options = { ...flags, include, exclude, asOf: asOfFrom(flags)!, targetPath, signal, ...more };
-    return client
-      .startRestore(path, { ...options, tree: path === "" || isAboutTree(flags) })
-      .catch((error: unknown) => {
-        if (!(error instanceof SafefileError && error.metadata.field === "tree")) throw error;
-        return client.startRestore(path, { ...options, tree: true });
-      });
+    return client.startRestore(path, { ...options, tree: path === "" || isAboutTree(flags), treeIfDirectory: true });
   };
   const { saveTo } = flags;
   await checkSaveTo(context, flags);

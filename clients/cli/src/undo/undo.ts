@@ -9,10 +9,12 @@ import { Report } from "./report.js";
 type Labels = Readonly<Record<string, string>>;
 
 export interface UndoFlags {
+  readonly identity?: string;
   readonly label?: Labels;
   readonly restore?: string;
   readonly operation?: string;
   readonly since?: Date;
+  readonly until?: Date;
   readonly include?: string[];
   readonly exclude?: string[];
   readonly excludeFrom?: string[];
@@ -24,20 +26,35 @@ export interface UndoFlags {
 /** `undo [PATH]` */
 export async function undo(context: CommandContext, typed: string | undefined, flags: UndoFlags): Promise<void> {
   const { client, signal } = context;
-  const { label: labels, restore: restoreId, operation: operationId, since, dryRun = false } = flags;
+  const { identity, label: labels, restore: restoreId, operation: operationId, since, until, dryRun = false } = flags;
+  // An empty name, as from a variable that is not set, must not widen the undo to all callers.
+  if (identity === "")
+    throw new CliError("--identity needs a caller, such as token:worker. Nothing was done.", EXIT.usage);
+  if (identity && !since)
+    throw new CliError(
+      "--identity needs --since, the time of the first change to take back. Nothing was done.",
+      EXIT.usage,
+    );
   const [changes, ...more] = [
-    labels && { labels, since },
+    identity && since ? { identity, labels, since, until } : labels && { labels, since, until },
     restoreId && { restoreId },
     operationId && { operationId },
   ].filter((each) => each !== undefined);
   if (!changes || more.length > 0)
-    throw new CliError("Say what to take back with one of --label, --restore and --operation.", EXIT.usage, {
-      details: [
-        `To bring back a file or directory instead, use ${context.output.proposal`restore ${typed ?? "PATH"}`}.`,
-      ],
-    });
-  if (since && !labels)
-    throw new CliError("--since goes only with --label. `safefile restore --as-of` goes back to a time.", EXIT.usage);
+    throw new CliError(
+      "Say what to take back with --restore, or --operation, or one or both of --identity and --label.",
+      EXIT.usage,
+      {
+        details: [
+          `To bring back a file or directory instead, use ${context.output.proposal`restore ${typed ?? "PATH"}`}.`,
+        ],
+      },
+    );
+  if ((since || until) && !identity && !labels)
+    throw new CliError(
+      "--since and --until go only with --identity or --label. `safefile restore --as-of` goes back to a time.",
+      EXIT.usage,
+    );
   const include = treeIncludes(volumePath(typed ?? ""), flags);
   const exclude = await treeExcludes(context, volumePath(typed ?? ""), flags);
   const { restoreId: undoId } = await client.undo(volumePath(typed ?? ""), changes, {

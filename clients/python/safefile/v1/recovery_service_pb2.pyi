@@ -255,7 +255,7 @@ class PinRevisionResponse(_message.Message):
     def __init__(self, revision: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
 class UndoSelector(_message.Message):
-    __slots__ = ("restore_id", "operation_id", "labels", "since_time", "last_only")
+    __slots__ = ("restore_id", "operation_id", "labels", "since_time", "last_only", "identity", "until_time")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -268,15 +268,19 @@ class UndoSelector(_message.Message):
     LABELS_FIELD_NUMBER: _ClassVar[int]
     SINCE_TIME_FIELD_NUMBER: _ClassVar[int]
     LAST_ONLY_FIELD_NUMBER: _ClassVar[int]
+    IDENTITY_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_TIME_FIELD_NUMBER: _ClassVar[int]
     restore_id: str
     operation_id: str
     labels: _containers.ScalarMap[str, str]
     since_time: _timestamp_pb2.Timestamp
     last_only: bool
-    def __init__(self, restore_id: _Optional[str] = ..., operation_id: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_only: _Optional[bool] = ...) -> None: ...
+    identity: str
+    until_time: _timestamp_pb2.Timestamp
+    def __init__(self, restore_id: _Optional[str] = ..., operation_id: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_only: _Optional[bool] = ..., identity: _Optional[str] = ..., until_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class StartRestoreRequest(_message.Message):
-    __slots__ = ("volume", "path", "tree", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "umask", "make_room", "unsaved_paths", "rescue")
+    __slots__ = ("volume", "path", "tree", "tree_if_directory", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "umask", "make_room", "unsaved_paths", "rescue")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -287,6 +291,7 @@ class StartRestoreRequest(_message.Message):
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     TREE_FIELD_NUMBER: _ClassVar[int]
+    TREE_IF_DIRECTORY_FIELD_NUMBER: _ClassVar[int]
     AS_OF_TIME_FIELD_NUMBER: _ClassVar[int]
     AS_OF_OPERATION_FIELD_NUMBER: _ClassVar[int]
     UNDO_FIELD_NUMBER: _ClassVar[int]
@@ -312,6 +317,7 @@ class StartRestoreRequest(_message.Message):
     volume: str
     path: str
     tree: bool
+    tree_if_directory: bool
     as_of_time: _timestamp_pb2.Timestamp
     as_of_operation: str
     undo: UndoSelector
@@ -334,7 +340,7 @@ class StartRestoreRequest(_message.Message):
     make_room: bool
     unsaved_paths: _containers.RepeatedScalarFieldContainer[str]
     rescue: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ..., make_room: _Optional[bool] = ..., unsaved_paths: _Optional[_Iterable[str]] = ..., rescue: _Optional[bool] = ...) -> None: ...
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., tree_if_directory: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ..., make_room: _Optional[bool] = ..., unsaved_paths: _Optional[_Iterable[str]] = ..., rescue: _Optional[bool] = ...) -> None: ...
 
 class StartRestoreResponse(_message.Message):
     __slots__ = ("restore_id", "restore", "request_id", "trace_id")

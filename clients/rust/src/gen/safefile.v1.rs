@@ -4867,8 +4867,8 @@ pub struct PinRevisionResponse {
     #[prost(string, tag="4")]
     pub trace_id: ::prost::alloc::string::String,
 }
-/// The changes to take back: set exactly one of `restore_id`, `operation_id` and `labels`. Each path goes back to what it
-/// held before them. A path that was changed afterwards stays as it is, and is reported as LEFT.
+/// The changes to take back: set `restore_id`, or `operation_id`, or one or both of `identity` and `labels`. Each path
+/// goes back to what it held before them. A path that was changed afterwards stays as it is, and is reported as LEFT.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UndoSelector {
     /// All changes of this restore, undo or import, which must have ended. Files also get their modification times back.
@@ -4881,12 +4881,21 @@ pub struct UndoSelector {
     /// All changes that have each of these labels. The caller must be allowed to read all that `path` and `tree` select.
     #[prost(map="string, string", tag="3")]
     pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
-    /// Only changes from this time on. Unset means all. Only with `labels`.
+    /// Only changes from this time on. Needed with `identity`. With `labels` alone, unset means all. Only with these two.
     #[prost(message, optional, tag="4")]
     pub since_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// Only the newest such change of each path. Only with `labels`.
+    /// Only the newest such change of each path. Only with `identity` or `labels`.
     #[prost(bool, tag="5")]
     pub last_only: bool,
+    /// All changes of this caller, as its revisions name it, such as "token:worker". "anonymous" stands for all callers
+    /// without a name. What other programs wrote is no change of a caller, whoever captured it. Whoever starts the undo
+    /// must be allowed to read all that `path` and `tree` select.
+    #[prost(string, tag="6")]
+    pub identity: ::prost::alloc::string::String,
+    /// Only changes before this time, which must be after `since_time`. Unset means no end. A later change stays, also one
+    /// of the same caller. Only with `identity` or `labels`.
+    #[prost(message, optional, tag="7")]
+    pub until_time: ::core::option::Option<::prost_types::Timestamp>,
 }
 /// What to restore, and to which point.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4902,6 +4911,10 @@ pub struct StartRestoreRequest {
     /// Restores everything at and below `path`. Without this, one file.
     #[prost(bool, tag="3")]
     pub tree: bool,
+    /// Sets `tree` if the call would otherwise be refused because `path` is or was a directory. The caller then needs the
+    /// rights for a tree. For tools that get the path from a person.
+    #[prost(bool, tag="70")]
+    pub tree_if_directory: bool,
     /// What to do with existing files. Unset means ALWAYS.
     #[prost(enumeration="OverwritePolicy", tag="6")]
     pub overwrite_policy: i32,
@@ -4998,7 +5011,8 @@ pub mod start_restore_request {
         AsOfOperation(::prost::alloc::string::String),
         /// The state before certain changes. `path`, `tree` and the globs narrow them; for all, set `tree` and no path. Not
         /// with target_path, delete_extra or a policy other than ALWAYS. Its revisions get the labels `undo` and `undo-to`.
-        /// Both paths of a move go back, or both are LEFT.
+        /// Both paths of a move go back, or both are LEFT. So the other end of a move also goes back if it lies outside
+        /// `path`, but not if the globs leave it out.
         #[prost(message, tag="16")]
         Undo(super::UndoSelector),
         /// The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed

@@ -204,8 +204,9 @@ public final class SafefileClient extends History implements AutoCloseable {
     }
 
     /**
-     * Starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below the
-     * path; "" is the whole volume. Files that were changed afterwards are left alone and reported.
+     * Starts a job that takes back a restore, an import, an operation, or the changes of one caller or with some
+     * labels, at and below the path; "" is the whole volume. Files that were changed afterwards are left alone and
+     * reported.
      */
     public StartRestoreResponse undo(String path, UndoSelector changes) {
         return undo(path, changes, given -> {});
