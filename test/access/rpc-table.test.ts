@@ -21,6 +21,11 @@ function* withEach(schema: DescMessage, value: string): Generator<{ field: DescF
       message.set(field, value);
       yield { field, message };
     }
+    if (field.fieldKind === "list" && field.listKind === "scalar" && field.name.endsWith("_tokens")) {
+      const message = reflect(schema, create(schema));
+      message.get(field).add(value);
+      yield { field, message };
+    }
     const inner = field.message;
     if (!inner || inner.typeName.startsWith("google.")) continue;
     for (const below of withEach(inner, value)) {
