@@ -112,7 +112,7 @@ test("restore brings back a revision, a deleted file, and a directory at a point
   const { operationId } = await client.write("back/a", "one");
   await client.write("back/a", "two");
   assert.match(await ends(2, "restore back/a"), /exists.*--revision.*\n.*safefile log back\/a/);
-  assert.match(await ends(0, "restore back/a --revision 1 --dry-run"), /would restore/);
+  assert.match(await ends(0, "restore back/a --revision 1 --dry-run"), /would replace back\/a with revision 1/);
   await ends(4, "restore back/a --revision 1 --overwrite never");
   await ends(2, "restore back/a --revision 1 --delete-extra");
   assert.equal(await text("back/a"), "two");

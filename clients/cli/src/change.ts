@@ -67,8 +67,9 @@ export async function rollback(
     : client.copy(source, path, { ...change, revision: number, overwrite: true, targetPrecondition: condition }));
   const revision = source === path ? number : `${source}@${number}`;
   const undo = result.backupRevision > 0n ? `; revision ${result.backupRevision} holds what was there before` : "";
+  const planned = result.file ? `would replace ${path} with` : `would restore ${path} to`;
   const line = validateOnly
-    ? `would restore ${path} to revision ${revision}`
+    ? `${planned} revision ${revision}`
     : `${path} is revision ${result.revision?.revision}, with the content of ${revision}${undo}`;
   await output.result(resultDocument(result), line);
   warnOfRestored(output, result);
