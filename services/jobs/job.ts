@@ -107,6 +107,7 @@ export interface Incomplete {
     | "paths_failed"
     | "inside_damage"
     | "paths_left"
+    | "paths_in_doubt"
     | "hard_links_not_kept"
     | "link_only"
     | "nothing_selected"

@@ -42,6 +42,8 @@ export type PastContent =
       readonly source: SourceRevision;
       readonly note?: string | undefined;
       readonly isDoubtful?: true;
+      /** Set by a rescue: to restore `source` takes back a change that may be work. `note` says why. */
+      readonly mayLoseWork?: true | undefined;
     }
   /** A live socket, pipe or device, which no revision or archive can hold. The user's message is `<path> <what>`. */
   | { readonly is: "special"; readonly what: string }

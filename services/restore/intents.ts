@@ -125,7 +125,8 @@ export class RestoreIntents {
       kind,
       source,
       isLink,
-      mode: content.mode,
+      // A rescue may narrow the mode.
+      mode: request.rescue ? mode : content.mode,
       mtimeNs: request.keepTimes ? mtimeNs : undefined,
       precondition,
     };

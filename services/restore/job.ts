@@ -58,6 +58,8 @@ export type RestoreProgress = typeof NO_COUNTS &
     attributesNotKept?: number;
     timesNotKept?: number;
     filesUnsteady?: number;
+    /** The restored files with `mayLoseWork`. */
+    filesInDoubt?: number;
     hardLinksNotKept?: number;
     directoryTimesNotKept?: number;
     /** Examples of the directories that `directoryTimesNotKept` counts. */
@@ -135,7 +137,7 @@ function unfinished({ job: { request }, status: { plan, progress } }: RestoreVie
  * are ignored here: without root, a second run could not restore them either.
  */
 function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
-  const { filesTotal, filesFailed, filesLeft, hardLinksNotKept = 0, room } = status.progress;
+  const { filesTotal, filesFailed, filesLeft, filesInDoubt = 0, hardLinksNotKept = 0, room } = status.progress;
   if (room && !fits(room)) return { cause: "no_room", sentence: noSpaceForRestore(job.request, room).message };
   const files = (count: number) => `${count} ${count === 1 ? "file" : "files"}`;
   if (filesFailed > 0) {
@@ -153,6 +155,11 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
   if (filesLeft > 0) {
     const verb = job.request.dryRun ? "would be" : filesLeft === 1 ? "was" : "were";
     return { cause: "paths_left", sentence: `${files(filesLeft)} ${verb} left alone; the job names the reasons.` };
+  }
+  if (filesInDoubt > 0) {
+    const verb = job.request.dryRun ? "would take" : "took";
+    const finding = `The rescue ${verb} back changes of ${files(filesInDoubt)} that may be work`;
+    return { cause: "paths_in_doubt", sentence: `${finding}; the job names the files.` };
   }
   if (hardLinksNotKept > 0) {
     const advice = "Remove the cause, then restore the names together to link them.";

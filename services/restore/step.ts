@@ -29,6 +29,8 @@ export interface RestoreItem {
   readonly isUnsteady?: true;
   /** The file was a hard link, but was restored as a separate copy. */
   readonly isUnlinked?: true;
+  /** A rescue takes back a change that may be work. */
+  readonly mayLoseWork?: true;
 }
 
 /** One entry of a plan: the expected result for a path, and the change that produces this result. */

@@ -88,7 +88,8 @@ test("damage over two captures is one alarm, whose command outlasts captures, a 
   const [{ alarm, incidentId, message } = assert.fail(), ...more] = await alarmsOf(tree);
   assert.deepEqual([alarm?.files, alarm?.filesDeleted, alarm?.filesRewritten, more], [102n, 12n, 13n, []]);
   await assert.rejects(client.snapshots.delete(alarm!.snapshot), /close-incident/);
-  shell("", /`([^`]*)`\.$/.exec(message)![1]!);
+  // The lines that were appended to the ruined files may be work.
+  assert.equal(shell("", `${/`([^`]*)`\.$/.exec(message)![1]} >&2 || echo $?`), "7\n");
   assert.equal(stateOf(tree), good);
 
   assert.match(await run(0, "incidents", "--unresolved"), new RegExp(`restore .*\n.*close-incident ${incidentId}`));
@@ -190,7 +191,7 @@ test("an accident after a calm capture has its own alarm and good state", async 
   const commandOf = (at: number) => alarms[at]!.alarm!.command.split(" ").slice(1);
   assert.match(await run(7, ...commandOf(4)), new RegExp(`damage of the open alarm ${alarms[0]!.incidentId}`));
   assert.equal(stateOf("again"), good[4]);
-  await run(0, ...commandOf(0));
+  assert.match(await run(7, ...commandOf(0)), /took back changes of 120 files that may be work/);
   assert.equal(shell("again", "cat * | uniq -c").trim(), "150 work");
   assert.match(await run(0, "close-incident", alarms[0]!.incidentId), /stay and may hold the damage: late\.$/m);
   const late = ["late", "late2", "late3", "late4", "late5", "late6", "late7"];
@@ -348,4 +349,22 @@ test("the capture of a snapshot further up raises the alarm of a small scheduled
   await client.closeIncident((await alarmsOf("wide"))[0]!.incidentId);
   await capture("wide");
   assert.deepEqual([await alarmsOf("wide"), await alarmsOf("wide/small")], [[], []]);
+});
+
+test("the command keeps a caller's chmod of a ruined file, and exits with 7 for a caller's append", async () => {
+  const tree = "worked";
+  shell(tree, 'for n in {1..20}; do echo "week $n report of the team" > $n; done; chmod 644 *');
+  await capture(tree);
+  shell(tree, "for n in {1..20}; do printf '\\0\\377%s' $n > $n; done");
+  await capture(tree);
+  await run(0, "chmod", "600", `${tree}/1`);
+  await client.append(`${tree}/2`, "an order");
+  assert.match(await run(0, "restore", `${tree}/3`, "--revision", "1", "--dry-run"), /would replace worked\/3 with/);
+  const [{ alarm, incidentId } = assert.fail()] = await alarmsOf(tree);
+  const command = alarm!.command.split(" ").slice(1);
+  assert.match(await run(7, ...command, "--dry-run"), /would take back changes of 1 file/);
+  assert.match(await run(7, ...command), /worked\/2: A newer revision is passed over.*took back changes of 1 file/s);
+  assert.equal(shell(tree, "stat -c %a 1 2; cut -c 1-6 1 2"), "600\n644\nweek 1\nweek 2\n");
+  await run(0, ...command);
+  await run(0, "close-incident", incidentId);
 });

@@ -55,14 +55,19 @@ export class RestoreComparison {
     selected: SelectedPath,
     lives: Map<FilePath, FileInfo | undefined> | undefined,
   ): Promise<RestoreStep> {
-    const { target: path, source, problem, note, found } = selected;
+    const { target: path, source, problem, note, mayLoseWork, found } = selected;
     const { type = "file", revision: sourceRevision = 0, sizeBytes = 0 } = source ?? {};
     const idle: RestoreStep = { path, type, action: "UNCHANGED", revision: 0, sourceRevision, sizeBytes, note };
     if (problem) return failed(idle, problem);
     try {
       if (selected.left) return this.leaving(idle, selected.left, found?.live);
       const live = found ? found.live : (lives ?? (await this.directories.entriesAt([path]))).get(path);
-      const step = await this.decide(selected, live, { ...idle, revision: live?.revision ?? 0, seen: stateOf(live) });
+      const step = await this.decide(selected, live, {
+        ...idle,
+        ...(mayLoseWork && { mayLoseWork }),
+        revision: live?.revision ?? 0,
+        seen: stateOf(live),
+      });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
       // The configured rules for symbolic links and file contents may reject this entry. Check them now, or the job
       // would delete what is in the entry's way and create its parents for nothing. Imported files are checked only

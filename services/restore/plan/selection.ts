@@ -29,6 +29,7 @@ export interface SelectedPath {
   readonly problem?: unknown;
   /** A remark for the person who restores. */
   readonly note?: string | undefined;
+  readonly mayLoseWork?: true | undefined;
 }
 
 /** Turns what the paths of a restore held at the point into what their targets should become. */
@@ -129,7 +130,7 @@ export class Selection {
           left: `${isInPlace ? "It" : path} ${held.why}. It was ${isInPlace ? "left as it is" : "not copied"}.`,
         };
     }
-    const { source, note } = held;
+    const { source, note, mayLoseWork } = held;
     if (isAhead && hasContent(live?.type)) return { ...plain, left: AHEAD };
     const isPlainDirectory =
       source.type === "directory" && source.revision === 0 && !source.rights && live?.type === "directory";
@@ -141,7 +142,14 @@ export class Selection {
     // hold for snapshots of version 0.3.0, which recorded none. They are recognized by the missing `hasAllNames`.
     const knowsHardLinks = isCaptured === true && (!this.past.snapshot || this.past.snapshot.hasAllNames === true);
     if (isInPlace)
-      return { ...plain, source, note, knowsHardLinks, isAsThen: isPlainDirectory || source.stamp !== undefined };
+      return {
+        ...plain,
+        source,
+        note,
+        mayLoseWork,
+        knowsHardLinks,
+        isAsThen: isPlainDirectory || source.stamp !== undefined,
+      };
     const what = problemOfPath(target);
     const problem = what && new ArgumentInvalidError({ field: "target_path", problem: `leads to a path that ${what}` });
     return { ...plain, source, note, knowsHardLinks, problem };

@@ -1,5 +1,6 @@
-import { TRANSIENT } from "../../capture/verdicts/verdict.js";
+import { isText, SAMPLE_BYTES, TRANSIENT } from "../../capture/verdicts/verdict.js";
 import type { AlarmScope } from "../../model/alarm-scope.js";
+import { asHint } from "../../model/async/hint.js";
 import { sameBytes } from "../../model/content.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
 import { hasContent } from "../../model/link.js";
@@ -13,6 +14,7 @@ import { type Bytes, type ContentChange, changeBetween, looksRandom, sampleOf, s
 
 /** How many of a file's newest revisions are judged. The oldest of them is compared with the good state. */
 const REVISIONS_MAX = 64;
+const ANY_MODE = 0o7777;
 
 /**
  * What a state of a file is, compared with its last sound content.
@@ -53,6 +55,10 @@ export class FileFate {
   isHurt = false;
   /** Whether a caller has written the file. */
   isWritten = false;
+  /** The mode that a caller has given the file since `sound`. A rescue grants no more than that. */
+  modeAllowed = ANY_MODE;
+  /** Whether a state since `sound` may hold work: it is in doubt, or somebody has added to the damaged file. */
+  hasPossibleWork = false;
   private readonly conditions = new Map<number, Condition>();
   /** The contents that were not sound. They stay so if a restore brings them back. */
   private readonly unsound: { readonly sha256: Uint8Array; readonly condition: Condition }[] = [];
@@ -91,12 +97,6 @@ export class FileFate {
     return [...this.conditions.keys()].some((revision) => this.hasDamageIn(revision));
   }
 
-  /** The newest revision after `sound` whose content may be work. */
-  get possibleWork(): number | undefined {
-    const inDoubt = [...this.conditions].filter(([, each]) => each === "doubtful" || each === "suspect");
-    return inDoubt.findLast(([revision]) => revision > (this.sound?.revision ?? 0))?.[0];
-  }
-
   get isInTree(): boolean {
     return isWithin(this.path, this.alarm.tree);
   }
@@ -133,7 +133,10 @@ export class FileFate {
 
   private async addRevision(info: RevisionInfo): Promise<void> {
     const { content, kind, timeMs } = info;
-    if (kind === "LOST") return this.set("doubtful");
+    if (kind === "LOST") {
+      this.hasPossibleWork = true;
+      return this.set("doubtful");
+    }
     const isOwn = !isOutside(info);
     if (!content) {
       if (!this.last || this.isRemoved) return;
@@ -148,10 +151,12 @@ export class FileFate {
     const known = this.unsound.find(({ sha256 }) => sameBytes(sha256, content.sha256))?.condition;
     const isTrusted = this.condition === "sound" && (isWritten || (isOwn && this.sound !== undefined));
     const condition = known ?? (isTrusted ? "sound" : await this.judged(state, isWritten));
+    if (known && isWritten && info.mode !== this.last?.mode) this.modeAllowed = info.mode;
+    this.hasPossibleWork ||= condition === "doubtful" || condition === "suspect";
     this.first ??= info;
     this.last = info;
     this.set(condition);
-    if (condition === "sound") this.sound = info;
+    if (condition === "sound") Object.assign(this, { sound: info, modeAllowed: ANY_MODE, hasPossibleWork: false });
     else if (condition !== "touched" && !known) this.unsound.push({ sha256: content.sha256, condition });
     if (condition === "sound" && isWritten && kind !== "ROLLBACK") Object.assign(this, { isHurt: false, isWritten });
   }
@@ -165,6 +170,10 @@ export class FileFate {
         link || before.link
           ? changeOfLink(before.link, link)
           : await changeBetween(this.path, storedBytes(this.parts.store, before), bytes);
+      if (change === "ruined") this.hasPossibleWork ||= isWritten || (await this.addsToDamage(bytes));
+      // A later text may be somebody's rewrite, even if the alarm is about such changes.
+      if (change === "replaced" && timeMs > this.alarm.timeMs && bytes.sizeBytes > 0)
+        this.hasPossibleWork ||= isText((await sampleOf(this.path, bytes)).bytes);
       // A caller's append to a ruined file does not mend it, but any other content of a caller does.
       if (isWritten) return change === "ruined" ? "damaged" : "sound";
       return this.conditionOf(change, bytes, timeMs);
@@ -172,6 +181,15 @@ export class FileFate {
       if (!(error instanceof ContentCorruptError)) ignoreUnknown(error);
       return this.inDoubt("edited", timeMs);
     }
+  }
+
+  /** Whether `bytes` are the damaged content with something readable at its end, as when a log goes on. */
+  private async addsToDamage(bytes: Bytes): Promise<boolean> {
+    const damaged = this.condition === "damaged" && this.last?.content;
+    if (!damaged || damaged.link || bytes.sizeBytes <= damaged.sizeBytes) return false;
+    if (!isText(await bytes.read(damaged.sizeBytes, SAMPLE_BYTES))) return false;
+    // The damage is certain by now, so it must not matter if the damaged content cannot be read.
+    return (await asHint(changeBetween(this.path, storedBytes(this.parts.store, damaged), bytes))) === "appended";
   }
 
   private conditionOf(change: ContentChange, { sizeBytes }: Bytes, timeMs: number): Condition {

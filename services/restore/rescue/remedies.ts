@@ -24,16 +24,20 @@ import type { Surveyed } from "./survey.js";
 
 export type RemedyParts = PastDependencies & ProbeDependencies;
 
-/** What a rescue does with one file. For `doubt`, the user's message is `It <why>.` */
+/**
+ * What a rescue does with one file. For `doubt`, the user's message is `It <why>.` A restore has a `doubt` if it takes
+ * back what may be work.
+ */
 export type Remedy =
   | { readonly is: "stay" | "delete" }
-  | { readonly is: "restore"; readonly source: SourceRevision; readonly note?: string | undefined }
+  | { readonly is: "restore"; readonly source: SourceRevision; readonly doubt?: string | undefined }
   | { readonly is: "doubt"; readonly why: string };
 
 const STAY = { is: "stay" } as const;
 const doubt = (why: string): Remedy => ({ is: "doubt", why });
-const SUSPECT = "Its change shows no sign of damage, but is like those that the alarm counts. The history keeps it.";
-const PASSED_OVER = "A newer revision was passed over, since it may be work or damage. `safefile log` lists it.";
+const SUSPECT =
+  "Its change shows no sign of damage, but is like those that the alarm counts, so it is taken back. `safefile log` lists it.";
+const PASSED_OVER = "A newer revision is passed over, although it may hold work. `safefile log` lists it.";
 /** Matches what programs delete when they are done with it, and must not find again. */
 const SCRATCH = /(\.(pid|tmp|swp)|-(wal|shm|journal)|(^|\/|\.)git\/.*\.lock)$/;
 
@@ -119,7 +123,8 @@ export class Remedies {
   async alone({ path, live, fate }: Surveyed): Promise<Remedy> {
     if (!fate) return doubt("has a damaged history, so it could not be judged. Run `safefile verify`");
     const { condition, isOld, isInTree } = fate;
-    const source = fileOf(fate.sound);
+    const sound = fileOf(fate.sound);
+    const source = sound && { ...sound, mode: sound.mode & fate.modeAllowed };
     if (condition === "sound") return fate.isRemoved && this.isGone && source ? { is: "restore", source } : STAY;
     if (condition === "deleted" && !(isOld && isInTree) && SCRATCH.test(path)) return STAY;
     if (condition === "deleted" && !isInTree && (await this.isPacked(fate))) return STAY;
@@ -127,12 +132,12 @@ export class Remedies {
       return condition === "deleted"
         ? doubt("was created and deleted after the good state, and may have been encrypted. `safefile log` has it")
         : doubt("is newer than the good state, and may be encrypted");
-    const back = `\`safefile restore --revision ${source.revision}\` brings back its last sound content`;
+    const back = `\`safefile restore PATH --revision ${source.revision}\` brings back its last sound content`;
     if (condition === "doubtful") return doubt(`has a change that may be work or damage. ${back}`);
     if (live?.type === "directory" || live?.type === "other")
       return doubt(`is no file any more. Move it away; ${back}`);
-    if (condition === "suspect") return { is: "restore", source, note: SUSPECT };
-    return { is: "restore", source, note: fate.possibleWork === undefined ? undefined : PASSED_OVER };
+    if (condition === "suspect") return { is: "restore", source, doubt: SUSPECT };
+    return { is: "restore", source, doubt: fate.hasPossibleWork ? PASSED_OVER : undefined };
   }
 
   /** Call this once, after the last `add`. */

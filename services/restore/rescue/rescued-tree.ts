@@ -67,8 +67,10 @@ export class RescuedTree extends PastTree {
 function withRemedy({ path, live, isCaptured }: PastPath, remedy: Remedy): PastPath {
   const plain = { path, live, isCaptured: isCaptured ?? false };
   switch (remedy.is) {
-    case "restore":
-      return { ...plain, held: { is: "content", source: remedy.source, note: remedy.note } };
+    case "restore": {
+      const { source, doubt } = remedy;
+      return { ...plain, held: { is: "content", source, ...(doubt && { note: doubt, mayLoseWork: true }) } };
+    }
     case "doubt":
       return { ...plain, held: { is: "unknown", why: remedy.why } };
     case "delete":

@@ -58,6 +58,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
     if (result.action === "RESTORED" && result.type === "file" && !this.job.request.keepTimes)
       progress.timesNotKept = (progress.timesNotKept ?? 0) + 1;
     if (result.isUnsteady && result.action === "RESTORED") progress.filesUnsteady = (progress.filesUnsteady ?? 0) + 1;
+    if (result.mayLoseWork && result.action === "RESTORED") progress.filesInDoubt = (progress.filesInDoubt ?? 0) + 1;
     if (result.isUnlinked) progress.hardLinksNotKept = (progress.hardLinksNotKept ?? 0) + 1;
     if (!step.serves) {
       this.items.push(itemOf(result));

@@ -43,6 +43,46 @@ test("I4: a rescue", async (t) => {
       });
 });
 
+test("a rescue that takes back what may be work is incomplete, and names the file", async (t) => {
+  const { shell, capture, alarmsOf, rescue } = await alarmFixture(t, 10);
+  const rows: Record<string, [act: (tree: string) => unknown, during: string, ...named: string[]]> = {
+    clear: [(tree) => shell(tree, `${TOOLS}; ruin hit/1`), "true"],
+    blob: [() => {}, "ruin hit/blob", "hit/blob"],
+    log: [(tree) => shell(tree, "echo a new line >> hit/1"), "true", "hit/1"],
+    between: [
+      async (tree) => {
+        await capture(tree, "echo pay > calm/plan");
+        shell(tree, `${TOOLS}; ruin calm/plan`);
+      },
+      "true",
+      "calm/plan",
+    ],
+  };
+  for (const [tree, [act, during, ...named]] of Object.entries(rows)) {
+    await capture(tree, `${TOOLS}; ${FILL}; ruin hit/blob`);
+    await capture(tree, `${TOOLS}; ${ACCIDENT}; ${during}`);
+    await act(tree);
+    const [{ snapshot } = assert.fail("no alarm")] = await alarmsOf(tree);
+    const { progress, items } = await rescue(snapshot);
+    const noted = items.flatMap(({ action, path, note }) => (action === "RESTORED" && note ? path : []));
+    assert.deepEqual([noted, progress.filesInDoubt ?? 0], [named.map((name) => `${tree}/${name}`), named.length], tree);
+    shell(tree, `${TOOLS}; is hit/1 1; is calm/plan plan`);
+  }
+});
+
+test("a rescue names a later rewrite of the kind that the alarm counts", async (t) => {
+  const { shell, capture, alarmsOf, rescue } = await alarmFixture(t, 10);
+  await capture("tree", `${TOOLS}; ${FILL}`);
+  await capture("tree", "for n in {1..10}; do echo locked > hit/$n; done");
+  shell("tree", "sleep 0.02; echo another idea > calm/plan");
+  const [{ snapshot } = assert.fail("no alarm")] = await alarmsOf("tree");
+  const { items } = await rescue(snapshot);
+  assert.deepEqual(
+    items.flatMap(({ mayLoseWork, path }) => (mayLoseWork ? path : [])),
+    ["tree/calm/plan"],
+  );
+});
+
 test("a small tree opens an alarm if it is wholly ruined, and none for edits or a part", async (t) => {
   const { capture, alarmsOf } = await alarmFixture(t, 100);
   const rows = [

@@ -67,6 +67,7 @@ export function checkFinished(restoreId: string, last: RestoreProgress): void {
 const EXITS: Readonly<Record<string, (typeof EXIT)[keyof typeof EXIT]>> = {
   inside_damage: EXIT.partial,
   paths_left: EXIT.partial,
+  paths_in_doubt: EXIT.partial,
   hard_links_not_kept: EXIT.partial,
   link_only: EXIT.partial,
   nothing_selected: EXIT.notFound,

@@ -252,8 +252,9 @@ export enum ErrorReason {
    * progress. FAILED_PRECONDITION, without an outcome: what the job has done stays. The metadata has `job_id`, and as
    * `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `no_room` (a dry
    * run that does not fit), `paths_failed`, `inside_damage` (the point has the damage of an open alarm),
-   * `paths_left`, `hard_links_not_kept`, `link_only` (the snapshot lacks the release of a deployed path),
-   * `nothing_selected`. The last five apply only to restores, undos and imports.
+   * `paths_left`, `paths_in_doubt` (a rescue took back changes that may be work), `hard_links_not_kept`,
+   * `link_only` (the snapshot lacks the release of a deployed path), `nothing_selected`. The last six
+   * apply only to restores, undos and imports.
    *
    * @generated from enum value: ERROR_REASON_JOB_INCOMPLETE = 66;
    */
