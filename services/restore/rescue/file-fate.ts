@@ -93,6 +93,12 @@ export class FileFate {
     return this.good !== undefined;
   }
 
+  /** Whether the last sound content is that of the good state, also if a restore has made it a newer revision. */
+  get isSoundAsGood(): boolean {
+    const [good, sound] = [this.good?.content, this.sound?.content];
+    return !!good && !!sound && sameBytes(good.sha256, sound.sha256);
+  }
+
   get hasDamage(): boolean {
     return [...this.conditions.keys()].some((revision) => this.hasDamageIn(revision));
   }

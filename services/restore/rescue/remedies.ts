@@ -7,7 +7,7 @@ import {
   storedFileOf,
 } from "../../capture/verdicts/move-candidates.js";
 import { ContentProbe, type ProbeDependencies } from "../../capture/verdicts/probe.js";
-import { damageOf, SAMPLE_BYTES, verdictOf } from "../../capture/verdicts/verdict.js";
+import { damageOf, isText, SAMPLE_BYTES, verdictOf } from "../../capture/verdicts/verdict.js";
 import type { AlarmScope } from "../../model/alarm-scope.js";
 import { inBatches } from "../../model/async/batches.js";
 import { flattened, mapped } from "../../model/async/sequences.js";
@@ -16,8 +16,10 @@ import type { FileInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { PastDependencies } from "../../past/dependencies.js";
 import { fileOf, type SourceRevision } from "../../past/past-content.js";
+import { ignoreUnknown } from "../../past/past-tree.js";
 import { sampleLive } from "../../volume/scan/sample.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
+import { databaseOf, isDatabaseLog } from "../database-logs.js";
 import { looksRandom } from "./content-change.js";
 import type { Condition, FileFate } from "./file-fate.js";
 import type { Surveyed } from "./survey.js";
@@ -26,11 +28,16 @@ export type RemedyParts = PastDependencies & ProbeDependencies;
 
 /**
  * What a rescue does with one file. For `doubt`, the user's message is `It <why>.` A restore has a `doubt` if it takes
- * back what may be work.
+ * back what may be work, and `isAsGood` if it brings back the content of the good state.
  */
 export type Remedy =
   | { readonly is: "stay" | "delete" }
-  | { readonly is: "restore"; readonly source: SourceRevision; readonly doubt?: string | undefined }
+  | {
+      readonly is: "restore";
+      readonly source: SourceRevision;
+      readonly isAsGood: boolean;
+      readonly doubt?: string | undefined;
+    }
   | { readonly is: "doubt"; readonly why: string };
 
 const STAY = { is: "stay" } as const;
@@ -38,6 +45,8 @@ const doubt = (why: string): Remedy => ({ is: "doubt", why });
 const SUSPECT =
   "Its change shows no sign of damage, but is like those that the alarm counts, so it is taken back. `safefile log` lists it.";
 const PASSED_OVER = "A newer revision is passed over, although it may hold work. `safefile log` lists it.";
+const LOG_PASSED_OVER =
+  "Its log is taken back with it, although the log may hold newer commits. The history keeps that log.";
 /** Matches what programs delete when they are done with it, and must not find again. */
 const SCRATCH = /(\.(pid|tmp|swp)|-(wal|shm|journal)|(^|\/|\.)git\/.*\.lock)$/;
 
@@ -100,9 +109,21 @@ export class Remedies {
     return (await this.remedies.get(path))?.remedy;
   }
 
+  /** The remedy of the file that `path` would be the log or shared memory of, unless that file comes back as a text. */
+  async ofDatabaseOf(path: FilePath): Promise<Remedy | undefined> {
+    const remedy = await this.ofPath(databaseOf(path));
+    if (remedy?.is !== "restore") return remedy;
+    const original = originalOf(
+      await this.parts.revisions.find(remedy.source.path, remedy.source.revision).catch(ignoreUnknown),
+    );
+    const sample = original?.type === "file" ? await new ContentProbe(this.parts, original).stored(0) : undefined;
+    return sample?.length && isText(sample) ? undefined : remedy;
+  }
+
   async add(each: Surveyed): Promise<void> {
     const { path, live, fate } = each;
     await this.remedies.set(path, { mark: markOf(live), remedy: await this.alone(each) });
+    if (isDatabaseLog(path)) await this.addLog(each);
     if (!fate || fate.isRemoved) return;
     const [sound, first, last] = [fate.sound, fate.first, fate.last].map(originalOf);
     if (last && fate.isHurt) await this.departures.push({ sound, last, isGone: !live });
@@ -119,13 +140,27 @@ export class Remedies {
     });
   }
 
+  /** A log goes back with its database, which the walk has passed already. So the database may lose commits. */
+  private async addLog({ path, live, fate }: Surveyed): Promise<void> {
+    const remedy = await this.ofDatabaseOf(path);
+    if (remedy?.is !== "restore" || remedy.doubt) return;
+    const isUncaptured = live?.revision === 0 && live.sizeBytes > 0;
+    const mayHaveCommits =
+      !fate ||
+      fate.hasPossibleWork ||
+      (isUncaptured && fate.condition !== "damaged" && fate.condition !== "touched") ||
+      (!!fate.sound?.sizeBytes && !(fate.isSoundAsGood && remedy.isAsGood));
+    if (mayHaveCommits) await this.set(databaseOf(path), { ...remedy, doubt: LOG_PASSED_OVER });
+  }
+
   /** The remedy for a file, without regard to the others. */
   async alone({ path, live, fate }: Surveyed): Promise<Remedy> {
     if (!fate) return doubt("has a damaged history, so it could not be judged. Run `safefile verify`");
-    const { condition, isOld, isInTree } = fate;
+    const { condition, isOld, isInTree, isSoundAsGood: isAsGood } = fate;
     const sound = fileOf(fate.sound);
     const source = sound && { ...sound, mode: sound.mode & fate.modeAllowed };
-    if (condition === "sound") return fate.isRemoved && this.isGone && source ? { is: "restore", source } : STAY;
+    if (condition === "sound")
+      return fate.isRemoved && this.isGone && source ? { is: "restore", source, isAsGood } : STAY;
     if (condition === "deleted" && !(isOld && isInTree) && SCRATCH.test(path)) return STAY;
     if (condition === "deleted" && !isInTree && (await this.isPacked(fate))) return STAY;
     if (!source)
@@ -136,8 +171,8 @@ export class Remedies {
     if (condition === "doubtful") return doubt(`has a change that may be work or damage. ${back}`);
     if (live?.type === "directory" || live?.type === "other")
       return doubt(`is no file any more. Move it away; ${back}`);
-    if (condition === "suspect") return { is: "restore", source, doubt: SUSPECT };
-    return { is: "restore", source, doubt: fate.hasPossibleWork ? PASSED_OVER : undefined };
+    if (condition === "suspect") return { is: "restore", source, isAsGood, doubt: SUSPECT };
+    return { is: "restore", source, isAsGood, doubt: fate.hasPossibleWork ? PASSED_OVER : undefined };
   }
 
   /** Call this once, after the last `add`. */

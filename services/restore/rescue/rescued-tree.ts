@@ -2,17 +2,24 @@ import type { AlarmScope } from "../../model/alarm-scope.js";
 import { BATCH, mapBatches, rebatched } from "../../model/async/batches.js";
 import { allOf } from "../../model/async/each.js";
 import { hasContent } from "../../model/link.js";
-import { type FilePath, isWithin } from "../../model/paths/path.js";
+import { isWithin, problemOfPath } from "../../model/paths/path.js";
 import type { FoundDirectories } from "../../past/found-directories.js";
 import { liveStampOf } from "../../past/live-file.js";
 import { NOTHING, plainOf } from "../../past/past-content.js";
 import { type PastPath, PastTree } from "../../past/past-tree.js";
 import type { Point } from "../../read/query/timeline.js";
 import type { Spill } from "../../volume/spill/spill.js";
+import { databaseOf, isDatabaseLog } from "../database-logs.js";
 import { Remedies, type Remedy, type RemedyParts } from "./remedies.js";
 import { mayDiffer, type Scope, Survey } from "./survey.js";
 
-const DATABASE_LOG = /-(wal|journal)$/;
+/** SQLite's index of a WAL. It holds no data, and all programs that have the database open must share one such file. */
+const SHARED_MEMORY = "-shm";
+const STAY = { is: "stay" } as const;
+const RUINED_LOG = {
+  is: "doubt",
+  why: "seems ruined, but an older log may not fit its database, which stays. `safefile log` lists its revisions",
+} as const;
 
 /**
  * The tree as a rescue leaves it: the good state of an alarm, with the work since. A restore with `deleteExtra` to this
@@ -52,15 +59,21 @@ export class RescuedTree extends PastTree {
       return isWithin(path, this.alarm.tree) || (live && live.type !== "directory") ? each : undefined;
     if (held.is === "nothing" && live?.type === "directory") return undefined;
     // SQLite applies a log to whichever database lies beside it, so a log shares the remedy of its database.
-    const database = DATABASE_LOG.test(path) && (await remedies.ofPath(path.replace(DATABASE_LOG, "") as FilePath));
-    if (database && database.is === "restore") {
-      const { path: of, revision } = database.source;
-      const isAsGood = revision === (await this.dependencies.revisions.numberIn(this.alarm.good, of));
-      return isAsGood ? each : { ...each, held: NOTHING };
-    }
+    const isShared = path.endsWith(SHARED_MEMORY) && !problemOfPath(databaseOf(path));
+    const database = isShared || isDatabaseLog(path) ? await remedies.ofDatabaseOf(path) : undefined;
+    if (database?.is === "restore") return database.isAsGood ? each : { ...each, held: NOTHING };
     if (!mayDiffer(each)) return each;
-    if (database && database.is !== "delete") return withRemedy(each, { is: "stay" });
-    return withRemedy(each, (await remedies.at(path, live)) ?? (await remedies.alone(await this.survey.of(each))));
+    const remedy = (await remedies.at(path, live)) ?? (await remedies.alone(await this.survey.of(each)));
+    const isRuined = remedy.is === "restore" && !remedy.doubt;
+    if (isShared && !isRuined && remedy.is !== "delete" && (await this.dependencies.files.peekAnyway(databaseOf(path))))
+      return withRemedy(each, STAY);
+    if (!database || database.is === "delete") return withRemedy(each, remedy);
+    const isNamed = !isShared && remedy.is === "restore" && !!live?.sizeBytes && (await this.isDamaged(each));
+    return withRemedy(each, isNamed ? RUINED_LOG : STAY);
+  }
+
+  private async isDamaged(each: PastPath): Promise<boolean> {
+    return (await this.survey.of(each)).fate?.condition === "damaged";
   }
 }
 
