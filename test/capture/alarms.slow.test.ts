@@ -237,7 +237,9 @@ test("an open alarm informs each restore, and its good state outlasts its close"
   await run(0, "restore", `${tree}/30`, "--snapshot", "inside");
 
   const command = alarm!.command.split(" ").slice(1);
-  const planId = /apply-plan (\w{26})/.exec(await run(0, ...command, "--dry-run"))![1]!;
+  const preview = await run(0, ...command, "--dry-run");
+  assert.match(preview, /apply-plan \w+` compares the tree again/);
+  const planId = /apply-plan (\w{26})/.exec(preview)![1]!;
   ruin("26");
   await run(0, "apply-plan", planId);
   assert.equal(damaged(), "", "the plan covers the damage since its dry run");

@@ -170,7 +170,8 @@ async function showStarted(
   await output.item({ event: "started", restoreId });
   output.note(`restore ${restoreId}${flags.dryRun ? " (dry run: nothing is changed)" : ""}`);
   const { dryRun = false, saveTo } = flags;
-  await watchRestore(context, restoreId, { dryRun, isPlan: dryRun, isOwn: true, saveTo });
+  const isPlannedAnew = started?.request?.rescue === true && !started.request.makeRoom;
+  await watchRestore(context, restoreId, { dryRun, isPlan: dryRun, isOwn: true, isPlannedAnew, saveTo });
 }
 
 /** Follows a restore to its end, and throws unless it is complete. */
@@ -182,6 +183,8 @@ export async function watchRestore(
     readonly isPlan?: boolean;
     /** Whether this command has started the job. */
     readonly isOwn?: boolean;
+    /** Whether `apply-plan` compares the tree again, as for a rescue. */
+    readonly isPlannedAnew?: boolean;
     readonly saveTo?: string;
   },
 ): Promise<void> {
@@ -222,8 +225,9 @@ export async function watchRestore(
   if (!dryRun && isStopped(last)) for (const line of await finishLines(context, restoreId)) output.note(line);
   checkFinished(restoreId, last);
   if (isPlan && hasDrops) output.note(savingLine(context, restoreId, last, saveTo));
+  const effect = flags.isPlannedAnew ? "compares the tree again, and takes back the damage" : "does exactly this";
   if (hasChanges && isPlan && last.room?.fits !== false && !(hasDrops && saveTo))
-    output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);
+    output.note(`${output.proposal`apply-plan ${restoreId}`} ${effect}`);
   checkComplete(restoreId, last, {
     nothing_selected:
       "`safefile log` shows since when a file has revisions; --include takes names relative to the path.",
