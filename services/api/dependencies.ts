@@ -28,6 +28,7 @@ import type { Watches } from "../read/watch/watches.js";
 import type { Restores } from "../restore/restores.js";
 import type { Exports } from "../restore/tar/exports.js";
 import type { Imports } from "../restore/tar/imports.js";
+import type { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { TreeJobs } from "../trees/jobs/tree-jobs.js";
 import type { LargeTransactions } from "../trees/large-transactions.js";
@@ -76,7 +77,7 @@ export interface ApiDependencies {
   readonly outcomes: Outcomes;
   readonly moveEnds: MoveEndFinder;
   readonly watches: Watches;
-  readonly past: PastDependencies;
+  readonly past: PastDependencies & { readonly heads: Heads };
   readonly exports: Exports;
   readonly imports: Imports;
 

@@ -370,3 +370,16 @@ test("the command keeps a caller's chmod of a ruined file, and exits with 7 for 
   await run(0, ...command);
   await run(0, "close-incident", incidentId);
 });
+
+test("closing an alarm counts a file that was moved while it was sound as no damage", async () => {
+  const tree = "moved";
+  shell(tree, 'mkdir old; for n in {1..20} old/1 old/2; do echo "week $n report of the team" > $n; done');
+  await capture(tree);
+  shell(tree, "for n in {1..20}; do printf '\\0\\377%s' $n > $n; done");
+  await capture(tree);
+  shell(tree, "mv old new");
+  const [{ alarm, incidentId } = assert.fail()] = await alarmsOf(tree);
+  await run(0, ...alarm!.command.split(" ").slice(1));
+  shell(tree, "rm 1");
+  assert.match(await run(0, "close-incident", incidentId), /5 files still differ from its good state, 1 of them/);
+});
