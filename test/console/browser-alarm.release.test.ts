@@ -200,7 +200,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await restore.first().waitFor();
     assert.equal(await restore.count(), 1);
     await restore.getByRole("button", { name: "Undo" }).click();
-    await tab.sees("Preview: Undo of a restore");
+    await tab.sees("Preview: Undo in share");
     await tab.sees("Previewed");
     await tab.press("Replace: 11");
   });
