@@ -185,7 +185,7 @@ export class Planner {
     const wanted = await logs.addTo(selected, selection, this.comparison());
     this.remarks = { ...selection.extra, pointNote: noteOn(point), alarm: alarm?.incident };
     if (selected.length === 0 && (await past.hasLostRecords())) this.remarks.hasLostRecords = true;
-    const parents = new Parents(past, request, spill);
+    const parents = new Parents(past, new RecordedParents(dependencies), request, spill);
     const parentOf = (directory: FilePath) => parents.at(directory);
     const { snapshot } = request;
     const globs = snapshot && globsOf(snapshot);
