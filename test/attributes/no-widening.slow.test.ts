@@ -212,6 +212,19 @@ test("get keeps the mode, group and ACL of a local file", async () => {
   }
 });
 
+test("get opens no new file or directory to those whom a local default ACL shuts out", async () => {
+  shell(world.volume, "mkdir -m 755 wide wide/in; touch wide/file wide/in/file; chmod 644 wide/file wide/in/file");
+  shell(local, "mkdir team");
+  await setAcl(`${local}/team`, "default", [
+    ["owner", 7],
+    ["group", 5],
+    ["others", 0],
+  ]);
+  for (const words of ["get wide/file team/one", "get -r wide team/new", "get -r wide team"]) await run(words);
+  assert.equal(modesIn(`${local}/team`, "one", "file", "in/file", "new/file", "new/in/file"), "640 640 640 640 640");
+  assert.equal(modesIn(`${local}/team`, "in", "new", "new/in"), "750 750 750");
+});
+
 test("under umask 077, copies of an open tree are private, except those of deploy", () => {
   shell(local, "mkdir -p open/in; touch open/in/file");
   const script = `umask 077; sf() { '${NODE}' '${MAIN}' --address ${world.replica.address} "$@"; }

@@ -1,6 +1,6 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import path from "node:path";
-import { newModeOf, plainFileAt, rightsKeeperFor } from "./local-rights.js";
+import { deniedBeside, newModeOf, plainFileAt, rightsKeeperFor } from "./local-rights.js";
 import { onDisk } from "./names.js";
 import { removeAbandoned, stagedBeside } from "./staged-names.js";
 
@@ -44,7 +44,7 @@ export async function replaceLocal(
       if (mtimeNs !== undefined) await handle.utimes(secondsOf(mtimeNs), secondsOf(mtimeNs));
       const replacement = { staged, file, mode };
       if (keepRights && plainFileAt(file)) await (await rightsKeeperFor([replacement]))(replacement);
-      else await handle.chmod(keepRights ? newModeOf(mode) : mode);
+      else await handle.chmod(keepRights ? newModeOf(mode, deniedBeside(file)) : mode);
       await handle.sync();
     } finally {
       await handle.close();

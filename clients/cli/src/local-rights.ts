@@ -1,18 +1,34 @@
 /** The rights of local files that the command writes. */
 import { execFile } from "node:child_process";
-import { chmodSync, chownSync, closeSync, lstatSync, openSync, type Stats } from "node:fs";
+import { chmodSync, chownSync, closeSync, fstatSync, lstatSync, openSync, type Stats, unlinkSync } from "node:fs";
 import { promisify } from "node:util";
 import { localAttributesOf } from "@safefile/client/internal/sync/local-attributes";
 import { modeWithoutGroup } from "#services/model/attributes/acl-text.js";
 import { keptMode, shutOutBy } from "#services/model/attributes/umask.js";
 import { onDisk } from "./names.js";
+import { stagedBeside } from "./staged-names.js";
 
 const O_PATH = 0o10000000;
 
 export const UMASK = process.umask();
 
-/** The mode of a new copy: that of its source, but nothing for users whom the umask denies reading. */
-export const newModeOf = (copied: number): number => copied & ~shutOutBy(UMASK);
+/** The mode of a new copy: that of its source, but nothing for users whom the umask or `denied` denies reading. */
+export const newModeOf = (copied: number, denied = 0): number => copied & ~shutOutBy(UMASK | denied);
+
+/**
+ * The bits that the kernel denies a new file in the place of `file`. They depend on the directory's default ACL, which
+ * Node cannot read, so this creates an empty file and looks.
+ */
+export function deniedBeside(file: string): number {
+  const probe = onDisk(stagedBeside(file));
+  const fd = openSync(probe, "wx", 0o644);
+  try {
+    return 0o644 & ~fstatSync(fd).mode;
+  } finally {
+    closeSync(fd);
+    unlinkSync(probe);
+  }
+}
 
 /** A complete temporary file that is to replace `file`. `mode` is that of its source. */
 export interface Replacement {
@@ -43,7 +59,7 @@ export async function rightsKeeperFor(all: readonly Replacement[]): Promise<(one
   const { plainModes } = await localAttributesOf(entries, new AbortController().signal);
   return async ({ staged, file, mode }) => {
     const old = plainFileAt(file);
-    if (!old) return chmodSync(onDisk(staged), newModeOf(mode));
+    if (!old) return chmodSync(onDisk(staged), newModeOf(mode, deniedBeside(file)));
     const made = lstatSync(onDisk(staged));
     const hasGroup = made.gid === old.gid || gives(staged, -1, old.gid);
     let bits = keptMode(old.mode & 0o777, mode);

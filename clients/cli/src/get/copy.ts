@@ -6,7 +6,7 @@ import { localReason } from "@safefile/client/internal/sync/local-reason";
 import { unspelled } from "#services/model/paths/spelling.js";
 import { CliError } from "../failure.js";
 import { secondsOf } from "../local-file.js";
-import { haveSameRights, newModeOf, rightsKeeperFor } from "../local-rights.js";
+import { haveSameRights, rightsKeeperFor } from "../local-rights.js";
 import { onDisk, shownName } from "../names.js";
 import { stagedBeside } from "../staged-names.js";
 import type { Entry, WithLocalPath } from "./entry.js";
@@ -126,7 +126,8 @@ export class Copy {
     const { keepTimes, hasSyncfs } = this.options;
     try {
       // A file that replaces another stays private until `settle` gives it the rights of that one.
-      staged.finish(replaces ? 0o600 : newModeOf(file.mode), keepTimes ? file.mtimeNs : undefined, !hasSyncfs);
+      const mode = replaces ? 0o600 : this.names.newModeAt(file.into, file.mode);
+      staged.finish(mode, keepTimes ? file.mtimeNs : undefined, !hasSyncfs);
     } catch (error) {
       staged.discard();
       return await this.fail(file, error);

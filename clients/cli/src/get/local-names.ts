@@ -1,6 +1,6 @@
 import { chmodSync, lstatSync, mkdirSync, statSync } from "node:fs";
 import path from "node:path";
-import { newModeOf } from "../local-rights.js";
+import { deniedBeside, newModeOf } from "../local-rights.js";
 import { onDisk } from "../names.js";
 import { removeAbandoned } from "../staged-names.js";
 
@@ -44,6 +44,8 @@ export class LocalNames {
    * so it holds only what this command wrote.
    */
   readonly #directories = new Map<string, "new" | "found">();
+  /** A cache of `deniedBeside`, by directory. */
+  readonly #denied = new Map<string, number>();
   /** The local paths that this command has written, keyed by `foldedName`. */
   readonly #written = new Map<string, string[]>();
   /**
@@ -85,7 +87,9 @@ export class LocalNames {
     const mode = knownMode(reportedMode);
     this.checkCollisions(local);
     const isNew = mkdirSync(onDisk(local), { recursive: true, mode: mode | OWNER }) !== undefined;
-    this.#prepare(local, isNew, (now) => (isNew ? (now & 0o7000) | newModeOf(mode) : now & ~(~mode & 0o755)));
+    this.#prepare(local, isNew, (now) =>
+      isNew ? (now & 0o7000) | newModeOf(mode, mode & ~now) : now & ~(~mode & 0o755),
+    );
     this.add(local);
   }
 
@@ -97,6 +101,18 @@ export class LocalNames {
     const parent = path.dirname(local);
     if (!this.#directories.has(parent))
       this.#prepare(parent, mkdirSync(onDisk(parent), { recursive: true }) !== undefined);
+  }
+
+  /** The mode of `local`, a new file whose source has the mode `copied`. */
+  newModeAt(local: string, copied: number): number {
+    return newModeOf(copied, this.#deniedBeside(local));
+  }
+
+  #deniedBeside(local: string): number {
+    const parent = path.dirname(local);
+    // A new directory has inherited the default ACL of the one above it.
+    if (parent !== this.root && this.#directories.get(parent) === "new") return this.#deniedBeside(parent);
+    return this.#denied.get(parent) ?? this.#denied.set(parent, deniedBeside(local)).get(parent)!;
   }
 
   /** Whether `local` exists. Throws NameTaken if it is a link, pipe, socket or device, which must not be replaced. */
