@@ -54,6 +54,12 @@ test("the units and Redis of a set-up are as strict as the shipped unit and the 
   const own = /^(#|Description|RequiresMountsFor|Wants|After|User|ExecStart|RuntimeDirectory=)/;
   for (const line of ofRepository("deploy/systemd/safefile.service").split("\n"))
     assert.ok(own.test(line) || lines.includes(line), line);
+  const umask = lines.find((line) => line.startsWith("UMask="))!;
+  for (const unit of [
+    read(`${dir}/units/safefile-recover.service`),
+    ofRepository("deploy/systemd/safefile-recover.service"),
+  ])
+    assert.ok(unit.split("\n").includes(umask), unit);
   assert.ok(read(`${dir}/redis.conf`).endsWith(/>PASSWORD( .*\n)/.exec(ofRepository("docs/production.md"))![1]!));
 });
 

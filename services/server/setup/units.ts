@@ -110,6 +110,8 @@ RequiresMountsFor=${mounts(volume, history)}
 Type=oneshot
 RemainAfterExit=yes
 User=${user}
+# Keep this equal to the replicas': a recovery makes missing directories, too.
+UMask=0022
 EnvironmentFile=-${plain(layout.at("environment"))}
 ExecStart=${line(...server, "recover", "--config", layout.at("settings"))}
 LimitNOFILE=65536
