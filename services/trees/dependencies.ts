@@ -31,7 +31,8 @@ export interface TreeDependencies extends HistoryDependencies {
   readonly pipeline: Pick<Pipeline, "wasUsedWithin">;
   /** Checks new file contents against the configured rules. Undefined if there are no rules. */
   readonly contents: Contents | undefined;
-  readonly lastDirectoryOf: LastDirectoryOf;
+  /** Asks only the directory's own revisions. */
+  readonly ownDirectoryOf: LastDirectoryOf;
   /** The paths of a tree that have revisions. */
   managedIn(tree: FilePath): AsyncIterable<FilePath>;
 }

@@ -18,7 +18,9 @@ import { entriesAtMost } from "../model/cache-limit.js";
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Operation } from "../model/operation-request.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
+import { SeenParents } from "../past/seen-parents.js";
 import { peekAnew } from "../read/query/tree.js";
+import { ignoreDamage } from "../storage/protocol/heads.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { volumeUser } from "../volume/user.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
@@ -35,6 +37,8 @@ export interface TargetDirectory {
   readonly staged: string | undefined;
   readonly mode: number;
   readonly rights: DirectoryRights;
+  /** Whether it is known that the history has no rights of it, and no path below it. */
+  readonly isNew?: boolean;
 }
 
 /** The directory in which a transaction stages its entries and its plan. A validate-only transaction has none. */
@@ -76,15 +80,20 @@ export class TargetDirectories {
   readonly oldNames: OldNames;
 
   private readonly volume: Volume;
+  private readonly seen: SeenParents;
 
   constructor(
-    private readonly dependencies: Pick<TreeDependencies, "volume" | "archive" | "lastDirectoryOf">,
+    private readonly dependencies: Pick<
+      TreeDependencies,
+      "volume" | "archive" | "index" | "journals" | "revisions" | "ownDirectoryOf"
+    >,
     private readonly operation: Operation,
     private readonly intents: TreeIntents,
     readonly workDir: WorkDir | undefined,
   ) {
     const { volume } = dependencies;
     this.volume = volume;
+    this.seen = new SeenParents(dependencies, Number.POSITIVE_INFINITY);
     this.oldNames = new OldNames(volume);
     const rights = async (directory: string) => (await this.of(directory)).rights;
     this.permissions = new FilePermissions(Object.create(volume, { rights: { value: rights } }));
@@ -159,11 +168,18 @@ export class TargetDirectories {
   }
 
   /** The last rights of a directory that is made again, if it is to get them. */
-  private async lastAt(path: FilePath, intent: TreeIntent | undefined): Promise<LastDirectory | undefined> {
-    const { archive, lastDirectoryOf } = this.dependencies;
-    if (!this.workDir || !takesLastRights(intent ?? PARENT, this.operation)) return undefined;
-    // Most new directories have no history, which the head tables tell at little cost.
-    return (await archive.headOf(path)) && (await lastDirectoryOf(path));
+  private async lastAt(
+    path: FilePath,
+    intent: TreeIntent | undefined,
+    parent: TargetDirectory,
+  ): Promise<{ last?: LastDirectory | undefined; isNew: boolean }> {
+    const { index, ownDirectoryOf } = this.dependencies;
+    if (parent.isNew) return { isNew: true };
+    if (!this.workDir || !takesLastRights(intent ?? PARENT, this.operation)) return { isNew: false };
+    // The head tables are not enough: the paths that the transaction does not name may have unpacked changes.
+    const [own, mayHaveBelow] = await Promise.all([ownDirectoryOf(path), index.mayHaveBelow(path)]);
+    const last = own ?? (mayHaveBelow ? await this.seen.at(path).catch(ignoreDamage) : undefined);
+    return { last, isNew: !own && !mayHaveBelow };
   }
 
   private async make(
@@ -173,7 +189,7 @@ export class TargetDirectories {
   ): Promise<TargetDirectory> {
     const { volume } = this;
     const given = intent?.rights ?? (intent?.like && (await volume.rights(intent.like)));
-    const last = await this.lastAt(path, intent);
+    const { last, isNew } = await this.lastAt(path, intent, parent);
     const asked = { ...intent, path, mode: intent?.mode, rights: given, like: undefined };
     const made = await this.permissions.ofDirectory(asked, this.operation, last);
     let { mode } = made;
@@ -198,7 +214,7 @@ export class TargetDirectories {
       rights = { ...got, acl: withMode(got.acl, mode), defaultAcl: rights.defaultAcl };
     }
     if ((mode & OWN_BITS) !== OWN_BITS || hasEntries(rights.defaultAcl)) this.late.push([path, mode, rights]);
-    return { staged, mode, rights: shared(rights, parent) };
+    return { staged, mode, rights: shared(rights, parent), isNew };
   }
 }
 

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { after, before, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { SafefileClient } from "@safefile/client";
 import { storedAs, unpack } from "../formats/stored.js";
 import { listOf } from "../history/packs/fixture.js";
@@ -78,6 +79,33 @@ for (const [name, write] of Object.entries(WRITERS))
     assertPlanted(at(name));
   });
 
+const MAKERS: Record<string, (directory: string) => Promise<unknown>> = {
+  "a write of another file": (directory) => client.write(`${directory}/other`, data),
+  mkdir: (directory) => client.makeDirectory(directory),
+  "a large transaction": (directory) => client.changeTree([{ action: "write", path: `${directory}/other`, data }]),
+};
+
+for (const [name, make] of Object.entries(MAKERS)) {
+  for (const place of ["journal", "pack"])
+    test(`${name} makes directories again with the rights that a change in a ${place} has seen`, async () => {
+      const top = `${place}-${name.replaceAll(" ", "-")}`;
+      await client.write(plant(top), data);
+      // The index learns of a change only after its answer.
+      await (place === "pack" ? client.applyRetention() : sleep(500));
+      lose(top);
+      await make(`${top}/in`);
+      assertPlanted(at(top));
+    });
+
+  test(`${name} makes an empty directory again that was removed just now`, async () => {
+    const top = `empty-${name.replaceAll(" ", "-")}`;
+    await client.makeDirectory(top, { mode: 0o710 });
+    await client.remove(top, { recursive: true });
+    await make(`${top}/in`);
+    assert.equal(modeOf(at(top)), "710");
+  });
+}
+
 test("a rollback, a restore, an undo, an export and a listing have them, also from packs", async () => {
   const file = plant("ways");
   await client.write(file, data);
@@ -140,6 +168,7 @@ test("a copy of the past is not opened by a directory that was made again", asyn
   await client.write(file, data);
   const point = await now();
   lose("again");
+  fs.mkdirSync(at("again/in"), { recursive: true });
   await client.write("again/in/other", data);
   await run(client, { path: "again", tree: true, point, targetPath: "again-to" });
   assertPlanted(at("again-to"));

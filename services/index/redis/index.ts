@@ -295,7 +295,13 @@ export class Index {
    * Throws INDEX_UNAVAILABLE when some may be missing. If `withPacked` is false, evicted paths are omitted, and the
    * caller must read them from the packs.
    */
-  async paths(prefix: string, after: string, count: number, withPacked = true): Promise<FilePath[]> {
+  async paths(
+    prefix: string,
+    after: string,
+    count: number,
+    withPacked = true,
+    limits?: RetryLimits,
+  ): Promise<FilePath[]> {
     // Compare bytes, as Redis does. By JavaScript's UTF-16 order, `after` could seem to follow `prefix` although it
     // precedes it.
     const from = Buffer.compare(Buffer.from(after), Buffer.from(prefix)) >= 0 ? `(${after}` : `[${prefix}`;
@@ -305,10 +311,20 @@ export class Index {
       if (paths) return paths;
       this.missing.emit();
       throw new IndexUnavailableError();
-    });
+    }, limits);
     // Read the packs after Redis: a path is evicted only once it is packed, so none is missed.
     const packed = withPacked ? await this.coverage.packedPaths(prefix.replace(/\/$/, ""), after, count) : [];
     return packed.length === 0 ? found : [...new Set([...found, ...packed])].sort(byBytes).slice(0, count);
+  }
+
+  /** Whether a path below `directory` is indexed or packed. It waits for no index, and says yes without one. */
+  async mayHaveBelow(directory: FilePath): Promise<boolean> {
+    try {
+      return this.isInDoubt || (await this.paths(`${directory}/`, "", 1, true, { msMax: 0 })).length > 0;
+    } catch (error) {
+      if (error instanceof IndexUnavailableError) return true;
+      throw error;
+    }
   }
 
   /** Removes the given revisions of `path` from the index, when retention removes them from the history. */

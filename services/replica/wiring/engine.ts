@@ -28,6 +28,7 @@ import {
 } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { ManagedPaths } from "../../past/managed-paths.js";
+import { QUICK, SeenParents } from "../../past/seen-parents.js";
 import { Files } from "../../read/query/files.js";
 import { FileLineage } from "../../read/query/lineage.js";
 import { ListedFiles } from "../../read/query/listed-files.js";
@@ -243,7 +244,14 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const deltas = new ExternalDeltas(volume, store, digests, config);
   const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config, deltas);
   const appending = new Appending(volume, store, digests, config, contents);
-  const lastDirectoryOf = (path: FilePath) => ownAccessOf(revisions, path).catch(ignoreDamage);
+  const ownDirectoryOf = (path: FilePath) => ownAccessOf(revisions, path).catch(ignoreDamage);
+  // A directory that only other programs have made and removed has no revision. The changes below it have its rights.
+  const seenOf = async (path: FilePath) =>
+    (await index.mayHaveBelow(path))
+      ? await new SeenParents({ archive, journals, revisions }, Number.POSITIVE_INFINITY, QUICK).at(path)
+      : undefined;
+  const lastDirectoryOf = async (path: FilePath) =>
+    (await ownDirectoryOf(path)) ?? (await seenOf(path).catch(ignoreDamage));
   const execute = new Execute(volume, store, config, contents, appending, parentRights, lastDirectoryOf);
   const verify = new Verify(volume, contents);
   const clock = new Clock(
@@ -354,7 +362,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const large = new LargeTransactions({
     ...historyParts,
     ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline, pauses },
-    lastDirectoryOf,
+    ownDirectoryOf,
     backups,
     managedIn: (tree) => managed.within(tree),
   });

@@ -153,12 +153,12 @@ export class Execute {
   /** Sets the rights of a new directory before it is published. */
   private async makeDirectory(
     { attempt, plan: { operation } }: LockedOperation,
-    { intent, head }: PathBase,
+    { intent }: PathBase,
     part: number,
   ): Promise<NewDirectory> {
     const before = intent.keepsDirectory ? await this.rights.ofExisting(intent.path) : undefined;
     const kept = before && { mode: intent.mode ?? before.mode, rights: intent.rights ?? before.rights };
-    const isMadeAgain = head && !before && takesLastRights(intent, operation);
+    const isMadeAgain = !before && takesLastRights(intent, operation);
     const last = isMadeAgain ? await this.lastDirectoryOf(intent.path) : undefined;
     const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept }, operation, last);
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
