@@ -33,6 +33,8 @@ export interface TreeDependencies extends HistoryDependencies {
   readonly contents: Contents | undefined;
   /** Asks only the directory's own revisions. */
   readonly ownDirectoryOf: LastDirectoryOf;
+  /** Returns a function that asks the changes below a directory. It remembers what it has read. */
+  newParentSearch(): LastDirectoryOf;
   /** The paths of a tree that have revisions. */
   managedIn(tree: FilePath): AsyncIterable<FilePath>;
 }

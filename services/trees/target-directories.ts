@@ -18,13 +18,11 @@ import { entriesAtMost } from "../model/cache-limit.js";
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Operation } from "../model/operation-request.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
-import { SeenParents } from "../past/seen-parents.js";
 import { peekAnew } from "../read/query/tree.js";
-import { ignoreDamage } from "../storage/protocol/heads.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { volumeUser } from "../volume/user.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
-import { type LastDirectory, takesLastRights } from "../write/pipeline/last-rights.js";
+import { type LastDirectory, type LastDirectoryOf, takesLastRights } from "../write/pipeline/last-rights.js";
 import { parentsFor } from "../write/pipeline/parent-rights.js";
 import { FilePermissions, isUnowned } from "../write/pipeline/rights.js";
 import type { TreeDependencies } from "./dependencies.js";
@@ -80,20 +78,17 @@ export class TargetDirectories {
   readonly oldNames: OldNames;
 
   private readonly volume: Volume;
-  private readonly seen: SeenParents;
+  private readonly seenOf: LastDirectoryOf;
 
   constructor(
-    private readonly dependencies: Pick<
-      TreeDependencies,
-      "volume" | "archive" | "index" | "journals" | "revisions" | "ownDirectoryOf"
-    >,
+    private readonly dependencies: Pick<TreeDependencies, "volume" | "index" | "ownDirectoryOf" | "newParentSearch">,
     private readonly operation: Operation,
     private readonly intents: TreeIntents,
     readonly workDir: WorkDir | undefined,
   ) {
     const { volume } = dependencies;
     this.volume = volume;
-    this.seen = new SeenParents(dependencies, Number.POSITIVE_INFINITY);
+    this.seenOf = dependencies.newParentSearch();
     this.oldNames = new OldNames(volume);
     const rights = async (directory: string) => (await this.of(directory)).rights;
     this.permissions = new FilePermissions(Object.create(volume, { rights: { value: rights } }));
@@ -178,7 +173,7 @@ export class TargetDirectories {
     if (!this.workDir || !takesLastRights(intent ?? PARENT, this.operation)) return { isNew: false };
     // The head tables are not enough: the paths that the transaction does not name may have unpacked changes.
     const [own, mayHaveBelow] = await Promise.all([ownDirectoryOf(path), index.mayHaveBelow(path)]);
-    const last = own ?? (mayHaveBelow ? await this.seen.at(path).catch(ignoreDamage) : undefined);
+    const last = own ?? (mayHaveBelow ? await this.seenOf(path) : undefined);
     return { last, isNew: !own && !mayHaveBelow };
   }
 

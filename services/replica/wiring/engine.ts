@@ -28,7 +28,7 @@ import {
 } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { ManagedPaths } from "../../past/managed-paths.js";
-import { QUICK, SeenParents } from "../../past/seen-parents.js";
+import { QUICK, SeenParents, THOROUGH } from "../../past/seen-parents.js";
 import { Files } from "../../read/query/files.js";
 import { FileLineage } from "../../read/query/lineage.js";
 import { ListedFiles } from "../../read/query/listed-files.js";
@@ -246,12 +246,13 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const appending = new Appending(volume, store, digests, config, contents);
   const ownDirectoryOf = (path: FilePath) => ownAccessOf(revisions, path).catch(ignoreDamage);
   // A directory that only other programs have made and removed has no revision. The changes below it have its rights.
-  const seenOf = async (path: FilePath) =>
-    (await index.mayHaveBelow(path))
-      ? await new SeenParents({ archive, journals, revisions }, Number.POSITIVE_INFINITY, QUICK).at(path)
-      : undefined;
+  const newParentSearch = (limits = THOROUGH) => {
+    const seen = new SeenParents({ archive, journals, revisions }, Number.POSITIVE_INFINITY, limits);
+    return (path: FilePath) => seen.at(path).catch(ignoreDamage);
+  };
   const lastDirectoryOf = async (path: FilePath) =>
-    (await ownDirectoryOf(path)) ?? (await seenOf(path).catch(ignoreDamage));
+    (await ownDirectoryOf(path)) ??
+    ((await index.mayHaveBelow(path).catch(ignoreDamage)) ? await newParentSearch(QUICK)(path) : undefined);
   const execute = new Execute(volume, store, config, contents, appending, parentRights, lastDirectoryOf);
   const verify = new Verify(volume, contents);
   const clock = new Clock(
@@ -363,6 +364,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     ...historyParts,
     ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline, pauses },
     ownDirectoryOf,
+    newParentSearch,
     backups,
     managedIn: (tree) => managed.within(tree),
   });
