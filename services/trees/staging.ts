@@ -220,7 +220,8 @@ export class Staging {
   private async wantedFor(unit: Unit, { attributes }: FileSource): Promise<Wanted> {
     const { intent, base, isNoDump } = unit;
     const isMadeAgain = !attributes && !base.stat && base.entry && takesLastRights(intent, this.operation);
-    const circumstances = { options: this.operation, last: isMadeAgain ? await this.lastRightsAt(base) : undefined };
+    const last = isMadeAgain ? await this.lastRightsAt(base) : undefined;
+    const circumstances = { options: this.operation, last, present: base.stat };
     const rights = await this.targetDirs.permissions.ofFile(asIntent(intent), attributes, intent.mode, circumstances);
     return { ...rights, mtimeNs: this.mtimeOf(unit), isNoDump };
   }

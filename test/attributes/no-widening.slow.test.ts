@@ -233,3 +233,24 @@ test("under umask 077, copies of an open tree are private, except those of deplo
   assert.equal(shell(world.volume, "find served ! -type l ! -perm -004"), "");
   assert.equal(shell(local, `find fetched ${world.volume}/put -perm /077`), "");
 });
+
+const COPIES: Record<string, (path: string, target: string) => Promise<unknown>> = {
+  copy: (path, target) => world.client.copy(path, target, { overwrite: true }),
+  transaction: (path, target) => world.client.transaction([{ action: "copy", path, target, overwrite: true }]),
+  tree: (path, target) => world.client.changeTree([{ action: "copy", path, target, overwrite: true }]),
+};
+
+for (const [way, copy] of Object.entries(COPIES))
+  test(`${way}: a copy within the volume opens neither its source nor the file that it replaces`, async () => {
+    for (const [old, source, expected] of [
+      [0o600, 0o644, "600"],
+      [0o644, 0o600, "600"],
+      [0o640, 0o755, "750"],
+      [0o444, 0o664, "644"],
+    ] as const) {
+      await world.client.write(`source-${way}`, "new", { mode: source });
+      await world.client.write(`target-${way}`, "old", { mode: old });
+      await copy(`source-${way}`, `target-${way}`);
+      assert.equal(modes(`target-${way}`), expected);
+    }
+  });

@@ -32,6 +32,9 @@ export const shutOutBy = (umask: number): number => (umask & 0o040 ? 0o070 : 0) 
 export const keptMode = (mode: number, copied = 0): number =>
   copied & 0o100 && !(mode & 0o111) ? mode | ((mode & 0o444) >> 2) : mode;
 
+/** The mode of a copy that replaces a file. The group and others get only what both files gave them. */
+export const modeOver = (source: number, replaced: number): number => source & (0o700 | keptMode(replaced, source));
+
 /** The mode of a path that is made again. The new content may be more private than the last one. */
 export function modeAgain(last: number, { copied = 0o777, umask = 0 }: ModeRequest): number {
   const absent = (copied & 0o070 ? 0 : 0o070) | (copied & 0o007 ? 0 : 0o007);

@@ -224,6 +224,7 @@ export class Execute {
     const rights = await this.rights.ofFile(intent, attributes, modeWanted, {
       options: locked.plan.operation,
       last: base.lastRights,
+      present: base.stat,
       inheritsNothing: probe?.inheritsNothing,
     });
     const { mode } = rights;

@@ -20,6 +20,7 @@ import {
   type ModeOptions,
   type ModeRequest,
   modeAgain,
+  modeOver,
   modeRequestOf,
 } from "../../model/attributes/umask.js";
 import {
@@ -39,6 +40,7 @@ import {
   type FileOwner,
   ignoreNotPlain,
   type Name,
+  type Stat,
   unless,
   type Volume,
 } from "../../volume/volume.js";
@@ -62,6 +64,8 @@ export interface FileCircumstances {
   readonly options?: ModeOptions;
   /** The rights of the file that was last at the path, if there is none now. */
   readonly last?: FileMetadata | undefined;
+  /** What is at the path now. */
+  readonly present?: Pick<Stat, "type" | "mode"> | undefined;
   /** The directory is known to pass on neither a group nor an ACL. */
   readonly inheritsNothing?: boolean | undefined;
 }
@@ -113,12 +117,14 @@ export class FilePermissions {
     intent: IntentTarget,
     source: FileMetadata | undefined,
     mode: number | undefined,
-    { options = {}, last, inheritsNothing = false }: FileCircumstances = {},
+    { options = {}, last, present, inheritsNothing = false }: FileCircumstances = {},
   ): Promise<FileRights> {
     const isWritten = intent.kind === "WRITE" || intent.kind === "APPEND";
     const request = modeRequestOf(mode, isWritten ? options : { umask: options.umask });
     const { chosen, copied } = request;
-    const bits = chosen ?? (source ? keptMode(source.mode, copied) : last && lastModeFor(intent, last.mode, request));
+    const replaced = intent.kind === "COPY" && present?.type === "file" ? present : undefined;
+    const ofSource = source && (replaced ? modeOver(source.mode, replaced.mode) : keptMode(source.mode, copied));
+    const bits = chosen ?? ofSource ?? (last && lastModeFor(intent, last.mode, request));
     const like = source ?? last;
     const known = like && (await this.completed(intent, like));
     // Keep setuid bits and capabilities only if the mode is unchanged, too. Otherwise a caller could make a privileged

@@ -3258,7 +3258,7 @@ pub struct CopyFileRequest {
     #[prost(string, tag="4")]
     pub target_path: ::prost::alloc::string::String,
     /// Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
-    /// exists.
+    /// exists. The mode of a copy over a file gives the group and others only what both files gave them.
     #[prost(bool, tag="5")]
     pub overwrite: bool,
     /// Condition on the target. Unset means no check.

@@ -1235,7 +1235,7 @@ export type CopyFileRequest = Message<"safefile.v1.CopyFileRequest"> & {
 
   /**
    * Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
-   * exists.
+   * exists. The mode of a copy over a file gives the group and others only what both files gave them.
    *
    * @generated from field: bool overwrite = 5;
    */
