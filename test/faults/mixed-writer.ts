@@ -8,8 +8,8 @@ const KEPT = 4;
 /** A file that reaches this size is rewritten, so that none grows without end. */
 const BYTES_MAX = 200_000;
 
-/** The modes that files get. A staged file has 0600, so it can be recognized. */
-export const MODES = [0o604, 0o640, 0o644];
+/** The modes that files get. A staged file has 0600, which no copy of one of them over another gives. */
+export const MODES = [0o604, 0o644, 0o664];
 
 /** The state of a path at which there is nothing. */
 export const ABSENT = "absent";
