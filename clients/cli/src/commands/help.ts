@@ -37,7 +37,7 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
   },
   "Go back": {
     restore: "bring back a file, a deleted file or a directory",
-    undo: "take back an operation, a job or what a caller did",
+    undo: "take back an operation, a job or a caller's work",
     "apply-plan": "do what a dry run of restore or undo listed",
     rollback: "go back to a revision, with conditions or labels",
   },
