@@ -56,7 +56,7 @@ export function noteOn(point: Point | undefined): string {
   const oldest = earlier.at(-1);
   if (!point || !oldest) return "";
   const which = earlier.length > 1 || captures?.all[0] !== oldest ? "the last capture of each part" : nameOf(oldest);
-  return `No capture was made at ${textOf(point.timeMs)}: this is the state that ${which} saw, with the changes made through Safefile since.`;
+  return `No capture is recorded at ${textOf(point.timeMs)}: this is the state that ${which} saw, with the changes made through Safefile since.`;
 }
 
 function nameOf({ timeMs, endMs, lastMs, foundMs, counts }: LastCapture): string {

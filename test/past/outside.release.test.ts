@@ -18,7 +18,7 @@ const ROUNDS = 6;
 interface Known {
   readonly asOf: AsOf;
   readonly tree: Tree;
-  readonly isCapture: boolean;
+  isCapture: boolean;
   readonly name: string;
 }
 
@@ -26,6 +26,8 @@ const sorted = (tree: Tree): string[] => [...tree].map((entry) => entry.join(" "
 
 class Run {
   private readonly points: Known[] = [];
+  /** The point of the last capture, if that only confirmed an earlier one. */
+  private confirmation: Known | undefined;
 
   constructor(
     private readonly model: OutsideModel,
@@ -76,6 +78,9 @@ class Run {
     const { createTime, confirmTime, operationId: operation } = captures.at(-1) ?? assert.fail("no capture is listed");
     const isNew = timestampDate(createTime!) > began;
     this.note(isNew && operation && model.below(2) === 0 ? { operation } : timestampDate(confirmTime!), true);
+    // Of several captures that find the same state, the service keeps the times of the first and the last.
+    if (!isNew && this.confirmation) this.confirmation.isCapture = false;
+    this.confirmation = isNew ? undefined : this.points.at(-1);
     await moment();
     return isNew && operation ? operation : undefined;
   }

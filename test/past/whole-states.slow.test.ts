@@ -92,7 +92,7 @@ test("a capture is a whole state", async (t) => {
     assert.deepEqual([code, await text("r/1"), await text("r/6")], [7, "work\n", "old\n"]);
     assert.equal(stderr.match(/no capture has seen that/g)?.length, 1);
     assert.match(stderr, /^safefile: 5 paths \(r\/\d, r\/\d, r\/\d, …/m);
-    assert.match(stderr, /No capture was made at .* the capture of /);
+    assert.match(stderr, /No capture is recorded at .* the capture of /);
     assert.match(stderr, /4 newer files stay, which did not exist then \(r\/a, /);
     assert.match(stderr, /1 file got the present as modification time/);
   });
