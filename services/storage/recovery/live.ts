@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import {
   type LiveAttributes,
   metadataOf,
@@ -31,6 +32,10 @@ import type { PathHistory } from "./history.js";
  */
 const OLDER_MAX = 16;
 
+/** Whether a file with this digest has the size of `content`, and only zeros. Only an inline content is not flushed. */
+const isUnwritten = ({ body, sizeBytes }: Content, sha256: Uint8Array): boolean =>
+  "inline" in body && sameBytes(sha256, hash("sha256", Buffer.alloc(sizeBytes), "buffer"));
+
 /**
  * Inspects live files after a power cut: whether each matches its head (newest committed revision), and whether it
  * holds unknown data that must be saved in `found/`.
@@ -58,7 +63,7 @@ export class Live {
     if (!stats || !hasContent(stats.type) || stats.sizeBytes === 0) return;
     const link = stats.type === "symlink" ? await this.volume.readLink(live) : undefined;
     const sha256 = link ? undefined : await this.digestAt(live, stats.sizeBytes);
-    if ((link || sha256) && (await this.isRevision(path, known, { link, sha256 }))) return;
+    if ((link || sha256) && (await this.isRevision(path, known, { link, sha256 }, stats.inode))) return;
     await succeeded(this.volume.makeDirectory(this.volume.control("found")), ["EEXIST"]);
     const name = `found/${pathHash(path)}.${stats.inode}.${stats.mtimeNs}`;
     const kept = this.volume.control(name);
@@ -69,12 +74,13 @@ export class Live {
 
   /**
    * Whether the digest or link target equals that of a recent revision, to which the power cut may have reverted the
-   * file.
+   * file. The file of a revision also counts if the power cut has left only zeros of it.
    */
   private async isRevision(
     path: FilePath,
     { chain, head: newest }: PathHistory,
     { link, sha256 }: Partial<Content>,
+    inode: bigint,
   ): Promise<boolean> {
     const stepsMax = chain.length + OLDER_MAX;
     let operation = newest;
@@ -83,6 +89,7 @@ export class Live {
       const head = await this.heads.headAt(path, operation).catch(ignoreDamage);
       const { content, external } = head?.change ?? {};
       if (sha256 && content && !content.link && sameBytes(sha256, content.sha256)) return true;
+      if (sha256 && content && head?.change.inode === inode && isUnwritten(content, sha256)) return true;
       const found = external?.deleted === false ? external.content : undefined;
       if (link && (sameTarget(link, content?.link) || sameTarget(link, found?.link))) return true;
       operation = head?.change.baseOperation ?? NO_OPERATION;
@@ -134,7 +141,7 @@ export class Live {
     if (!start || !sameBytes(start, content.sha256)) return false;
     // Rule out an earlier, longer revision with the same inode number, which the power cut may have brought back.
     const sha256 = await this.digestAt(live, stat.sizeBytes);
-    return sha256 !== undefined && !(await this.isRevision(path, known, { sha256 }));
+    return sha256 !== undefined && !(await this.isRevision(path, known, { sha256 }, stat.inode));
   }
 
   private async hasRights(path: FilePath, { directoryMode, directoryRights }: Left, stat: Stat): Promise<boolean> {
