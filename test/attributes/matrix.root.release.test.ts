@@ -26,7 +26,8 @@ test("each attribute is kept or reported, and no copy is more open", {
   const cleanup = Cleanup.of(t);
   const [volume, local, redis] = await Promise.all([tempVolume(cleanup), tempDir(cleanup), startRedis({ cleanup })]);
   const mirror = `file://${await tempDir(cleanup)}`;
-  const env = { SAFEFILE_MIRROR_URL: mirror };
+  // The mount runs as another user than the replica.
+  const env = { SAFEFILE_MIRROR_URL: mirror, SAFEFILE_FRONT: "trusted" };
   const replica = await startReplica({ cleanup, volume, redis: [redis.url], uid: 0, env });
   const { client } = connect(cleanup, replica);
   const source = `${local}/source`;

@@ -74,5 +74,6 @@ test("of two replicas whose servers part, the younger sends its callers away, an
   await eventually(() => younger.client.write("a", "y"));
   await hasIncidents(older.client, /does not share its index/, "over");
   await younger.replica.kill();
-  await hasIncidents(older.client, RegExp(`Replica ${younger.replica.address} .*died`), "over");
+  // It stays open until another replica takes the place.
+  await hasIncidents(older.client, RegExp(`Replica ${younger.replica.address} .*died`), "open");
 });
