@@ -80,6 +80,8 @@ test("after a script has ruined a quarter of a share", {
     });
     await act(`safefile jobs watch ${last}`);
   };
+  // The open alarm keeps what came after its good state, so these are for the prune to remove.
+  await admin("for each in 1 2 3; do echo $each | safefile put - older; done");
   await nextCapture(timed);
   assert.deepEqual(await openIncidents(), []);
   const [firstPoint] = (await admin("safefile snapshot list")).split(" ");
