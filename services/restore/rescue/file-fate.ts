@@ -10,6 +10,7 @@ import { ignoreUnknown } from "../../past/past-tree.js";
 import { isOutside } from "../../read/query/timeline.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { sampleLive } from "../../volume/scan/sample.js";
+import { restoreIdIn } from "../job.js";
 import { type Bytes, type ContentChange, changeBetween, looksRandom, sampleOf, storedBytes } from "./content-change.js";
 
 /** How many of a file's newest revisions are judged. The oldest of them is compared with the good state. */
@@ -53,6 +54,8 @@ export class FileFate {
   isRemoved = false;
   /** Whether a state was not sound, and no caller has written the file since. */
   isHurt = false;
+  /** Whether any state was not sound. */
+  private wasHurt = false;
   /** Whether a caller has written the file. */
   isWritten = false;
   /** The mode that a caller has given the file since `sound`. A rescue grants no more than that. */
@@ -135,6 +138,7 @@ export class FileFate {
   private set(condition: Condition): void {
     this.condition = condition;
     this.isHurt ||= condition !== "sound" && condition !== "touched";
+    this.wasHurt ||= this.isHurt;
   }
 
   private async addRevision(info: RevisionInfo): Promise<void> {
@@ -146,7 +150,9 @@ export class FileFate {
     const isOwn = !isOutside(info);
     if (!content) {
       if (!this.last || this.isRemoved) return;
-      this.isRemoved = isOwn && !(this.isHurt && this.sound);
+      // The undo of a restore brings the damage back, also if that was a deletion.
+      const isDamageAgain = this.wasHurt && restoreIdIn(info.record.requestId) !== undefined;
+      this.isRemoved = isOwn && !((this.isHurt || isDamageAgain) && this.sound);
       return this.set(this.isRemoved ? "sound" : "deleted");
     }
     if (this.isRemoved) this.sound = undefined;
