@@ -67,6 +67,8 @@ export class RequestMeter {
   static async of(core: Core, tamper: Tamper, root: string, work: () => Promise<unknown>): Promise<RequestMeter> {
     const settled = () => core.batons.kept.late.all().then(core.announced);
     await settled();
+    // On a slow machine, the kept leases of earlier work would end during each run, and count as its commands.
+    await core.leases.quiet(AbortSignal.timeout(5_000));
     const meter = new RequestMeter();
     const before = nfsRenames(root);
     using _attached = meter.attach(core, tamper);
