@@ -187,7 +187,7 @@ test("the undo of an undo also takes the other end of a move along", async () =>
   assert.deepEqual(filesIn("twice"), { "b/file": "good" });
 });
 
-test("an undo has the rights of whoever starts it, also at the other end of a move", async () => {
+test("an undo has the rights of its caller, also at the other end of a move", async () => {
   for (const name of ["tenant/own", "tenant/to-public", "tenant/to-secret", "secret/in"])
     await intake.write(name, name);
   const since = await now();

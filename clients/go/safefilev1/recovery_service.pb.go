@@ -1428,8 +1428,8 @@ type UndoSelector struct {
 	// Only the newest such change of each path. Only with `identity` or `labels`.
 	LastOnly bool `protobuf:"varint,5,opt,name=last_only,json=lastOnly,proto3" json:"last_only,omitempty"`
 	// All changes of this caller, as its revisions name it, such as "token:worker". "anonymous" stands for all callers
-	// without a name. What other programs wrote is no change of a caller, whoever captured it. Whoever starts the undo
-	// must be allowed to read all that `path` and `tree` select.
+	// without a name. A capture records the writes of other programs, and these do not count as changes of the caller
+	// that started the capture. The caller of the undo must be allowed to read all that `path` and `tree` select.
 	Identity string `protobuf:"bytes,6,opt,name=identity,proto3" json:"identity,omitempty"`
 	// Only changes before this time, which must be after `since_time`. Unset means no end. A later change stays, also one
 	// of the same caller. Only with `identity` or `labels`.

@@ -441,7 +441,7 @@ type TreeCopy struct {
 	TargetPrecondition *Precondition `protobuf:"bytes,3,opt,name=target_precondition,json=targetPrecondition,proto3" json:"target_precondition,omitempty"`
 	// As in CopyFileRequest. Only for a file.
 	Revision int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The permission bits of the copy of a file, 0 to 0777. Unset means those of the source.
+	// The permission bits of the copy of a file, 0 to 0777. Unset means the mode that CopyFile gives.
 	Mode *uint32 `protobuf:"varint,5,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// The modification time of the copy of a file. Unset means now.
 	UpdateTime    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`

@@ -47,7 +47,8 @@ impl Source {
         )
     }
 
-    /// A local file. Whoever may not read it has no rights to a file that an upload without a mode creates.
+    /// A local file. If its group or others may not read it, they get no rights to a new file that is uploaded
+    /// without a mode.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         let path = path.into();
         let opened = path.clone();

@@ -13,7 +13,7 @@ export async function withSourceUmask<Result>(
 ): Promise<Result> {
   if (typeof source !== "function") return upload(source, await umaskOf(source));
   const unread: Pieces[] = [source()];
-  // Whoever reads the stream gets its error.
+  // An early error must not end the process. The upload gets that error when it reads the stream.
   if (unread[0] instanceof Readable) unread[0].on("error", () => undefined);
   try {
     return await upload(() => unread.pop() ?? source(), await umaskOf(unread[0]));

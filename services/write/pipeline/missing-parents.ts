@@ -13,7 +13,7 @@ const deniesMore = (umask = 0): boolean => (umask & ~REPLICA_UMASK) !== 0;
 
 /**
  * Makes the missing parents whose rights depend on the request or on the history, before anything is published in them.
- * Whoever publishes a change knows neither, and makes all other parents by the replica's umask.
+ * The publishing replica knows neither, and makes all other parents by the replica's umask.
  */
 export class MissingParents {
   private readonly permissions: FilePermissions;

@@ -4889,8 +4889,8 @@ pub struct UndoSelector {
     #[prost(bool, tag="5")]
     pub last_only: bool,
     /// All changes of this caller, as its revisions name it, such as "token:worker". "anonymous" stands for all callers
-    /// without a name. What other programs wrote is no change of a caller, whoever captured it. Whoever starts the undo
-    /// must be allowed to read all that `path` and `tree` select.
+    /// without a name. A capture records the writes of other programs, and these do not count as changes of the caller
+    /// that started the capture. The caller of the undo must be allowed to read all that `path` and `tree` select.
     #[prost(string, tag="6")]
     pub identity: ::prost::alloc::string::String,
     /// Only changes before this time, which must be after `since_time`. Unset means no end. A later change stays, also one
@@ -6694,7 +6694,7 @@ pub struct TreeCopy {
     /// As in CopyFileRequest. Only for a file.
     #[prost(int64, tag="4")]
     pub revision: i64,
-    /// The permission bits of the copy of a file, 0 to 0777. Unset means those of the source.
+    /// The permission bits of the copy of a file, 0 to 0777. Unset means the mode that CopyFile gives.
     #[prost(uint32, optional, tag="5")]
     pub mode: ::core::option::Option<u32>,
     /// The modification time of the copy of a file. Unset means now.

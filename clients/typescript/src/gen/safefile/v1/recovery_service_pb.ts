@@ -659,8 +659,8 @@ export type UndoSelector = Message<"safefile.v1.UndoSelector"> & {
 
   /**
    * All changes of this caller, as its revisions name it, such as "token:worker". "anonymous" stands for all callers
-   * without a name. What other programs wrote is no change of a caller, whoever captured it. Whoever starts the undo
-   * must be allowed to read all that `path` and `tree` select.
+   * without a name. A capture records the writes of other programs, and these do not count as changes of the caller
+   * that started the capture. The caller of the undo must be allowed to read all that `path` and `tree` select.
    *
    * @generated from field: string identity = 6;
    */

@@ -207,7 +207,7 @@ export type TreeCopy = Message<"safefile.v1.TreeCopy"> & {
   revision: bigint;
 
   /**
-   * The permission bits of the copy of a file, 0 to 0777. Unset means those of the source.
+   * The permission bits of the copy of a file, 0 to 0777. Unset means the mode that CopyFile gives.
    *
    * @generated from field: optional uint32 mode = 5;
    */

@@ -23,7 +23,10 @@ public abstract sealed class UploadSource {
         return new Bytes(bytes);
     }
 
-    /** A local file. Whoever may not read it has no rights to a file that an upload without a mode creates. */
+    /**
+     * A local file. If its group or others may not read it, they get no rights to a new file that is uploaded
+     * without a mode.
+     */
     public static UploadSource of(Path file) {
         return new LocalFile(file);
     }
