@@ -86,7 +86,7 @@ const plain = (name: string): string =>
 
 /** The settings that were removed, each with what holds in its place. */
 const REMOVED = new Map([
-  [plain("chunkBytes"), "contents are always sent in chunks of 256 KiB"],
+  [plain("chunkBytes"), "the replica chooses the size of chunks"],
   [
     plain("upgradeAfterMs"),
     "a replica migrates the volume at its start, and there is no way back, so make a backup first",

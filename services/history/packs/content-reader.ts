@@ -1,12 +1,10 @@
+import { ChunkSize } from "../../memory/chunk-size.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { ContentBlocks } from "./content-blocks.js";
 import { DigestCheck } from "./digest-check.js";
 import { PackDamagedError, type PackRef, type Piece } from "./pack.js";
 import type { PackFile } from "./pack-file.js";
-
-/** The most that `read` yields at once. */
-const YIELD_BYTES = 256 * 1024;
 
 /**
  * Reads a packed content by concatenating its "pieces", which are byte ranges in pack blocks or in separate object
@@ -43,8 +41,9 @@ export class ContentReader {
     const readsAhead = end - offset === sizeBytes;
     let index = 0;
     let pieceAt = 0;
+    using size = new ChunkSize();
     for (let position = offset; position < end; ) {
-      const part = Buffer.allocUnsafeSlow(Math.min(YIELD_BYTES, end - position));
+      const part = Buffer.allocUnsafeSlow(size.next(end - position));
       for (let filled = 0; filled < part.length; ) {
         while (pieceAt + pieces[index]!.length <= position + filled) pieceAt += pieces[index++]!.length;
         const piece = pieces[index]!;

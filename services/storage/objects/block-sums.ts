@@ -7,7 +7,7 @@ import type { BlockSums } from "../../model/content.js";
 import { joinCrc32c } from "../../model/crc32c-join.js";
 import { spend } from "../../model/spent-buffers.js";
 
-/** The smallest block size. It equals the chunk size of `readHandle`, so that no chunk spans two blocks. */
+/** The smallest block size. It equals the usual chunk size of `readHandle`, so that few chunks span two blocks. */
 const BLOCK_BYTES_MIN = 256 * 1024;
 /** The largest block size. It bounds memory, because a reader buffers each block until it is verified. */
 const BLOCK_BYTES_MAX = 16 * 1024 * 1024;

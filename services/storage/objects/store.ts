@@ -5,6 +5,7 @@
  */
 import { createHash, hash } from "node:crypto";
 import { BackupVersionError } from "../../errors/index.js";
+import { ChunkSize } from "../../memory/chunk-size.js";
 import { type Content, type ObjectBody, sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
@@ -18,7 +19,6 @@ import { aroundRange, blockSumsOf, checkedBlocks } from "./block-sums.js";
 import { DeltaChains, type RevisionContents, type RootReader } from "./chain.js";
 import { ContentCorruptError } from "./corrupt.js";
 
-const CHUNK_BYTES = 256 * 1024;
 /** The name of a sealed object ends with this. */
 const SEALED = ".pack";
 
@@ -422,8 +422,9 @@ const shardOf = (object: string): string => (object.split(".")[1] ?? "").slice(-
 
 /** The bytes of an open file from `from` to `to`, each chunk in a buffer of its own. It reads one chunk ahead. */
 export async function* readHandle(handle: Pick<Handle, "read">, from: number, to: number): AsyncGenerator<Uint8Array> {
+  using size = new ChunkSize();
   const readAt = async (position: number): Promise<Uint8Array> => {
-    const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, to - position));
+    const chunk = Buffer.allocUnsafe(size.next(to - position));
     throwIfCancelled(position - from);
     return chunk.subarray(0, await handle.read(chunk, position));
   };
