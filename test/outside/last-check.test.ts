@@ -2,10 +2,12 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
+import { moveOf } from "../../services/api/file-ops/move-file.js";
 import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { fastPathOf } from "../../services/storage/protocol/fast-path/fast-path.js";
 import { etagOf } from "../../services/storage/protocol/heads.js";
+import { ANYTHING } from "../../services/trees/expansion.js";
 import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 import { submit, writing } from "../trees/scenario.js";
 import { revisionsOf, toChmod, watchKept } from "./programs.js";
@@ -56,6 +58,34 @@ test("I3: a precondition fails if the file is edited during the journal's flush,
   assert.equal((await refusal(core.write(PATH, "ours", "", { etag }))).reason, "PRECONDITION_FAILED");
   assert.equal(fs.readFileSync(`${world.root}/${PATH}`, "utf8"), "NEW");
 });
+
+for (const old of ["old", "old".repeat(400_000)])
+  for (const [name, target, intents] of [
+    [
+      "move",
+      "moved",
+      moveOf(PATH, "moved" as FilePath, { precondition: ANYTHING, targetPrecondition: ANYTHING, overwrite: false }),
+    ],
+    ["change of attributes", PATH, [toChmod(PATH, 0o600)]],
+  ] as const)
+    test(`I4: an edit with the old time during a ${name} of ${old.length} bytes is stored by the next change`, async (t) => {
+      const world = await World.start(t);
+      const core = await world.core({ isUnwrapped: true });
+      await core.changeAll([{ ...toWrite(PATH, old), mtimeNs: MTIME_NS }]);
+      const journal = core.journals.append.bind(core.journals);
+      const editing: typeof journal = (...records) => {
+        editKeepingTime(`${world.root}/${PATH}`);
+        return journal(...records);
+      };
+      t.mock.method(core.journals, "append", editing, { times: 1 });
+      await core.changeAll([...intents]);
+      await core.write(target as FilePath, "ours");
+      const revisions = await revisionsOf(core, target as FilePath);
+      assert.deepEqual(
+        revisions.slice(0, 2).map((text) => text.slice(0, 4)),
+        ["ours", `NEW${old.slice(3, 4)}`],
+      );
+    });
 
 test("I4: another replica stores an edit that has kept size and time before it replaces the file", async (t) => {
   const world = await World.start(t);

@@ -70,5 +70,7 @@ test("each way digests a byte only as often as the table says, and those of tree
   assert.deepEqual(await counted("rm", "two"), { loop: 0, threads: 0, command: 0 });
   assert.deepEqual(await counted("restore", "two"), { loop: 1, threads: 0, command: 0 });
   assert.deepEqual(await counted("patch", "one", "--edit", "0:3:new"), { loop: 2, threads: 0, command: 0 });
+  assert.deepEqual(await counted("mv", "one", "three"), { loop: 0, threads: 0, command: 0 });
+  assert.deepEqual(await counted("chmod", "600", "three"), { loop: 0, threads: 0, command: 0 });
   for (const copy of [`${dir}/back`, `${volume}/two`]) await run("cmp", [`${dir}/one`, copy]);
 });

@@ -68,6 +68,8 @@ export class Commit {
     } finally {
       this.journaling -= 1;
     }
+    const linked = verified.files.find((file) => file?.ctimes);
+    if (linked) await linked.ctimes?.before();
     await this.commit(locked, base, verified, keepsBaton);
     // The operation has committed, whatever fails from here on.
     const isKept = keepsBaton && attempt.keepBaton(() => announcement.finished());
@@ -82,6 +84,7 @@ export class Commit {
     }
     const [first] = verified.files;
     if (first?.statLive) published = [await first.statLive()];
+    if (linked) this.remember(linked, operation.id, await linked.ctimes?.after(linked.base.intent.path));
     if (isKept || isLate) announcement.committed();
     else announcement.finished();
     locked.committed();

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { asHint } from "../../model/async/hint.js";
 import type { Content } from "../../model/content.js";
 import type { Source } from "../../model/operation-request.js";
 import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
@@ -12,6 +11,7 @@ import { type DeltaPlanner, replacedBy } from "./delta-planner.js";
 import { needsTrial, obstacleOf, REFUSES_LINK, tryOut, withAttributes } from "./in-place/attributes.js";
 import { assertClosed } from "./in-place/writers.js";
 import type { LockedOperation } from "./locked-operation.js";
+import { OwnCtimes } from "./own-ctimes.js";
 import type { StagedFile } from "./staged.js";
 
 /**
@@ -38,7 +38,7 @@ export class KeptInodes {
     copy: () => Promise<StagedFile>,
   ): Promise<StagedFile> {
     const base = bases[part] as PathBase;
-    const { intent, content, inode, mtimeNs } = replacedBy(source, base, bases) as PathBase;
+    const { intent, content, stat, inode, mtimeNs } = replacedBy(source, base, bases) as PathBase;
     // A symlink is always recreated. A file is copied on volumes with `keepsOldNames`, where other hosts' caches would
     // still find a moved inode at its old path.
     if (!content || content.link || this.volume.keepsOldNames) return await copy();
@@ -46,7 +46,9 @@ export class KeptInodes {
     const copied = body ? undefined : await copy();
     const file = { base, live: undefined, inode, mtimeNs, isUnowned: false };
     const stored = { ...content, body: body ?? (copied as StagedFile).content.body };
-    if (await this.link(locked, part, { path: intent.path, inode })) {
+    // With further paths, the publication would leave other programs too much time.
+    const ctimes = bases.length === 2 ? OwnCtimes.of(this.volume, intent.path, stat) : undefined;
+    if (await this.link(locked, part, { path: intent.path, inode }, ctimes)) {
       const readable = copied ? stored : content;
       return {
         ...file,
@@ -55,6 +57,7 @@ export class KeptInodes {
         inspected: copied?.inspected,
         crc32c: copied?.crc32c,
         readable,
+        ctimes,
       };
     }
     const { handle, inspected, crc32c, inode: copyInode, content: made } = copied ?? (await copy());
@@ -71,7 +74,7 @@ export class KeptInodes {
   ): Promise<StagedFile> {
     const { volume } = this;
     const base = bases[part] as PathBase;
-    const { intent, content: before, stat, live, inode } = base;
+    const { intent, content: before, stat, inode } = base;
     const { path, source, mtimeNs: asked } = intent;
     assert(before && stat && source, "a change of attributes has no file");
     const obstacle = await obstacleOf(volume, path, stat, before);
@@ -82,21 +85,28 @@ export class KeptInodes {
     const isDated = typeof asked === "bigint";
     const tried = copied ? copied.mtimeNs : needsTrial(intent) && (await tryOut(trial, wanted, isDated ? asked : 0n));
     const leaf = (isDated ? datedLeaf : attributesLeaf)(part);
-    if (!(await this.link(locked, part, { path, inode }, leaf))) {
+    // After a new time, the stat does not show whether another program has written the file meanwhile.
+    const ctimes = bases.length === 1 && !isDated ? OwnCtimes.of(volume, path, stat) : undefined;
+    if (!(await this.link(locked, part, { path, inode }, ctimes, leaf))) {
       await assertClosed(volume, path, base, REFUSES_LINK);
       return copied ?? (await copy());
     }
     const content = { ...wanted, body: body ?? (copied as StagedFile).content.body };
     const mtimeNs = isDated ? (tried as bigint) : base.mtimeNs;
-    // After a new time, the stat does not show whether another program has written the file meanwhile.
-    const statLive = async () => (live && !isDated ? await asHint(volume.stat(live)) : undefined);
     const file = { base, live: undefined, handle: undefined, inspected: undefined, isUnowned: false };
-    return { ...file, content, readable: copied ? content : before, inode, mtimeNs, ...(live && { statLive }) };
+    return { ...file, content, readable: copied ? content : before, inode, mtimeNs, ctimes };
   }
 
   /** Replaces a part's staged file with a hard link to `file`, named `leaf`. False if the kernel refuses the link. */
-  private async link({ attempt }: LockedOperation, part: number, file: Identified, leaf = writeLeaf(part)) {
+  private async link(
+    { attempt }: LockedOperation,
+    part: number,
+    file: Identified,
+    ctimes: OwnCtimes | undefined,
+    leaf = writeLeaf(part),
+  ): Promise<boolean> {
     const { volume } = this;
+    await ctimes?.before();
     const trial = volume.control(`${attempt.stagedAt}/${linkLeaf(part)}`);
     // The link also fails once another replica has taken the staged directory away. That is no outside change.
     const isLinked = await linkMoved(volume, file, trial).catch(async (error: unknown) => {
@@ -109,6 +119,7 @@ export class KeptInodes {
       // A retransmitted rename on a network volume reports ENOENT although it has succeeded.
       if (codeOf(error) !== "ENOENT" || !(await volume.isThere(name))) throw error;
     });
+    await ctimes?.after();
     // Fsync the directory, so that the new link survives a power cut (I1). A local volume does not need this, because
     // crash recovery there recreates the entry from the journal.
     if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));

@@ -2,6 +2,7 @@ import type { Content } from "../../model/content.js";
 import type { InPlace } from "../../model/record.js";
 import type { Handle, LiveName, Stat } from "../../volume/volume.js";
 import type { PathBase } from "./base.js";
+import type { OwnCtimes } from "./own-ctimes.js";
 import type { ReadBack } from "./read-back.js";
 import type { NewDirectory } from "./rights.js";
 
@@ -34,8 +35,10 @@ export interface StagedFile {
   readonly prefixes?: readonly Uint8Array[] | undefined;
   /** Set for an append in place, which stages no file. `inode` is then that of the live file. */
   readonly inPlace?: InPlace;
-  /** For a change in place: stats the live file. Undefined after a failure. */
+  /** For an append in place: stats the live file. Undefined after a failure. */
   readonly statLive?: () => Promise<Stat | undefined>;
+  /** For a large file that is staged as a hard link. */
+  readonly ctimes?: OwnCtimes | undefined;
   /** The file could not be given the intended owner or group. */
   readonly isUnowned: boolean;
   /** The file lacks an attribute of its source other than the owner, such as an xattr or a setuid bit. */
