@@ -45,6 +45,8 @@ export interface JournalEnd extends Mark {
 
 /** The preallocation step on a full volume, where `growBytes` would not fit. */
 const LITTLE_BYTES = 32 * 1024;
+/** The least first preallocation step of a later segment. Like every step, it is cut to `growBytes`. */
+const FIRST_BYTES_MIN = 128 * 1024;
 
 /** Whether a record may use the segment's last `reserveBytes`, which are kept free for a full volume. */
 type Space = "ordinary" | "reserve";
@@ -252,7 +254,8 @@ export class JournalWriter {
     this.sealed = 0;
     if (this.offset > 0 && isSealed) {
       await this.rescueIfNameless();
-      await this.beginSegment(wantedBytes);
+      // Each compaction ends a segment, so a quiet journal would otherwise write far more zeros than records.
+      await this.beginSegment(wantedBytes, Math.max(FIRST_BYTES_MIN, 2 * this.offset));
     }
     await this.grow(wantedBytes);
   }

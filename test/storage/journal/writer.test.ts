@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { FrameType } from "../../../services/storage/journal/frame.js";
+import { segmentName } from "../../../services/storage/journal/position.js";
 import { JournalReader } from "../../../services/storage/journal/reader.js";
 import { JournalWriter } from "../../../services/storage/journal/writer.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
@@ -14,14 +15,14 @@ import { newIncarnation } from "./begun.js";
 const LIMITS = { segmentBytesMax: 64 * 1024, growBytes: 16 * 1024, reserveBytes: 1024, recordBytesMax: 32 * 1024 };
 
 /** A journal on a volume whose calls can be changed, with the errors for which its replica would exit. */
-async function open(t: TestContext, tamper: Tamper = {}) {
+async function open(t: TestContext, tamper: Tamper = {}, limits = LIMITS) {
   const cleanup = Cleanup.of(t);
   const real = await PosixVolume.open(await tempVolume(cleanup), "local", assert.fail);
   cleanup.defer(() => real.close());
   await openFormat(real);
   const incarnation = await newIncarnation(real);
   const left: unknown[] = [];
-  const writer = await JournalWriter.open(tampered(real, tamper), incarnation, LIMITS, (error) => left.push(error));
+  const writer = await JournalWriter.open(tampered(real, tamper), incarnation, limits, (error) => left.push(error));
   cleanup.defer(() => writer.close());
   const texts = async (): Promise<string[]> => {
     const found: string[] = [];
@@ -31,8 +32,20 @@ async function open(t: TestContext, tamper: Tamper = {}) {
   };
   const append = (text: string, space?: "reserve") =>
     writer.append(space ? FrameType.abort : FrameType.operation, Buffer.from(text), space);
-  return { writer, left, texts, append };
+  const sizeOf = async (segment: number) =>
+    (await real.stat(real.control(segmentName(incarnation, segment))))?.sizeBytes;
+  return { writer, left, texts, append, sizeOf };
 }
+
+test("a segment that follows a short one begins small, and then grows by the usual step", async (t) => {
+  const { append, writer, sizeOf } = await open(t, {}, { ...LIMITS, growBytes: 2 ** 20, segmentBytesMax: 2 ** 24 });
+  await append("first");
+  writer.seal();
+  await append("second");
+  assert.equal(await sizeOf(2), 2 ** 17);
+  for (let count = 0; count < 5; count++) await append("x".repeat(30_000));
+  assert.equal(await sizeOf(2), 2 ** 17 + 2 ** 20);
+});
 
 test("a record that no reader would accept is refused, and the journal goes on", async (t) => {
   const { append, texts, left } = await open(t);
