@@ -1,7 +1,16 @@
 import type { DirectoryAccess } from "../model/attributes/directory-access.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { StatInDirectory } from "./stat.js";
-import type { Direction, FileOwner, Inspected, Stat, StatAndBytes, Surveyed, WriteOutcome } from "./volume.js";
+import type {
+  Direction,
+  FileOwner,
+  Inspected,
+  LiveEntry,
+  Stat,
+  StatAndBytes,
+  Surveyed,
+  WriteOutcome,
+} from "./volume.js";
 
 /** The content and the attributes that `FileCalls.fill` writes to an empty file. */
 export interface FileFill {
@@ -81,6 +90,8 @@ export interface FileCalls {
     lists: readonly string[],
     likely?: readonly (string | undefined)[],
   ): Promise<(Surveyed | undefined)[]>;
+  /** The entries of the small directory `path` below `root`. Undefined if the caller must open and read it itself. */
+  listBeneath(root: number, path: string): Promise<LiveEntry[] | undefined>;
   /** Lists many directories in `.safefile`. An implementation that cannot batch these calls returns an empty array. */
   listAll(control: number, names: readonly string[]): Promise<(string[] | undefined)[]>;
   /**

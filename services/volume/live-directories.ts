@@ -6,6 +6,7 @@ import { ancestorsOf, baseNameOf, type FilePath, hasSnapshotsName, parentOf } fr
 import type { FileCalls } from "./calls.js";
 import { deniedAt, naming } from "./denied.js";
 import { release } from "./handle.js";
+import { readEntries } from "./live-entries.js";
 import type { ModeOverrides, Needed } from "./mode-overrides.js";
 import { O_PATH } from "./native.js";
 import type { Caches } from "./network/caches.js";
@@ -109,8 +110,19 @@ export class LiveDirectories {
     return await succeeded(this.calls.lstat(`/proc/self/fd/${this.network.control}/${name}`), ["ENOENT"]);
   }
 
+  async list(directory: FilePath | ""): Promise<LiveEntry[]> {
+    const read = async () => {
+      const fd = await this.open(directory);
+      const reading = readEntries(`/proc/self/fd/${fd}/.`).catch(naming(directory));
+      return await reading.finally(() => release(this.calls, fd));
+    };
+    const entries = (await this.calls.listBeneath(this.root, directory || ".")) ?? (await read());
+    await this.markSnapshots(directory, entries);
+    return entries;
+  }
+
   /** Sets `isSnapshots` on those `entries` of `directory` that are the file system's own snapshot directories. */
-  async markSnapshots(directory: string, entries: readonly LiveEntry[]): Promise<void> {
+  private async markSnapshots(directory: string, entries: readonly LiveEntry[]): Promise<void> {
     for (const entry of entries.filter(({ name, type }) => type === "directory" && hasSnapshotsName(name)))
       try {
         await release(this.calls, await this.walk(directory === "" ? entry.name : `${directory}/${entry.name}`));

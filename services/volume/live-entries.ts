@@ -1,4 +1,4 @@
-import { type Dirent, readdir } from "node:fs";
+import { type Dirent, fstatSync, readdir, readdirSync } from "node:fs";
 import { promisify } from "node:util";
 import { mapInSlices } from "../model/async/event-loop.js";
 import { spelled } from "../model/paths/spelling.js";
@@ -8,6 +8,23 @@ import { type EntryType, type LiveEntry, unless } from "./volume.js";
 
 const readDirectory = promisify(readdir);
 
+/** On ext4, a directory of this size has up to about 2,000 entries. Most other file systems count fewer bytes. */
+const SMALL_BYTES_MAX = 64 * 1024;
+
+/**
+ * `readEntries` for a worker thread, which other calls share. Undefined for a large directory, for a name that may not
+ * be UTF-8, and after any failure.
+ */
+export function readSmallSync(directory: number): LiveEntry[] | undefined {
+  try {
+    if (fstatSync(directory).size > SMALL_BYTES_MAX) return undefined;
+    const entries = readdirSync(`/proc/self/fd/${directory}/.`, { withFileTypes: true });
+    return entries.some(mayNotBeUtf8) ? undefined : entries.map(entryOf);
+  } catch {
+    return undefined;
+  }
+}
+
 /** All entries of the directory `at`. */
 export async function readEntries(at: string): Promise<LiveEntry[]> {
   const path = onDisk(at);
@@ -16,11 +33,15 @@ export async function readEntries(at: string): Promise<LiveEntry[]> {
   const texts = await unless(["ENOENT"], stallDetector.watch(readDirectory(path, { withFileTypes: true })));
   // List again as raw bytes only if a name may not be UTF-8, because that is several times slower.
   const entries: Dirent<Buffer | string>[] =
-    !texts || texts.some(({ name }) => name.includes("\ufffd"))
+    !texts || texts.some(mayNotBeUtf8)
       ? await stallDetector.watch(readDirectory(path, { withFileTypes: true, encoding: "buffer" }))
       : texts;
-  return await mapInSlices(entries, (entry) => ({ name: spelled(entry.name), type: typeOf(entry) }));
+  return await mapInSlices(entries, entryOf);
 }
+
+const mayNotBeUtf8 = ({ name }: Dirent): boolean => name.includes("\ufffd");
+
+const entryOf = (entry: Dirent<Buffer | string>): LiveEntry => ({ name: spelled(entry.name), type: typeOf(entry) });
 
 function typeOf(entry: Dirent<Buffer | string>): EntryType {
   if (entry.isFile()) return "file";

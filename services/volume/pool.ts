@@ -58,6 +58,7 @@ export const pool: FileCalls = {
     }
   },
   survey: async () => [],
+  listBeneath: async () => undefined,
   listAll: async () => [],
   statAndRead: async () => undefined,
   examineBeneath: async () => undefined,

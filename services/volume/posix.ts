@@ -12,7 +12,6 @@ import { PosixHeldFile } from "./held-file.js";
 import { setInPlace } from "./in-place-attributes.js";
 import { judge, type VolumeKind } from "./kind.js";
 import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
-import { readEntries } from "./live-entries.js";
 import { ModeOverrides } from "./mode-overrides.js";
 import { CREATE, extendedStatOf, lacksXattrs, syncFileSystem } from "./native.js";
 import { Caches } from "./network/caches.js";
@@ -213,14 +212,8 @@ export class PosixVolume implements Volume {
 
   async listLive(directory: FilePath | ""): Promise<LiveEntry[]> {
     await this.caches?.beforeListLive(`/proc/self/fd/${this.root}`, directory);
-    const fd = await this.directories.open(directory);
-    try {
-      const entries = await readEntries(`/proc/self/fd/${fd}/.`).catch(naming(directory));
-      await this.directories.markSnapshots(directory, entries);
-      return entries.filter(({ name }) => directory !== "" || !NOT_LIVE.has(name));
-    } finally {
-      await release(this.calls, fd);
-    }
+    const entries = await this.directories.list(directory);
+    return directory === "" ? entries.filter(({ name }) => !NOT_LIVE.has(name)) : entries;
   }
 
   async create(name: Name, mode = 0o600): Promise<Handle> {

@@ -2,6 +2,7 @@ import { LRUCache } from "lru-cache";
 import { LimitExceededError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
 import { sortedByInSlices } from "../../model/async/event-loop.js";
+import { asHint } from "../../model/async/hint.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { firstIndex } from "../../model/search.js";
@@ -44,7 +45,7 @@ interface Sorted {
  * A listing may use the cached names in two cases:
  *
  * - The listing began before the names were read. A listing is allowed to omit entries created after its first page.
- * - The volume is local, and the directory's ctime has not changed.
+ * - The volume is local, the directory was read twice, and its ctime has not changed since the second read.
  */
 export class Directories {
   private readonly large: Cache<string, Sorted>;
@@ -84,9 +85,10 @@ export class Directories {
     if (known && known.read >= since) return known.entries;
     const read = this.reads++;
     const startMs = this.nowMs();
-    const probe = () => this.volume.peek(directory as FilePath);
     // Ignore an error of this stat: `listLive` below reports any problem with the path.
-    const before = this.volume.kind === "local" ? await probe().catch(() => undefined) : undefined;
+    const stat = () => (this.volume.kind === "local" ? asHint(this.volume.peek(directory as FilePath)) : undefined);
+    // Most directories are small, so only one that is known to be large gets this further round trip.
+    const before = known && (await stat());
     if (known && isSame(known.stat, before)) return known.entries;
     const found = await this.volume.listLive(directory);
     if (found.length > this.entriesMax)
@@ -95,8 +97,7 @@ export class Directories {
     if (entries.length < LARGE_ENTRIES) this.large.delete(directory);
     else {
       const isQuiet = before && quietFromMs(before) < startMs;
-      const stat = isQuiet && isSame(before, await probe()) ? before : undefined;
-      this.large.set(directory, { entries, stat, read });
+      this.large.set(directory, { entries, stat: isQuiet && isSame(before, await stat()) ? before : undefined, read });
     }
     return entries;
   }

@@ -12,6 +12,7 @@ import { assertOwnBuild } from "../../model/build.js";
 import { type FilePath, parentOf } from "../../model/paths/path.js";
 import type { ExaminedEntry, FileCalls } from "../calls.js";
 import { isChangeableSync } from "../dry-run.js";
+import { readSmallSync } from "../live-entries.js";
 import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, renameNewSync, writeBackSync } from "../native.js";
 import { atPath, atPaths, onDisk, spelledNamesSync } from "../on-disk.js";
 import { type PackedFound, packInspected, packStat, toStat } from "../stat.js";
@@ -81,6 +82,7 @@ const KERNEL: Implementations = {
   },
   inspect: (fd: number, sizeBytes: number) => packInspected(inspectSync(fd, sizeBytes)),
   survey: surveySync,
+  listBeneath: (root: number, path: string) => withDirectorySync(root, path, readSmallSync),
   listAll: (control: number, names: readonly string[]) => names.map((name) => listSync(control, name)),
   statAndRead(root: number, path: string, bytesMax: number) {
     const fd = openFileSync(root, path, bytesMax > 0);

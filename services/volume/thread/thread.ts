@@ -41,6 +41,7 @@ const SEVERAL: ReadonlySet<SentCall[0]> = new Set([
   "accessBeneath",
   "readPiece",
   "survey",
+  "listBeneath",
   "listAll",
   "statAndRead",
   "inspect",
@@ -250,6 +251,7 @@ export const thread: FileCalls = {
   statBeneath: on("statBeneath"),
   findBeneath: on("findBeneath"),
   survey: on("survey"),
+  listBeneath: on("listBeneath"),
   listAll: on("listAll"),
   statAndRead: on("statAndRead"),
   examineBeneath: (root, path, name, sizeBytes) =>

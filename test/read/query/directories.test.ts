@@ -32,7 +32,7 @@ async function site(t: TestContext, directory: string, ageMs: number, kind: "loc
 for (const directory of ["", "a/b"])
   test(`the large directory "${directory}" is not read for each page, and a change shows at once`, async (t) => {
     const { at, ctimeMs, names, reads } = await site(t, directory, 60_000);
-    assert.equal(reads, 1);
+    assert.equal(reads, 2);
     renameSync(`${at}/999`, `${at}/new`);
     // The kernel's clock has not gone on by a minute, and may be in the same tick.
     while (statSync(at).ctimeMs === ctimeMs) {
