@@ -85,22 +85,24 @@ export class PastListing {
 
   /** What `node` held; undefined for nothing. For a listing of depth 0. */
   async stateOf(node: PathNode): Promise<PastState | undefined> {
-    for await (const { states } of this.visit(node, await this.ownOf(node), 0)) if (states[0]) return states[0];
+    for await (const run of this.visit(node, await this.ownOf(node), 0))
+      for (const { states } of run) if (states[0]) return states[0];
     return undefined;
   }
 
   /**
    * Lists the top path of the walk and its descendants at the point. If the top path did not exist then, it throws
-   * PATH_NOT_FOUND at the end. `isInDoubt` suppresses that error.
+   * PATH_NOT_FOUND at the end. `isInDoubt` suppresses that error. Steps come in runs, since each `yield` passes through
+   * two generators for each level of the tree.
    */
-  async *steps(from?: ListingPosition, isInDoubt = false): AsyncGenerator<ListingStep> {
+  async *steps(from?: ListingPosition, isInDoubt = false): AsyncGenerator<ListingStep[]> {
     const { walk } = this;
     this.from = from;
     let isFound = isInDoubt || (from !== undefined && from.openDepth > 0);
     const top = await walk.nodeAt(walk.tree);
-    for await (const step of this.visit(top, await this.ownOf(top), 0, from && positionIn(walk.tree, from.after))) {
-      isFound ||= step.states.some(({ path }) => path === walk.tree);
-      yield step;
+    for await (const run of this.visit(top, await this.ownOf(top), 0, from && positionIn(walk.tree, from.after))) {
+      isFound ||= run.some(({ states }) => states.some(({ path }) => path === walk.tree));
+      yield run;
     }
     if (!isFound) throw new NothingThenError(walk.tree, noteOn(this.point));
   }
@@ -110,15 +112,15 @@ export class PastListing {
     found: PastState | undefined,
     depth: number,
     inside?: readonly Buffer[],
-  ): AsyncGenerator<ListingStep> {
-    const own = this.isCovered(found) ? undefined : found;
+  ): AsyncGenerator<ListingStep[]> {
+    const own = this.uncovered(found);
     const isParent = hasEntries(node, this.reader);
     const isSent = inside !== undefined && depth < (this.from?.openDepth ?? 0);
     const isWanted = !isSent && depth <= this.depthMax && this.reader.rights.mayRead(node.path);
     const isDirectory = isEntry(own) && own.file.type === "directory";
     if (!isWanted || isDirectory || !isParent) {
       const enters = isParent && (depth < this.depthMax || !isDirectory);
-      if (!isSent && (own || !enters)) yield await this.step(node.path, own, depth, enters);
+      if (!isSent && (own || !enters)) yield [await this.step(node.path, own, depth, enters)];
       if (enters) yield* this.entries(node, depth + 1, inside);
       return;
     }
@@ -134,14 +136,15 @@ export class PastListing {
     // Report that only for the top path and at the depth limit. In between, the unknown descendants are listed
     // themselves.
     const saysDoubt = open.doubts !== undefined && (depth === this.depthMax || depth === 0);
-    yield await this.step(node.path, own ?? (saysDoubt ? { path: node.path, why: IN_DOUBT } : undefined), depth, false);
+    const state = own ?? (saysDoubt ? { path: node.path, why: IN_DOUBT } : undefined);
+    yield [await this.step(node.path, state, depth, false)];
   }
 
   private async *entries(
     directory: PathNode,
     depth: number,
     position?: readonly Buffer[],
-  ): AsyncGenerator<ListingStep> {
+  ): AsyncGenerator<ListingStep[]> {
     const isOver = () => depth > this.depthMax && (this.open.length === 0 || this.open.at(-1)!.doubts! > DOUBTS_MAX);
     if (isOver()) return;
     const children = this.walk.children(directory, position);
@@ -153,11 +156,16 @@ export class PastListing {
         batch.map(({ found }) => found),
         depth > this.depthMax,
       );
+      const run: ListingStep[] = [];
       for (const [at, { found, inside }] of batch.entries()) {
-        if (isObstacle(found)) yield await this.obstacle(found, depth);
-        else yield* this.visit(found, owns[at], depth, inside);
-        if (isOver()) return;
+        if (isObstacle(found)) run.push(await this.obstacle(found, depth));
+        else if (inside || hasEntries(found, this.reader)) {
+          if (run.length > 0) yield run.splice(0);
+          yield* this.visit(found, owns[at], depth, inside);
+        } else run.push(await this.step(found.path, this.uncovered(owns[at]), depth, false));
+        if (isOver()) return yield run;
       }
+      yield run;
       if (batch.length < count) return;
     }
   }
@@ -171,9 +179,8 @@ export class PastListing {
   private async step(path: string, own: PastState | undefined, depth: number, enters: boolean): Promise<ListingStep> {
     const proven = isEntry(own) ? this.open.splice(0) : [];
     if (isEntry(own)) this.searched = 0;
-    const states = await allOf(
-      proven.map(async (each) => directoryState(each.path, await this.past.parentAt(each.path))),
-    );
+    const stateOf = async ({ path }: Open) => directoryState(path, await this.past.parentAt(path));
+    const states = proven.length > 0 ? await allOf(proven.map(stateOf)) : [];
     for (const each of this.open) if (own || each.doubts !== undefined) each.doubts = (each.doubts ?? 0) + 1;
     if (own && depth <= this.depthMax) states.push(own);
     const last = proven.at(-1);
@@ -189,11 +196,12 @@ export class PastListing {
   }
 
   /**
-   * Whether an ancestor of this entry is recorded as a file, with a time no older than the entry's. If `a` became a
+   * Drops an entry if an ancestor of it is recorded as a file, with a time no older than the entry's. If `a` became a
    * file after `a/b` was written, then `a/b` was gone by then, even though no revision records its deletion.
    */
-  private isCovered(state: PastState | undefined): boolean {
-    return isEntry(state) && this.open.some(({ own }) => isEntry(own) && own.timeMs >= state.timeMs);
+  private uncovered(state: PastState | undefined): PastState | undefined {
+    const isCovered = isEntry(state) && this.open.some(({ own }) => isEntry(own) && own.timeMs >= state.timeMs);
+    return isCovered ? undefined : state;
   }
 
   private async ownOf(node: PathNode): Promise<PastState | undefined> {
@@ -212,8 +220,8 @@ export class PastListing {
     this.searched = isSearch ? this.searched + nodes.length : 0;
     const isLong = this.searched > 2 * BATCH_MAX;
     const empty = isLong ? await allOf(nodes.map((node) => this.heads.heldNothing(node, this.point))) : [];
-    const paths = nodes.flatMap(({ path }, at) => (empty[at] ? [] : (path as FilePath)));
-    const answers = paths.length > 0 ? await this.past.of(paths) : [];
+    const open = nodes.filter((_, at) => !empty[at]);
+    const answers = open.length > 0 ? await this.past.ofWalked(open) : [];
     const states = new Map(answers.map((answer) => [answer.path as string, pastStateOf(answer)]));
     return found.map((each) => (isObstacle(each) ? undefined : states.get(each.path)));
   }

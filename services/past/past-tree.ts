@@ -167,6 +167,13 @@ export class PastTree {
     return this.answersFor(paths.map((path) => ({ path, isManaged: true })));
   }
 
+  /** As `of`, for paths that a walk has found with their rows of the head tables. */
+  async ofWalked(nodes: readonly PathNode[]): Promise<PastPath[]> {
+    const ahead = this.point && (await readAhead(this.parts, nodes, this.point));
+    const asked = nodes.map(({ path }) => ({ path, isManaged: true }));
+    return await this.answersFor(asked, ahead);
+  }
+
   /**
    * Stats the live files first and reads the history second. If the service replaces a file in between, it has saved
    * the old file as a revision, so nothing is missed.

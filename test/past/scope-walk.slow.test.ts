@@ -103,7 +103,7 @@ for (const gone of [["t/b/x"], ["t/b/x", "t/b/y"], ["t/c/d/x"]])
     };
     const point = await racing();
     const listing = new PastListing(core, readerWalk(core, TREE, [point], READER), point, READER, Infinity);
-    const states = (await Array.fromAsync(listing.steps())).flatMap((step) => step.states);
+    const states = (await Array.fromAsync(listing.steps())).flat().flatMap((step) => step.states);
     assert.deepEqual(
       states.flatMap((state) => (isEntry(state) && state.file.type === "file" ? state.path : [])),
       files,

@@ -8,7 +8,7 @@ import { type FilePath, parentOf } from "../../model/paths/path.js";
 import { noteOn, uncapturedIn, withCaptures } from "../../past/lacking.js";
 import { type ListingPosition, PastListing } from "../../past/past-listing.js";
 import { readerWalk } from "../../past/reader-walk.js";
-import { isEntry } from "../../past/state.js";
+import { isEntry, type PastState } from "../../past/state.js";
 import type { Point } from "../../read/query/timeline.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { AnswerBudget } from "../grpc/answer-size.js";
@@ -34,6 +34,10 @@ const moreLeftOut = (count: number): string =>
  * the message beside a full page, even with the longest paths.
  */
 const NOTES_MAX = 20;
+
+const EMPTY = create(ListPastResponseSchema);
+/** `create` would cost as much as the entry that follows. */
+const nothingAdded = (): typeof EMPTY => ({ ...EMPTY, files: [], unknown: [], notes: [] });
 
 export const listPast =
   (dependencies: ApiDependencies): Handler<"listPast"> =>
@@ -74,18 +78,18 @@ export const listPast =
      * The entries that are not yet part of `page`. The listing yields its entries in steps, and can be resumed only
      * after a step that has a `position`. So entries are buffered here until such a step, and then `take` moves them.
      */
-    let added = create(ListPastResponseSchema);
+    let added = nothingAdded();
     let last: ListingPosition | undefined;
     const take = (): void => {
       for (const list of ["files", "unknown", "notes"] as const) page[list].push(...(added[list] as never[]));
-      added = create(ListPastResponseSchema);
+      added = nothingAdded();
     };
     const endAt = ({ openDepth, doubtDepth, after }: ListingPosition) => {
       page.nextPageToken = toToken([id, Math.trunc(point.timeMs), openDepth, doubtDepth, after.toString("latin1")]);
       return page;
     };
     const from = after && { after, openDepth: Number(open), doubtDepth: Number(doubt) };
-    for await (const { states, position } of listing.steps(from, lacking.length > 0)) {
+    const add = (states: readonly PastState[]): void => {
       for (const state of states) {
         const noted = (note: string) => create(PathNoteSchema, { path: state.path, note });
         if (!isEntry(state)) {
@@ -95,14 +99,18 @@ export const listPast =
         if (state.path !== path || state.file.type !== "directory") added.files.push(toListedEntry(volumeName, state));
         if (state.note) added.notes.push(noted(state.note));
       }
-      const count = added.files.length + added.unknown.length;
-      const isOver = page.files.length + page.unknown.length + count > size;
-      if (position && count > 0 && (!budget.takes(ListPastResponseSchema, added) || isOver) && last) return endAt(last);
-      if (!position) continue;
-      take();
-      last = position;
-      if (performance.now() > untilMs) return endAt(last);
-    }
+    };
+    for await (const run of listing.steps(from, lacking.length > 0))
+      for (const { states, position } of run) {
+        add(states);
+        if (!position) continue;
+        const count = added.files.length + added.unknown.length;
+        const isOver = page.files.length + page.unknown.length + count > size;
+        if (count > 0 && (!budget.takes(ListPastResponseSchema, added) || isOver) && last) return endAt(last);
+        take();
+        last = position;
+        if (performance.now() > untilMs) return endAt(last);
+      }
     take();
     return page;
   };
