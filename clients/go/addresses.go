@@ -29,6 +29,11 @@ func endpointOf(text string) (endpoint, error) {
 	if strings.HasPrefix(text, unixScheme) {
 		return endpoint{target: text, local: true}, nil
 	}
+	// This looks at the whole list, since a comma may be part of a password.
+	if strings.ContainsAny(text, "@=") {
+		return endpoint{}, errors.New("safefile: an address of a replica has the form host:port, without a user, " +
+			"a password or a query; the given one is not shown, because it may hold a secret")
+	}
 	name, isDNS := strings.CutPrefix(text, dnsScheme+":///")
 	list, err := parseAddresses(name)
 	if err != nil {

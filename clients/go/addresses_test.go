@@ -8,7 +8,7 @@ import (
 func TestMalformedAddressIsNamed(t *testing.T) {
 	for _, address := range []string{
 		"", "localhost", "localhost:", ":0", "http://localhost:7420", "http://localhost", "localhost:7420/path",
-		"a@localhost:7420", "localhost:x", "localhost:0", "localhost:99999", "local host:7420", "::1", "[::1]",
+		"localhost:x", "localhost:0", "localhost:99999", "local host:7420", "::1", "[::1]",
 	} {
 		_, err := New(address)
 		if err == nil || !strings.Contains(err.Error(), "\""+address+"\" is not host:port") {
@@ -22,5 +22,15 @@ func TestMalformedAddressIsNamed(t *testing.T) {
 			continue
 		}
 		client.Close()
+	}
+}
+
+func TestAddressWithSecretIsNotShown(t *testing.T) {
+	for _, address := range []string{
+		"https://me:hunter2@localhost:1", "dns:///me:hunter2,x@localhost:1", "localhost:1?token=hunter2",
+	} {
+		if _, err := New(address); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: %v", address, err)
+		}
 	}
 }

@@ -11,6 +11,15 @@ _HOST_AND_PORT = re.compile(r"(\[[^\s\[\]]+\]|[^\s:/?#@\[\]\\]+)(?::(\d{1,5}))?"
 _PORT_MAX = 65_535
 
 
+def refuse_secrets(addresses: list[str]) -> None:
+    """Call this before any error names an address. It takes the whole list, since a comma may have split a password."""
+    if any(re.search("[@=]", each) and not re.match("(unix|unix-abstract|xds):", each) for each in addresses):
+        raise ValueError(
+            "an address of a replica has the form host:port, without a user, a password or a query; "
+            "the given one is not shown, because it may hold a secret"
+        )
+
+
 def check(address: str, *, port_optional: bool = False) -> None:
     """Raises ValueError for a malformed address. Otherwise the first call would fail as if no server answered."""
     if address.partition(":")[0] in _SCHEMES:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from safefile.access import Access
-from safefile.address import check, host_of, is_local, stays_local
+from safefile.address import check, host_of, is_local, refuse_secrets, stays_local
 from safefile.retry import RetryPolicy
 
 # A page of 1,000 long paths fits. A larger message does not come from this service.
@@ -44,6 +44,7 @@ def target_of(address: str | Sequence[str], *, encrypted: bool = False) -> str:
     A malformed address raises ValueError. With TLS a single address may lack its port, since there is a default port.
     """
     addresses = [address] if isinstance(address, str) else list(address)
+    refuse_secrets(addresses)
     for each in addresses:
         check(each, port_optional=encrypted and len(addresses) == 1)
     if len(addresses) == 1:

@@ -12,7 +12,7 @@ VARIABLES = ("grpc_proxy", "https_proxy", "http_proxy")
 @pytest.mark.parametrize(
     "address",
     [
-        *("localhost", "localhost:", ":7420", "", "http://localhost:7420", "localhost:7420/path", "a@localhost:7420"),
+        *("localhost", "localhost:", ":7420", "", "http://localhost:7420", "localhost:7420/path"),
         *("localhost:x", "localhost:0", "localhost:99999", "local host:7420", "localhost:7420\n", "::1", "[::1]"),
     ],
 )
@@ -21,6 +21,16 @@ def test_a_malformed_address_is_named_at_once(address: str) -> None:
         with pytest.raises(ValueError, match="is no address of a replica: it must have the form host:port") as raised:
             Client(given)
         assert repr(address) in str(raised.value)
+
+
+@pytest.mark.parametrize(
+    "text", ["https://me:hunter2@localhost:1", "dns:///me:hunter2,x@localhost:1", "localhost:1?token=hunter2"]
+)
+def test_an_address_that_may_hold_a_secret_is_not_shown(text: str) -> None:
+    for given in (text, text.split(",")):
+        with pytest.raises(ValueError, match="is not shown") as raised:
+            Client(given)
+        assert "hunter2" not in str(raised.value)
 
 
 @pytest.mark.parametrize(

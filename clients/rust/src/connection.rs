@@ -37,6 +37,11 @@ pub(crate) fn connect(addresses: Vec<String>, access: Access) -> Result<Channel,
 }
 
 pub(crate) fn connect_by(lookup: Lookup, mut addresses: Vec<String>, access: Access) -> Result<Channel, Error> {
+    // The whole list comes first, since a comma may have split a password.
+    if addresses.iter().any(|address| address.contains(['@', '='])) {
+        let form = "an address of a replica has the form host:port, without a user, a password or a query";
+        return Err(Error::Configuration(format!("{form}; the given one is not shown, because it may hold a secret")));
+    }
     if let [name] = &mut addresses[..]
         && let Some(host_and_port) = name.strip_prefix(DNS)
     {
@@ -136,9 +141,17 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    async fn an_address_that_may_hold_a_secret_is_not_shown() {
+        for text in ["https://me:hunter2@localhost:1", "dns:///me:hunter2,x@localhost:1", "localhost:1?token=hunter2"] {
+            let refusal = connect(text.split(',').map(String::from).collect(), Access::default()).unwrap_err();
+            assert!(!refusal.to_string().contains("hunter2"), "{refusal}");
+        }
+    }
+
+    #[tokio::test]
     async fn a_malformed_address_is_named_at_once() {
         let malformed = ["", "localhost", "localhost:", ":7420", "http://localhost:7420", "localhost:7420/path"];
-        for address in malformed.into_iter().chain(["a@localhost:7420", "localhost:x", "localhost:0", "a b:7420"]) {
+        for address in malformed.into_iter().chain(["localhost:x", "localhost:0", "a b:7420"]) {
             for addresses in [vec![address], vec!["127.0.0.1:7420", address]] {
                 let refusal = connect(addresses.into_iter().map(String::from).collect(), Access::default())
                     .err()

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { AddressError, readAddress } from "./address.js";
+import { endpointOf } from "./endpoint.js";
 
 test("a malformed address is refused at once, and the error names the mistake and the right form", () => {
   for (const [address, says] of [
@@ -35,6 +36,15 @@ test("a malformed address is refused at once, and the error names the mistake an
       address,
     );
   }
+});
+
+test("an address that may hold a secret is not shown", () => {
+  for (const text of ["https://me:hunter2@localhost:1", "dns:///me:hunter2,x@localhost:1", "localhost:1?token=hunter2"])
+    assert.throws(
+      () => endpointOf({ addresses: text.split(",") }),
+      (error) => error instanceof AddressError && !error.message.includes("hunter2"),
+    );
+  assert(endpointOf({ address: "unix:/run/user@1/socket" }).isDirect);
 });
 
 test("an address of this machine is recognized in each form that grpc-js takes", () => {

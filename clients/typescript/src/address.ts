@@ -23,6 +23,14 @@ const LOOPBACK = new BlockList();
 LOOPBACK.addSubnet("127.0.0.0", 8, "ipv4");
 LOOPBACK.addAddress("::1", "ipv6");
 
+/** Call this before any error names an address. It looks at the whole list, since a comma may have split a password. */
+export function refuseSecrets(addresses: readonly string[]): void {
+  if (addresses.some((address) => /[@=]/.test(address) && !/^(unix|unix-abstract|xds):/.test(address)))
+    throw new AddressError(
+      "An address of a replica has the form host:port, without a user, a password or a query. The given one is not shown, because it may hold a secret.",
+    );
+}
+
 /**
  * Reads `host:port`, `[::1]:port`, and the forms of grpc-js: `ipv4:a:port,b:port`, `ipv6:…`, `dns:…`, `unix:path`.
  * Throws an AddressError that names the mistake. `isPortOptional` is for TLS, whose default port is 443.

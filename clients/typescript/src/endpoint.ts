@@ -1,5 +1,5 @@
 import { type ChannelCredentials, credentials as grpcCredentials } from "@grpc/grpc-js";
-import { AddressError, readAddress, readAddresses, type Target } from "./address.js";
+import { AddressError, readAddress, readAddresses, refuseSecrets, type Target } from "./address.js";
 import { targetOf } from "./address-list.js";
 import { CertificateFileCredentials, CredentialError } from "./certificate-files.js";
 import type { ClientOptions } from "./client-options.js";
@@ -17,6 +17,7 @@ export interface Endpoint extends Pick<Target, "isDirect" | "host"> {
 /** Reads the options that are about the connection. Throws an error that names the mistake. */
 export function endpointOf(options: ClientOptions): Endpoint {
   const addresses = addressesOf(options);
+  refuseSecrets(addresses);
   const isPortOptional = options.credentials !== undefined;
   const [first] = addresses;
   const isOne = addresses.length === 1;

@@ -42,6 +42,11 @@ final class AddressList extends NameResolverProvider {
 
     /** The addresses as one target. gRPC's own resolver for dns:/// would answer a failover from its cache. */
     static String target(List<String> addresses) {
+        // The whole list comes first, since a comma may have split a password.
+        if (addresses.stream().anyMatch(address -> address.contains("@") || address.contains("="))) {
+            throw new IllegalArgumentException("An address of a replica has the form host:port, without a user, a"
+                    + " password or a query. The given one is not shown, because it may hold a secret.");
+        }
         boolean isName = addresses.size() == 1 && addresses.get(0).startsWith(DNS);
         List<String> plain = isName ? List.of(addresses.get(0).substring(DNS.length())) : addresses;
         plain.forEach(AddressList::parse);

@@ -39,6 +39,16 @@ class AddressListTest {
     }
 
     @Test
+    void anAddressThatMayHoldASecretIsNotShown() {
+        for (String text : List.of(
+                "https://me:hunter2@localhost:1", "dns:///me:hunter2,x@localhost:1", "localhost:1?token=hunter2")) {
+            IllegalArgumentException refusal =
+                    assertThrows(IllegalArgumentException.class, () -> AddressList.target(List.of(text.split(","))));
+            assertFalse(refusal.getMessage().contains("hunter2"), refusal::getMessage);
+        }
+    }
+
+    @Test
     void aMalformedAddressIsNamedAtOnce() {
         for (String address : List.of(
                 "",
@@ -47,7 +57,6 @@ class AddressListTest {
                 ":7420",
                 "http://localhost:7420",
                 "localhost:7420/path",
-                "a@localhost:7420",
                 "localhost:x",
                 "localhost:0",
                 "localhost:99999",
