@@ -24,14 +24,7 @@ const WARNINGS_MAX = 10;
 interface Trial {
   readonly glob: string;
   readonly alone: TreeGlobs;
-  /**
-   * The same glob as a line of a .gitignore, which is how the command reads it. Users may expect that meaning here too.
-   * Undefined for a negated glob, and for a line that already comes from a .gitignore file.
-   */
-  readonly asLine: TreeGlobs | undefined;
   hasMatched: boolean;
-  /** An example of a file that this glob would exclude as a line of a .gitignore, but does not exclude. */
-  missed?: string;
 }
 
 /** Warns about exclude globs that probably do not do what the user intends. */
@@ -62,20 +55,13 @@ export class ExcludeCheck {
     const globsOf = (some: readonly string[]) => new TreeGlobs({ path: tree, tree: true, include: [], exclude: some });
     const root = { path: tree, hostRoot: this.hostRoot };
     const trials: Trial[] = [];
-    for (const glob of exclude.filter(isPlainGlob)) {
-      const asLine = isNegated(glob) ? undefined : globsOf([GITIGNORE + glob]);
-      trials.push({ glob, alone: globsOf([glob]), asLine, hasMatched: false });
-    }
+    for (const entry of exclude.filter(isPlainGlob))
+      trials.push({ glob: parseExclude(entry).text, alone: globsOf([entry]), hasMatched: false });
     // It is normal for a .gitignore line to match nothing, and that deserves no warning. So test only the expected lines,
     // and those that seem to be written relative to the wrong directory.
     const lines = exclude.map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? text.split("\n") : []));
     for (const glob of new Set([...expected, ...lines.filter((line) => behindTree(root, line)).slice(0, LINES_MAX)]))
-      trials.push({
-        glob,
-        alone: globsOf([GITIGNORE + glob.replace(/\/$/, "")]),
-        asLine: undefined,
-        hasMatched: false,
-      });
+      trials.push({ glob, alone: globsOf([GITIGNORE + glob.replace(/\/$/, "")]), hasMatched: false });
     const all = globsOf(exclude);
     const untilMs = performance.now() + CHECK_MS_MAX;
     const seen = { paths: 0, files: 0, selected: 0, isAll: true, hasUnlisted: false };
@@ -86,10 +72,7 @@ export class ExcludeCheck {
       const isSelectedFile = !isDirectory && (await all.selects(path));
       seen.files += Number(!isDirectory || (await all.excludesAllBelow(path)));
       seen.selected += Number(isSelectedFile);
-      for (const trial of trials) {
-        trial.hasMatched ||= !(await trial.alone.selects(path));
-        if (isSelectedFile && !trial.missed && trial.asLine && !(await trial.asLine.selects(path))) trial.missed = path;
-      }
+      for (const trial of trials) trial.hasMatched ||= !(await trial.alone.selects(path));
     }
     const whole = seen.hasUnlisted ? "the part of the tree that could be listed" : "the tree";
     const where = seen.isAll ? whole : `the ${seen.paths - 1} entries nearest the top`;
@@ -134,7 +117,7 @@ export class ExcludeCheck {
 const isNegated = (glob: string): boolean => /^!(?!\()/.test(glob);
 
 function warningOf(
-  { glob, hasMatched, missed }: Trial,
+  { glob, hasMatched }: Trial,
   meant: string | undefined,
   where: string,
   hasPlain: boolean,
@@ -142,12 +125,6 @@ function warningOf(
   const subject = `The pattern ${JSON.stringify(glob)}`;
   if (isNegated(glob) && hasPlain)
     return `${subject} leaves out everything else, and makes no exception as it would in a .gitignore.`;
-  if (missed) {
-    const advice = /\/./.test(glob)
-      ? `End it with /** for all below.`
-      : `Write ${JSON.stringify(`**/${glob}`)} for any depth, or ${JSON.stringify(`/${glob}`)} for the top only.`;
-    return `${subject} does not leave out ${missed}, as it would in a .gitignore. ${advice}`;
-  }
   const advice = meant ? ` Excludes count from the top of the tree: write ${JSON.stringify(meant)}.` : "";
   return hasMatched ? undefined : `${subject} matches nothing in ${where}.${advice}`;
 }

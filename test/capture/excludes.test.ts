@@ -3,7 +3,7 @@ import { execSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "node:test";
-import { deflatedExclude, excludesFor } from "../../services/model/patterns/exclude.js";
+import { deepened, deflatedExclude, excludesFor, shownExclude } from "../../services/model/patterns/exclude.js";
 import { Gitignore } from "../../services/model/patterns/gitignore.js";
 import { gitignoreIn } from "../../services/read/query/parsed-gitignores.js";
 import { TreeGlobs } from "../../services/read/query/tree-globs.js";
@@ -92,6 +92,19 @@ test("each glob that is taken has other readings that are taken, and an anchored
   }
   for (const glob of ["/*.log", "./b", "/b/", ".", "!a", "!(a)", "t/", "t/*", "**/t/a", "(?x", "gitignore://x"])
     assert(!(await spares(glob, "t/a/b/c.log")), glob);
+});
+
+test("a stored glob keeps its meaning, and so does the form in which it is shown, if that is sent again", async () => {
+  const paths = ["tmp/x", "a/tmp/x", "a.key", "a/b.key"];
+  const selected = async (entry: string) => {
+    const globs = globsOf("t", [entry]);
+    return (await Promise.all(paths.map(async (path) => ((await globs.selects(`t/${path}`)) ? path : [])))).flat();
+  };
+  assert.deepEqual(await selected("tmp"), ["a/tmp/x", "a.key", "a/b.key"]);
+  assert.deepEqual(await selected(deepened("tmp")), ["a.key", "a/b.key"]);
+  for (const glob of ["tmp", "tmp/", "*.key", "/tmp", "./tmp", "!a", "!(a)", ".", "in:/t/a//tmp", "in:///*.key"])
+    for (const stored of [glob, deepened(glob)])
+      assert.deepEqual(await selected(deepened(shownExclude(stored))), await selected(stored), stored);
 });
 
 test("a line that makes a regular expression backtrack is answered", async () => {

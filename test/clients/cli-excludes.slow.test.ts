@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { dirname } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, safefile, tempDir } from "../support/cli.js";
@@ -134,4 +135,25 @@ test("a path with two meanings is refused, and each spelling in the refusal has 
   assert.match(await ends(2, `cp data.db ${dir}/a`), new RegExp(`write /\\.${dir}/a\\.`));
   await ends(0, `cp data.db /.${dir}/a`);
   assert.deepEqual([fs.existsSync(`${volume}${dir}/a`), fs.existsSync(`${dir}/a`)], [true, false]);
+});
+
+test("a glob of the API leaves out what the same pattern of the command does", async () => {
+  const taken = ["a.txt", "sub/top/b.txt"];
+  const left = ["a.key", "sub/b.key", "sub/cache/c.txt", "sub/old (1)/d.txt", "top/e.txt", "vault/deep/f.txt"];
+  const exclude = ["*.{key,pem}", "cache/", "old (1)", "/top", "vault/*"];
+  const site = `${volume}/api`;
+  write(site, [...taken, ...left]);
+  await client.captures.run("api", { exclude });
+  for (const name of left) assert.equal((await client.stat(`api/${name}`)).revision, 0n, name);
+  const { snapshot } = await client.snapshots.create("api", "api-some", { exclude });
+  assert.deepEqual([snapshot.exclude, await exported("api --snapshot api-some")], [exclude, taken]);
+  const archive = await buffer(await client.exportTree("api", { exclude }));
+  const names = execFileSync("tar", ["-tf", "-"], { input: archive, encoding: "utf8" });
+  assert.deepEqual(names.match(/(?<=^api\/).*\.\w+$/gm)?.sort(), taken);
+
+  await client.snapshots.create("api", "api-all");
+  write(site, [...taken, ...left], "new");
+  await client.runRestore("api", { tree: true, asOf: { snapshot: "api-all" }, exclude });
+  const old = filesIn(site).filter((name) => fs.readFileSync(`${site}/${name}`, "utf8") === "old");
+  assert.deepEqual(old, taken);
 });

@@ -1550,11 +1550,13 @@ type StartRestoreRequest struct {
 	// An entry may also be `gitignore://` and lines, as in `exclude`. Of the lines that match a path or a directory above
 	// it, the last one for the deepest of these decides, so `!` can take a file out of a selected directory.
 	Include []string `protobuf:"bytes,7,rep,name=include,proto3" json:"include,omitempty"`
-	// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
+	// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits,
+	// but reach as deep as in a .gitignore: `*.key` and `cache` match at any depth, `/cache` only at the top, and `a/*`
+	// has all below `a`. That does not hold for a glob that negates with `!`.
 	// An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
 	// to 2 MiB. Captures, schedules and snapshots show a longer one as
 	// `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as
-	// other tools read that: `*.log` at any depth, with the tree's path in front, or in a foreign syntax.
+	// other tools read that: with the tree's path in front, or in a foreign syntax.
 	Exclude []string `protobuf:"bytes,8,rep,name=exclude,proto3" json:"exclude,omitempty"`
 	// Also deletes selected files and links that did not exist at the point, and at a snapshot such directories, too.
 	// Their contents stay as revisions. A file that another program created, and changed since the point, may have

@@ -17,7 +17,8 @@ import { newRequestId } from "./request-id.js";
 
 export interface CaptureOptions extends CallOptions {
   /**
-   * Globs to exclude, relative to the path. An entry may also be `gitignore://` followed by the lines of a .gitignore.
+   * Globs to exclude, relative to the path. One without a slash matches at any depth. An entry may also be
+   * `gitignore://` followed by the lines of a .gitignore.
    */
   readonly exclude?: readonly string[];
   /** The idempotency key, which makes it safe to retry the whole call. Default: a new UUID. */

@@ -20,7 +20,7 @@ import { newRequestId } from "./request-id.js";
 export interface SnapshotOptions extends Pick<CallOptions, "signal" | "volume"> {
   /** The snapshot is deleted this long after it is made. Default: never. */
   readonly lifetimeMs?: number;
-  /** Globs, relative to the path, of what is no part of the snapshot. */
+  /** Globs, relative to the path, of what is no part of the snapshot. One without a slash matches at any depth. */
   readonly exclude?: readonly string[];
   /** Do not capture the tree first. The snapshot then lacks what other programs have written since the last capture. */
   readonly skipCapture?: boolean;

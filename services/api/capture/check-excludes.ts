@@ -1,5 +1,5 @@
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory, checkGlobs, checkLengths, checkVolume } from "../grpc/fields.js";
+import { canonicalDirectory, checkLengths, checkVolume, readExcludes } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 
 /**
@@ -12,6 +12,6 @@ export const checkExcludes =
     checkVolume(volume, volumeName);
     const tree = canonicalDirectory(path);
     checkLengths(expectedPatterns, "expected_patterns");
-    const checked = await checkGlobs(exclude, "exclude");
+    const checked = await readExcludes(exclude);
     return { warnings: await excludeCheck.warningsOf(tree, checked, expectedPatterns, signal) };
   };

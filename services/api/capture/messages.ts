@@ -6,7 +6,7 @@ import { CAPTURES, type CaptureJobRequest, type CaptureView, type JobProgress, N
 import type { Problem } from "../../capture/problems.js";
 import type { Schedule } from "../../capture/schedule-store.js";
 import type { MayFollow } from "../../jobs/jobs.js";
-import { abridgedExclude, splitExclude } from "../../model/patterns/exclude.js";
+import { shownExclude, splitExclude } from "../../model/patterns/exclude.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
 import { followedBy, toCompletion, toJobFields } from "../jobs.js";
@@ -26,7 +26,7 @@ export const captureFollowedBy =
  * directory.
  */
 export const shownExcludes = (exclude: readonly string[], rights: Rights): string[] =>
-  exclude.map(abridgedExclude).filter((entry) => {
+  exclude.map(shownExclude).filter((entry) => {
     const { tree } = splitExclude(entry);
     return tree === undefined || rights.mayReadAll(tree);
   });
@@ -78,7 +78,7 @@ export const toListedCapture = (volume: string, { job, status }: CaptureView, ri
 export const toSchedule = ({ request, intervalMs, updateTimeMs }: Schedule, lastCapture?: v1.Capture) =>
   create(v1.CaptureScheduleSchema, {
     path: request.path,
-    exclude: request.exclude.map(abridgedExclude),
+    exclude: request.exclude.map(shownExclude),
     interval: durationFromMs(intervalMs),
     identity: request.identity,
     updateTime: timestampFromMs(updateTimeMs),

@@ -1,5 +1,5 @@
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory, checkGlobs, checkVolume } from "../grpc/fields.js";
+import { canonicalDirectory, checkVolume, readExcludes } from "../grpc/fields.js";
 
 interface Named {
   readonly volume: string;
@@ -14,7 +14,7 @@ interface Named {
 export async function readTree({ mutations, restores }: ApiDependencies, request: Named) {
   checkVolume(request.volume, mutations.volumeName);
   const path = canonicalDirectory(request.path);
-  const exclude = await checkGlobs(request.exclude, "exclude");
+  const exclude = await readExcludes(request.exclude);
   // `stat` throws if the path is missing or leads through a symlink.
   if (path !== "" && !(await restores.isKnown(path))) await mutations.files.stat(path);
   return { path, exclude };

@@ -14,6 +14,7 @@ import type { LeaseId } from "../../model/operation.js";
 import { isConditional, type Precondition } from "../../model/operation-request.js";
 import { type FilePath, problemOfPath, spellingOf } from "../../model/paths/path.js";
 import {
+  deepened,
   deflatedExclude,
   isPlainGlob,
   LINES_BYTES_MAX,
@@ -213,10 +214,14 @@ export async function checkGlobs(globs: readonly string[], field: string): Promi
   const stored = globs.map(bytesOf(others) > GITIGNORE_BYTES_MAX ? deflatedExclude : plainExclude);
   if (bytesOf(withoutLongLists(stored)) - bytesOf(plain) > GITIGNORE_BYTES_MAX)
     refuse(field, `must have at most ${GITIGNORE_BYTES_MAX} bytes of globs that count from other trees`);
-  const texts = [...plain, ...others.map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? [] : text))];
+  const texts = [...plain, ...others].map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? [] : text));
   checkLengths(texts, field);
   await TreeGlobs.check(globs, field);
   return stored;
 }
+
+/** Validates the excludes of a request, and returns them in their stored form. */
+export const readExcludes = async (exclude: readonly string[]): Promise<readonly string[]> =>
+  (await checkGlobs(exclude, "exclude")).map(deepened);
 
 export const readLockId = (lockId: string, field: string) => (lockId === "" ? undefined : checkLockId(lockId, field));

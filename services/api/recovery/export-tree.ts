@@ -2,7 +2,7 @@ import { drawFor } from "../../admission/call-memory.js";
 import { SnapshotEditedError, SnapshotNotFoundError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { redirected, resolve } from "../deployed/resolution.js";
-import { canonicalDirectory, checkGlobs, checkVolume } from "../grpc/fields.js";
+import { canonicalDirectory, checkGlobs, checkVolume, readExcludes } from "../grpc/fields.js";
 import { pointOf, readPoint } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 
@@ -15,7 +15,7 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
     const found = await resolve(dependencies, named, pointOf(request)[0], context);
     const path = found?.path ? canonicalDirectory(redirected(request, { path: found.path }, context).path) : named;
     const include = await checkGlobs(request.include, "include");
-    const exclude = await checkGlobs(request.exclude, "exclude");
+    const exclude = await readExcludes(request.exclude);
     const excludeWarnings = await dependencies.excludeCheck.warningsOfText(path, exclude);
     const point = await readPoint(...pointOf(request), path, rights, dependencies);
     const hold = incarnation.nextOperation();

@@ -8,7 +8,7 @@ import type { Snapshot } from "../../model/snapshot.js";
 import { currentTask } from "../../scheduler/task.js";
 import { admitLongLists } from "../capture/long-lists.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory, checkGlobs, checkRequestId, checkVolume, readLockId, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkRequestId, checkVolume, readExcludes, readLockId, refuse } from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 import { linkWarnings } from "./link-warnings.js";
@@ -61,7 +61,7 @@ async function readSpec(request: CreateSnapshotRequest, identity: string): Promi
   return {
     path: canonicalDirectory(request.path),
     name: checkSnapshotName(request.name, "name"),
-    exclude: await checkGlobs(request.exclude, "exclude"),
+    exclude: await readExcludes(request.exclude),
     lifetimeMs: request.lifetime && readLifetime(request.lifetime),
     hasCapture: !request.skipCapture,
     identity,

@@ -1,6 +1,7 @@
 /**
- * Parses the entries of an exclude list. An entry is a glob, or has one of three other forms:
+ * Parses the entries of an exclude list. An entry is a glob, or has one of four other forms:
  *
+ * - `deep://GLOB`: a glob that reaches as deep as it would in a .gitignore. See `deepened`.
  * - `gitignore://LINES`: the lines of a .gitignore.
  * - `deflated://BASE64`: the same lines, compressed. The service stores a long .gitignore in this form, because the
  *   manifest holds the excludes of every snapshot.
@@ -14,6 +15,7 @@ import { createHash } from "node:crypto";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 
 export const GITIGNORE = "gitignore://";
+export const DEEP = "deep://";
 const DEFLATED = "deflated://";
 const IN = "in:/";
 const DIGEST = "sha256://";
@@ -40,7 +42,24 @@ export function parseExclude(entry: string): ExcludeEntry {
   const { tree, body } = splitExclude(entry);
   const rest = inflated(body);
   const isGitignore = rest.startsWith(GITIGNORE);
-  return { tree, isGitignore, text: isGitignore ? rest.slice(GITIGNORE.length) : rest };
+  return { tree, isGitignore, text: isGitignore ? rest.slice(GITIGNORE.length) : globIn(rest) };
+}
+
+const globIn = (body: string): string => (body.startsWith(DEEP) ? body.slice(DEEP.length) : body);
+
+/** Whether a glob has no slash before its end, so that a .gitignore would match it at any depth. */
+export const isOfName = (glob: string): boolean => /^(?!\.?\/*$)[^/]+\/*$/.test(glob);
+
+/** Whether a glob leaves out less than the same line of a .gitignore. A negated one would leave out nearly all. */
+const isShallow = (glob: string): boolean => !/^!|!\(/.test(glob) && (isOfName(glob) || glob.endsWith("/*"));
+
+/**
+ * Gives an exclude of a request its stored form, in which `*.key` matches at any depth, and `keys/*` has all below
+ * `keys`. The mark is needed because a stored glob without it keeps its narrower meaning: its snapshot has those files.
+ */
+export function deepened(entry: string): string {
+  const { body } = splitExclude(entry);
+  return !body.includes("://") && isShallow(body) ? withBody(entry, DEEP + body) : entry;
 }
 
 export function isPlainGlob(entry: string): boolean {
@@ -93,12 +112,14 @@ export function longListOf(entry: string): string | undefined {
 export const withBody = (entry: string, body: string): string => within(splitExclude(entry).tree, body);
 
 /**
- * Shortens an entry for a response, by replacing a compressed .gitignore with its digest. A response may list the
- * excludes of many snapshots, and would be too large with the full text of each.
+ * The form of a stored entry in a response. A glob is written as a request has to write it. A compressed .gitignore
+ * becomes its digest, because a response may list the excludes of many snapshots.
  */
-export function abridgedExclude(entry: string): string {
+export function shownExclude(entry: string): string {
   const list = longListOf(entry);
-  return list ? withBody(entry, DIGEST + createHash("sha256").update(list).digest("hex")) : entry;
+  if (list) return withBody(entry, DIGEST + createHash("sha256").update(list).digest("hex"));
+  const { body } = splitExclude(entry);
+  return withBody(entry, isOfName(body) && isShallow(body) ? `/${body}` : globIn(body));
 }
 
 /**

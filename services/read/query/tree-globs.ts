@@ -2,7 +2,7 @@ import { ArgumentInvalidError } from "../../errors/index.js";
 import { mapInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { isBelow, isWithin } from "../../model/paths/path.js";
 import { comparable } from "../../model/paths/spelling.js";
-import { splitExclude } from "../../model/patterns/exclude.js";
+import { DEEP, isOfName, splitExclude } from "../../model/patterns/exclude.js";
 import type { Gitignore } from "../../model/patterns/gitignore.js";
 import { Glob, GlobError } from "../../model/patterns/glob.js";
 import { gitignoreIn } from "./parsed-gitignores.js";
@@ -27,14 +27,16 @@ interface Matcher {
 /**
  * Builds a matcher for a glob. It tolerates a leading "./" or "/", and decomposed Unicode (NFD) as macOS produces it.
  */
-function matcherOf(typed: string): Matcher {
+function matcherOf(body: string): Matcher {
+  const isDeep = body.startsWith(DEEP);
+  const typed = isDeep ? body.slice(DEEP.length) : body;
   const text = comparable(typed.normalize("NFC"));
   const negations = /^(!(?!\())*/.exec(text)?.[0].length ?? 0;
   const rest = text.slice(negations);
   // Refuse a glob such as "/" or "!". It most likely comes from an empty shell variable in "$DIR/" or "!$NAME".
   if (/^\/*$/.test(rest)) throw new GlobError("names nothing: write . for the whole tree");
   const names = rest.replace(/^(\.?\/)+|^\.$/, "").split("/");
-  const hasBelow = names.at(-1) !== "*";
+  const hasBelow = isDeep || names.at(-1) !== "*";
   while (names.at(-1) === "") names.pop();
   if (names.some((name) => ["", ".", ".."].includes(name)) || /\p{Cc}/u.test(typed))
     throw new GlobError("can never match: no path has //, the name . or .., or a control character");
@@ -46,7 +48,11 @@ function matcherOf(typed: string): Matcher {
     const isMatch = isWithin(relative, plain) || (yield* glob.match(relative, hasBelow));
     return isMatch !== isNegated || isWithin(relative, text);
   };
-  return Object.assign(matcher, { hasBelow: hasBelow && !isNegated });
+  const atAnyDepth = function* (relative: string) {
+    for (const name of relative.split("/")) if (yield* matcher(name)) return true;
+    return false;
+  };
+  return Object.assign(isDeep && isOfName(typed) ? atAnyDepth : matcher, { hasBelow: hasBelow && !isNegated });
 }
 
 /**

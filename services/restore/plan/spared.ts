@@ -6,7 +6,7 @@ import { type PathScope, TreeGlobs } from "../../read/query/tree-globs.js";
 import type { RestoreStep } from "../step.js";
 
 export const SPARED =
-  "An exclude seems meant for it, so it was not deleted. Excludes count from the top of the tree: write **/PATTERN for any depth, or /PATTERN for the top only.";
+  "An exclude seems meant for it, so it was not deleted. Write excludes as in a .gitignore at the top of the tree.";
 
 /**
  * Guards against misunderstood exclude patterns. A user may write a pattern as git, rsync or restic would interpret

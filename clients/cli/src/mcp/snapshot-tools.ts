@@ -40,7 +40,7 @@ export const snapshot = tool({
       .regex(/^[\w.+-]{1,60}$/, "must have 1 to 60 ASCII letters, digits and ._+-")
       .describe("Such as before-rename. The answer has the full name"),
     hours: defaulted(z.int().min(1).max(HOURS_MAX), HOURS).describe("How long the snapshot is kept"),
-    exclude: GLOBS.describe("Globs, relative to path, of what is no part of it: **/node_modules"),
+    exclude: GLOBS.describe("Globs of what is no part of it. One without / matches at any depth: node_modules"),
   }),
   async run({ client, labels, signal, now }, { path: typed, name, hours, exclude }) {
     const path = volumePath(typed);
@@ -101,7 +101,7 @@ export const restore = tool({
   input: z.strictObject({
     snapshot: TEXT.min(1).describe("The full name, from snapshot or snapshots"),
     path: optional(TEXT).describe("A directory or a file in the snapshot. Default: all of it"),
-    exclude: GLOBS.describe("Globs, relative to path, of what stays as it is"),
+    exclude: GLOBS.describe("Globs of what stays as it is. One without / matches at any depth"),
     alsoChangesOf: optional(z.array(z.string()).max(100)).describe(
       'Others whose changes are to go, too, as a dry run names them. Your shell is "another program", and so is a ' +
         "person's editor. Ask the user unless you know that the changes are yours",
