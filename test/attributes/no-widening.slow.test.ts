@@ -254,3 +254,38 @@ for (const [way, copy] of Object.entries(COPIES))
       assert.equal(modes(`target-${way}`), expected);
     }
   });
+
+for (const [way, copy] of Object.entries(COPIES))
+  test(`${way}: a copy over a file keeps that file's owner, group and ACL`, async () => {
+    const [source, target] = [`from-${way}`, `over-${way}`];
+    const [from, over] = [`${world.volume}/${source}`, `${world.volume}/${target}`];
+    const { uid, gid } = ownerToGive(1111, 4321);
+    const prepare = (mode: string) => {
+      shell(world.volume, `rm -f ${source} ${target}; echo new > ${source}; echo old > ${target}`);
+      shell(world.volume, `chown ${uid}:${gid} ${target}; chmod 640 ${target}; chmod ${mode} ${source}`);
+    };
+    prepare("644");
+    await setAcl(over, "access", ONE_READER);
+    const before = await rightsAt(over);
+    await copy(source, target);
+    assert.deepEqual(await rightsAt(over), before);
+
+    // The source's reader does not come along, and the target's group could not read the source.
+    prepare("600");
+    const plain = await rightsAt(over);
+    await setAcl(from, "access", ONE_READER);
+    await copy(source, target);
+    assert.deepEqual(await rightsAt(over), { ...plain, mode: "600" });
+  });
+
+for (const [way, write] of Object.entries(WAYS))
+  test(`${way}: a request id that comes again with other rights is refused`, async () => {
+    const send = (options: Options) => {
+      const repeated = { ...options, requestId: `repeated-${way}` };
+      return write(world.client, `repeated-${way}`, repeated);
+    };
+    await send({ mode: 0o644, umask: 0o022 });
+    await send({ mode: 0o644, umask: 0o002 });
+    for (const options of [{ umask: 0o077 }, { umask: 0o022, keepRights: true }])
+      await assert.rejects(send({ mode: 0o644, ...options }), { reason: "REQUEST_ID_REUSED" });
+  });

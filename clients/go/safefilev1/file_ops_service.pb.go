@@ -2119,7 +2119,8 @@ type CopyFileRequest struct {
 	// The path of the copy. Missing parents are created. INVALID_ARGUMENT for the source itself or a path below it.
 	TargetPath string `protobuf:"bytes,4,opt,name=target_path,json=targetPath,proto3" json:"target_path,omitempty"`
 	// Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
-	// exists. The mode of a copy over a file gives the group and others only what both files gave them.
+	// exists. A copy over a file keeps that file's owner, group and POSIX ACL, and gives the group and others only what both
+	// files gave them.
 	Overwrite bool `protobuf:"varint,5,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	// Condition on the target. Unset means no check.
 	TargetPrecondition *Precondition `protobuf:"bytes,6,opt,name=target_precondition,json=targetPrecondition,proto3" json:"target_precondition,omitempty"`

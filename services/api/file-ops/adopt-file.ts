@@ -137,11 +137,12 @@ export class AdoptFile {
    */
   private async begun(
     { target, asked, entry }: Adoption,
-    { requestId, validateOnly }: Options,
+    options: Options,
     context: CallContext,
   ): Promise<MutationResult | undefined> {
+    const { requestId, validateOnly } = options;
     const head = validateOnly ? undefined : await this.revisions.head(target);
-    if (!head || !sameBytes(head.record.requestSha256, requestSha256([], [], asked))) return undefined;
+    if (!head || !sameBytes(head.record.requestSha256, requestSha256(options, [], [], asked))) return undefined;
     const { record } = head;
     if (record.identity !== context.caller.identity) return undefined;
     const receipt = { operation: record.operation, requestId: requestId || record.requestId, record, replayed: true };

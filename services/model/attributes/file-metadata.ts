@@ -5,6 +5,7 @@
 
 import { type DirectoryRights, hasEntries, NO_ACL, textOfAcl } from "./acl.js";
 import { modeWithoutAcl } from "./acl-text.js";
+import { modeOver } from "./umask.js";
 import {
   hasAnyXattr,
   hasSystemXattr,
@@ -184,6 +185,22 @@ export function plainModeOf(metadata: (Extras & { readonly mode: number }) | und
   if (hasOnlyModeAndOwner({ ...metadata, systemXattrs })) return undefined;
   const { mode, acl } = metadata;
   return Object.keys(systemXattrs).some(isForeignAcl) ? mode & 0o700 : modeUnder(mode, acl, undefined);
+}
+
+/**
+ * The attributes of a copy that replaces a file. As with cp(1), that file's owner, group and ACL stay. The group and
+ * others get only what both files gave them. A Windows or NFSv4 ACL cannot be narrowed like that, so with one of those
+ * the copy has the source's.
+ */
+export function copiedOver(source: FileMetadata, replaced: FileMetadata): FileMetadata {
+  const { owner, acl } = replaced;
+  if (Object.keys({ ...source.systemXattrs, ...replaced.systemXattrs }).some(isForeignAcl))
+    return { ...source, mode: modeOver(source.mode, replaced.mode) };
+  const hasSameUsers = source.owner.gid === owner.gid && SAME.acl(source, replaced);
+  // Otherwise the group bits stand for different users, who may get only what the source gave to everybody.
+  const plain = modeUnder(source.mode, source.acl, undefined);
+  const granted = hasSameUsers ? source.mode : (plain & 0o700) | ((plain & (plain >> 3) & 0o7) * 0o11);
+  return { ...source, owner, acl, mode: modeOver(granted, replaced.mode) };
 }
 
 /** The fields of a `FileInfo` that derive from extended attributes. Directory listings omit them. */

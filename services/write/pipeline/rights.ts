@@ -3,11 +3,13 @@ import { PathNotFoundError } from "../../errors/index.js";
 import { type DirectoryRights, NO_ACL, permissionsIn, withMode } from "../../model/attributes/acl.js";
 import {
   completedBy,
+  copiedOver,
   type FileMetadata,
   hasOnlyModeAndOwner,
   isWhollyRecorded,
   type LiveAttributes,
   lacksAttributes,
+  metadataOf,
   modeUnder,
   NO_ATTRIBUTES,
   type PartialMetadata,
@@ -20,7 +22,6 @@ import {
   type ModeOptions,
   type ModeRequest,
   modeAgain,
-  modeOver,
   modeRequestOf,
 } from "../../model/attributes/umask.js";
 import {
@@ -65,7 +66,7 @@ export interface FileCircumstances {
   /** The rights of the file that was last at the path, if there is none now. */
   readonly last?: FileMetadata | undefined;
   /** What is at the path now. */
-  readonly present?: Pick<Stat, "type" | "mode"> | undefined;
+  readonly present?: Pick<Stat, "type" | "mode" | "owner"> | undefined;
   /** The directory is known to pass on neither a group nor an ACL. */
   readonly inheritsNothing?: boolean | undefined;
 }
@@ -122,11 +123,12 @@ export class FilePermissions {
     const isWritten = intent.kind === "WRITE" || intent.kind === "APPEND";
     const request = modeRequestOf(mode, isWritten ? options : { umask: options.umask });
     const { chosen, copied } = request;
-    const replaced = intent.kind === "COPY" && present?.type === "file" ? present : undefined;
-    const ofSource = source && (replaced ? modeOver(source.mode, replaced.mode) : keptMode(source.mode, copied));
-    const bits = chosen ?? ofSource ?? (last && lastModeFor(intent, last.mode, request));
     const like = source ?? last;
-    const known = like && (await this.completed(intent, like));
+    let known = like && (await this.completed(intent, like));
+    if (known && intent.kind === "COPY" && chosen === undefined && present?.type === "file")
+      known = copiedOver(known, metadataOf(present, (await this.extendedAt(intent.path)) ?? NO_ATTRIBUTES));
+    const bits =
+      chosen ?? (known && (source ? keptMode(known.mode, copied) : lastModeFor(intent, known.mode, request)));
     // Keep setuid bits and capabilities only if the mode is unchanged, too. Otherwise a caller could make a privileged
     // program executable or writable for everyone.
     const kept = known && (bits === known.mode && isSameFile(intent) ? known : withoutPrivileges(known));

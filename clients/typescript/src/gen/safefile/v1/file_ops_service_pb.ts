@@ -1235,7 +1235,8 @@ export type CopyFileRequest = Message<"safefile.v1.CopyFileRequest"> & {
 
   /**
    * Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
-   * exists. The mode of a copy over a file gives the group and others only what both files gave them.
+   * exists. A copy over a file keeps that file's owner, group and POSIX ACL, and gives the group and others only what both
+   * files gave them.
    *
    * @generated from field: bool overwrite = 5;
    */
