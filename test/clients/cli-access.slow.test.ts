@@ -94,7 +94,16 @@ profiles: { usual: { addresses: ["${fake.address}"], serverName: ${SERVER_NAME},
     throw fault(grpc.status.UNAUTHENTICATED, "UNAUTHENTICATED", "The token has expired.");
   });
   for (const local of ["one", "two", "three"]) await writeFile(path.join(dir, "tree", local), local);
-  const { code, stderr } = await run(["put", "-r", path.join(dir, "tree"), "tree", "--if-changed", "--parallel", "1"]);
+  const { code, stderr } = await run([
+    "put",
+    "-r",
+    "--in-batches",
+    path.join(dir, "tree"),
+    "tree",
+    "--if-changed",
+    "--parallel",
+    "1",
+  ]);
   assert.equal(code, 0, stderr);
   assert.deepEqual(fake.unhit, []);
   assert.equal(await readFile(log, "utf8"), "now\nnow\n");

@@ -30,7 +30,17 @@ test("put -r reports each entry that cannot be sent, sends everything else, and 
     void rm(path.join(tree, "sub/goes")).then(() => fake.original("WriteFile")(call, reply));
   });
 
-  const { code, stdout, stderr } = await run("--json", "put", "-r", "--no-links", "tree", "t", "--parallel", "1");
+  const { code, stdout, stderr } = await run(
+    "--json",
+    "put",
+    "-r",
+    "--in-batches",
+    "--no-links",
+    "tree",
+    "t",
+    "--parallel",
+    "1",
+  );
   assert.equal(code, 7, stderr);
   const lines = jsonLines(stdout);
   const leftOut = lines.filter(({ state }) => state === "left_out");
@@ -50,7 +60,7 @@ test("put -r reports each entry that cannot be sent, sends everything else, and 
   ]);
   assert.deepEqual([...fake.files.keys()].sort(), ["t/a", "t/b", "t/caf�E9�.txt", "t/e�CC81�", "t/sub/c", "t/é"]);
 
-  const people = await run("put", "-r", "--no-links", "tree", "t");
+  const people = await run("put", "-r", "--in-batches", "--no-links", "tree", "t");
   assert.equal(people.code, 7);
   assert.match(people.stderr, /tree\/\.nfs0001: left out: a volume takes no path/);
   assert.match(people.stderr, /tree\/loop: skipped: a symbolic link/);
@@ -68,7 +78,7 @@ for (const isGone of [false, true])
     });
     const gone = fault(grpc.status.ABORTED, "LOCK_TIMEOUT", "locked", { metadata: { outcome: "NOT_COMMITTED" } });
     if (isGone) fake.plant("WriteFile", (_call, reply) => reply(gone));
-    const lines = jsonLines((await run("--json", "put", "-r", "tree", "t", "--parallel", "1")).stdout);
+    const lines = jsonLines((await run("--json", "put", "-r", "--in-batches", "tree", "t", "--parallel", "1")).stdout);
     assert.deepEqual(fake.unhit, []);
     assert.equal(lines.length, 71);
     assert.equal(fake.files.size, isGone ? 69 : 70);

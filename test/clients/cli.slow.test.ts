@@ -190,7 +190,7 @@ test("put -r sends many files at once, counts symlinks, and continues after a fa
   fake.plant("WriteFile", (_call, reply) => reply(fails));
 
   assert.match((await run("put", "tree", "t")).stderr, /add -r/);
-  const first = await run("--json", "put", "-r", "--no-links", "tree", "t");
+  const first = await run("--json", "put", "-r", "--in-batches", "--no-links", "tree", "t");
   assert.equal(first.code, 4);
   const lines = jsonLines(first.stdout);
   const end = lines.at(-1)!;
@@ -203,13 +203,22 @@ test("put -r sends many files at once, counts symlinks, and continues after a fa
   assert.match(JSON.parse(first.stderr).error.message, new RegExp(`--request-id ${end.requestId}`));
 
   const ids = new Map(fake.calls("WriteFile").map(({ requestId }, at) => [requestId, at]));
-  const second = await run("put", "-r", "--no-links", "tree", "t", "--request-id", String(end.requestId));
+  const second = await run(
+    "put",
+    "-r",
+    "--in-batches",
+    "--no-links",
+    "tree",
+    "t",
+    "--request-id",
+    String(end.requestId),
+  );
   assert.equal(second.code, 0);
   assert.match(second.stdout, /^41 files written, 1 symlink skipped; /);
   for (const { requestId } of fake.calls("WriteFile").slice(41)) assert.ok(ids.has(requestId), "another request_id");
   assert.equal(fake.head("t/run")!.mode, 0o755);
   assert.match(
-    (await run("put", "-r", "--no-links", "tree", "t", "--if-changed")).stdout,
+    (await run("put", "-r", "--in-batches", "--no-links", "tree", "t", "--if-changed")).stdout,
     /^0 files written, 41 unchanged/,
   );
 
@@ -229,7 +238,7 @@ test("put -r gives up when the service no longer answers, and says how to contin
   // The first two writes succeed.
   fake.plant("WriteFile", ...Array.from({ length: 2 }, () => fake.original("WriteFile")));
   fake.plant("WriteFile", ...Array.from({ length: 4 }, (): Handler => (_call, reply) => reply(gone)));
-  const { code, stderr, stdout } = await run("put", "-r", "tree", "t", "--parallel", "2");
+  const { code, stderr, stdout } = await run("put", "-r", "--in-batches", "tree", "t", "--parallel", "2");
   assert.equal(code, 5, stderr);
   assert.match(stdout, /^2 files written, [23] failed/);
   assert.match(

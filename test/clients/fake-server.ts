@@ -265,7 +265,7 @@ function handlers(fake: FakeServer): Record<string, Handler> {
     StartRestore: (call, reply) => reply(null, { restoreId: "FAKE-RESTORE", requestId: call.request.requestId }),
     GetRestore: (call, reply) => reply(null, { restore: { restoreId: call.request.restoreId } }),
     WatchRestore: (call) => call.end(),
-    // After this refusal, `put -r` writes each file by itself.
+    // After this refusal, `put -r --in-batches` writes each file by itself.
     ChangeTree() {
       throw fault(grpc.status.RESOURCE_EXHAUSTED, "VOLUME_FULL", "the fake has no room for a tree", {
         metadata: { outcome: "NOT_COMMITTED" },

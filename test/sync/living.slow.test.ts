@@ -6,7 +6,7 @@ import { runHere } from "../clients/in-process.js";
 import { Relay } from "./relay.js";
 import { plant, startSite, stateOf } from "./site.js";
 
-const { dir, volume, replica, cleanup, json } = await startSite();
+const { dir, volume, client, replica, cleanup, json } = await startSite();
 const textOf = (path: string): string => readFileSync(`${volume}/${path}`, "utf8");
 
 /** A file of long ago is not kept in memory, so the command reads it again to send it. */
@@ -43,6 +43,14 @@ for (const command of [["sync"], ["deploy"], ["put", "-r"]])
     assert.doesNotMatch(stderr, /read again|by itself/);
     assert.deepEqual([textOf(`${name}/log`).length, textOf(`${name}/status`)], [5 * 1024 * 1024, "1"]);
   });
+
+test("put -r reads a rewritten file again, and stays one transaction", async () => {
+  const local = plant(`${dir}/again`, { index: "page" });
+  writeOld(`${local}/file`, "first");
+  const { code, stderr } = await meanwhile(() => writeOld(`${local}/file`, "other"), ["put", "-r", local, "again"]);
+  assert.deepEqual([code, textOf("again/file")], [0, "other"], stderr);
+  assert.equal((await client.stat("again/file")).operationId, (await client.stat("again/index")).operationId);
+});
 
 test("sync reads the tree again when a file vanishes, shrinks or is rewritten, and names one that never rests", async () => {
   const local = plant(`${dir}/a`, { index: "page" });

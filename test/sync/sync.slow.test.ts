@@ -46,7 +46,9 @@ test("the same changes are made again after they were taken back, also in batche
   assert.match(await fails(2, "sync", local, "b", "--delete"), /--in-batches/);
   await json("sync", local, "b", "--delete", "--in-batches");
   assert.deepEqual(await stateOf(`${volume}/b`), await stateOf(local));
-  for (let round = 0; round < 2; round++) await json("put", "-r", "-t", local, "b2", "--request-id", "twice");
+  assert.match(await fails(2, "put", "-r", local, "b2"), /--in-batches/);
+  for (let round = 0; round < 2; round++)
+    await json("put", "-r", "-t", "--in-batches", local, "b2", "--request-id", "twice");
   assert.deepEqual(await stateOf(`${volume}/b2`), await stateOf(local));
   assert.equal((await client.stat("b2/y")).revision, 1n);
 });
@@ -113,7 +115,7 @@ test("an interrupted sync changes nothing, and the same command sends only the r
   assert.deepEqual(await stateOf(`${volume}/f`), await stateOf(local));
 });
 
-test("put -r is one operation, and goes file by file when one of them is refused", async () => {
+test("put -r is one operation, and goes file by file after a refusal only with --in-batches", async () => {
   const local = plant(`${dir}/g`, { a: "1", b: "2", l: "-> a" });
   const lines = await json("put", "-r", "--links", local, "g");
   assert.deepEqual(
@@ -122,7 +124,9 @@ test("put -r is one operation, and goes file by file when one of them is refused
   );
   assert.equal((await client.stat("g/a")).operationId, (await client.stat("g/l")).operationId);
   plant(`${volume}/g2`, { "b/": "" });
-  const [, id] = /--request-id (\S+):/.exec((await run("put", "-r", local, "g2")).stderr) ?? [];
+  for (const more of [[], ["--dry-run"]]) assert.notEqual((await run("put", "-r", local, "g2", ...more)).code, 0);
+  assert.deepEqual(readdirSync(`${volume}/g2`), ["b"]);
+  const [, id] = /--request-id (\S+):/.exec((await run("put", "-r", local, "g2", "--in-batches")).stderr) ?? [];
   rmSync(`${volume}/g2/b`, { recursive: true });
   await json("put", "-r", local, "g2", "--request-id", id!);
   for (const name of ["a", "b"]) assert.equal((await client.stat(`g2/${name}`)).revision, 1n);

@@ -19,7 +19,7 @@ test("many files and large files", async (t) => {
     for (const name of [...names, "1-taken"]) writeFileSync(`${dir}/${name}`, name, { mode: 0o600 });
     writeFileSync(`${dir}/large`, randomBytes(MiB + 1), { mode: 0o600 });
     for (let run = 0; run < 2; run++) {
-      const words = ["--json", "put", "-r", dir, "t", "--request-id", "same"];
+      const words = ["--json", "put", "-r", "--in-batches", dir, "t", "--request-id", "same"];
       const lines = jsonLines((await safefile(words, { address: replica.address })).stdout);
       assert.equal(lines.filter(({ revision }) => revision === 1).length, 141);
       assert.deepEqual([lines.length, lines.at(-1)?.failed], [143, 1]);

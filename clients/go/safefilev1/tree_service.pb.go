@@ -1054,9 +1054,12 @@ type TreeResult struct {
 	// The result of the whole, with its one operation id. `file`, `revision` and `backup_revision` are unset.
 	Result *MutationResult `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
 	// How many paths got a revision.
-	ChangedCount  int64 `protobuf:"varint,2,opt,name=changed_count,json=changedCount,proto3" json:"changed_count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ChangedCount int64 `protobuf:"varint,2,opt,name=changed_count,json=changedCount,proto3" json:"changed_count,omitempty"`
+	// For `validate_only`, which takes no contents: the writes that a content rule judges by their bytes, by their positions
+	// among the writes, from 0. To check one, send it to UploadFile with `validate_only`.
+	UncheckedWrites []uint32 `protobuf:"varint,3,rep,packed,name=unchecked_writes,json=uncheckedWrites,proto3" json:"unchecked_writes,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TreeResult) Reset() {
@@ -1101,6 +1104,13 @@ func (x *TreeResult) GetChangedCount() int64 {
 		return x.ChangedCount
 	}
 	return 0
+}
+
+func (x *TreeResult) GetUncheckedWrites() []uint32 {
+	if x != nil {
+		return x.UncheckedWrites
+	}
+	return nil
 }
 
 // One message of the server.
@@ -2125,11 +2135,12 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\n" +
 	"done_count\x18\x02 \x01(\x03R\tdoneCount\x12\x1d\n" +
 	"\n" +
-	"path_count\x18\x03 \x01(\x03R\tpathCount\"f\n" +
+	"path_count\x18\x03 \x01(\x03R\tpathCount\"\x91\x01\n" +
 	"\n" +
 	"TreeResult\x123\n" +
 	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\x12#\n" +
-	"\rchanged_count\x18\x02 \x01(\x03R\fchangedCount\"\xb9\x01\n" +
+	"\rchanged_count\x18\x02 \x01(\x03R\fchangedCount\x12)\n" +
+	"\x10unchecked_writes\x18\x03 \x03(\rR\x0funcheckedWrites\"\xb9\x01\n" +
 	"\x12ChangeTreeResponse\x12.\n" +
 	"\x05ready\x18\x01 \x01(\v2\x16.safefile.v1.TreeReadyH\x00R\x05ready\x127\n" +
 	"\bprogress\x18\x02 \x01(\v2\x19.safefile.v1.TreeProgressH\x00R\bprogress\x121\n" +

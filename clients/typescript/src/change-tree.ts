@@ -60,6 +60,8 @@ export interface TreeChanged {
   readonly result: MutationResult;
   /** How many paths got a revision. */
   readonly changedCount: number;
+  /** With `validateOnly`: the positions, among the writes, of those whose bytes a content rule has yet to judge. */
+  readonly uncheckedWrites?: readonly number[];
 }
 
 export type TreeSteps<Data extends Content = Uint8Array> = Iterable<TreeStep<Data>> | AsyncIterable<TreeStep<Data>>;
@@ -73,9 +75,10 @@ export const progressOf = ({ stage, doneCount, pathCount }: TreeProgress): TreeC
   pathCount: Number(pathCount),
 });
 
-export const changedOf = ({ result, changedCount }: TreeResult): TreeChanged => ({
+export const changedOf = ({ result, changedCount, uncheckedWrites }: TreeResult): TreeChanged => ({
   result: present(result),
   changedCount: Number(changedCount),
+  ...(uncheckedWrites.length > 0 && { uncheckedWrites }),
 });
 
 /** Sends a large transaction, and resumes it while the service is UNAVAILABLE. */

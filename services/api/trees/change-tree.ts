@@ -66,8 +66,8 @@ class TreeCall {
     const request = { identity, requestId: options.requestId, isRepeatable: options.requestId !== "" };
     const isRepeated = () => acrossMove(options.lockWaitMs, this.signal, () => large.earlier(request));
     if (!options.validateOnly && (await isRepeated())) return await submit();
-    await this.checkAnnounced(operations);
-    if (options.validateOnly) return await submit();
+    const uncheckedWrites = await this.checkAnnounced(operations);
+    if (options.validateOnly) return { case: "result", value: { ...(await submit()).value, uncheckedWrites } };
     if (operations.sizeBytes === 0) return await this.receive(undefined, 0).then(() => submit());
     const path = operations.intents[0]?.path ?? "";
     const uploadId = ownedId(identity, `${options.requestId || randomUUID()} ${asked[1]}`);
@@ -132,16 +132,24 @@ class TreeCall {
     return operations;
   }
 
-  /** Checks the declared sizes and digests against the content rules, to reject a change before its bytes are sent. */
-  private async checkAnnounced({ intents }: TreeOperations): Promise<void> {
+  /**
+   * Checks the declared sizes and digests against the content rules, to reject a change before its bytes are sent.
+   * Returns the positions of the writes whose rules also need the bytes.
+   */
+  private async checkAnnounced({ intents }: TreeOperations): Promise<number[]> {
     const { contents } = this.dependencies.mutations;
+    const unchecked: number[] = [];
+    let position = 0;
     for (const { path, source } of contents ? intents : []) {
       await yieldIfDue();
       if (source?.from !== "sent") continue;
       const rules = contents?.rules.at(path);
       rules?.checkSize(source.sizeBytes);
       rules?.checkDigest(source.sha256);
+      if (rules?.needsBytes) unchecked.push(position);
+      position += 1;
     }
+    return unchecked;
   }
 
   /**
@@ -178,7 +186,7 @@ class TreeCall {
     more: Pick<LargeChange, "load" | "read">,
     asked: unknown,
     options: Options,
-  ): Promise<TreeEvent> {
+  ) {
     const { mutations } = this.dependencies;
     const { context, reporter } = this;
     const large: LargeChange = {
@@ -192,7 +200,7 @@ class TreeCall {
     const result = await mutations.resultOf(undefined, finished, context);
     if (result.replayed) context.audit?.repeats(result.operationId);
     return {
-      case: "result",
+      case: "result" as const,
       value: { result, changedCount: BigInt(finished.receipt.record?.large?.changeCount ?? 0) },
     };
   }

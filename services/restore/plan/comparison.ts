@@ -70,8 +70,8 @@ export class RestoreComparison {
       });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
       // The configured rules for symbolic links and file contents may reject this entry. Check them now, or the job
-      // would delete what is in the entry's way and create its parents for nothing. Imported files are checked only
-      // when they are written, so that they are not read twice.
+      // would delete what is in the entry's way and create its parents for nothing. Except in a dry run, imported files
+      // are checked only when they are written, so that they are not read twice.
       if (
         step.change?.kind === "RESTORE" &&
         (type === "symlink" || (step.change.operation && this.dependencies.contents))
@@ -80,7 +80,8 @@ export class RestoreComparison {
         if (intent.isLink) await checkExpectedLink(this.dependencies.volume, intent, this.intents.linkRights);
         const maker = { identity: "", signal: new AbortController().signal, linkRights: this.intents.linkRights };
         await this.dependencies.contents?.checkExpected(intent, maker);
-      }
+      } else if (step.change?.at !== undefined && type === "file" && this.job.request.dryRun)
+        await this.checkImported(step, step.change);
       if (source?.hardLinkId && !selected.isAsThen) await this.noteName(source.hardLinkId, source, live, step);
       return step.change && hasContent(live?.type) ? { ...step, liveBytes: live?.sizeBytes } : step;
     } catch (error) {
@@ -89,6 +90,13 @@ export class RestoreComparison {
       this.stop.throwIfAborted();
       return failed(idle, error);
     }
+  }
+
+  private async checkImported(step: RestoreStep, change: StepChange): Promise<void> {
+    const { contents } = this.dependencies;
+    if (!contents?.rules.at(step.path)) return;
+    const asker = { identity: this.job.request.identity, signal: this.stop };
+    await contents.checkUnsent(await this.intents.of(step, change), asker);
   }
 
   private async noteName(

@@ -103,6 +103,12 @@ export class Contents {
     }
   }
 
+  /** For the dry run of an import, whose contents no request has sent. */
+  async checkUnsent(intent: Intent, asker: Asker): Promise<void> {
+    const { path, source } = intent;
+    if (source) await this.checkMade(intent, () => this.read(path, source), false, asker);
+  }
+
   /** Checks a content that is not in a staged file. `isStable` says that `read` gives the same bytes each time. */
   async checkMade(intent: Intent, read: ContentToCheck["read"], isStable: boolean, asker: Asker): Promise<void> {
     const rules = this.admitted(intent);

@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { runHere } from "../../clients/in-process.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
 import { until } from "../../support/eventually.js";
@@ -150,6 +151,23 @@ for (const [name, way] of Object.entries(WAYS))
       assert.deepEqual(await live(path), sized(GOOD));
     }
   });
+
+test("the dry runs of trees apply the rules to the bytes, and leave nothing", async () => {
+  const local = await tempDir(cleanup);
+  const run = (line: string) => runHere(line.split(" "), { SAFEFILE_ADDRESS: replica.address });
+  const lines = [`sync ${local}/t`, `put -r ${local}/t`, `deploy ${local}/t`, `import ${local}/t.tar`];
+  for (const content of [BAD, large(BAD), GOOD]) {
+    await writeRules(local, { "t/a.txt": BAD, "t/b.yaml": GOOD, "t/c.yaml": content });
+    execFileSync("tar", ["-cf", "t.tar", "-C", "t", "."], { cwd: local });
+    for (const line of lines) {
+      const { code, stdout, stderr } = await run(`${line} conf/tried --dry-run`);
+      const isRejected = /c\.yaml.*CONTENT_REJECTED/s.test(stdout + stderr);
+      assert.deepEqual([code === 0, isRejected], [content === GOOD, content !== GOOD], `${line}: ${stdout}${stderr}`);
+    }
+  }
+  assert(!existsSync(join(volume, "conf/tried")));
+  await until(async () => (await uploadNames(volume)).length === 0);
+});
 
 test("WriteFiles rejects one write and makes the next", async () => {
   const write = (requestId: string, data: Buffer) => ({

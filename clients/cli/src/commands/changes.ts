@@ -80,7 +80,11 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     )
     .option("--links", "with -r: write symbolic links, as links; the default")
     .option("--no-links", "with -r: skip symbolic links")
-    .option("--dry-run", "with -r: only list what would be written")
+    .option("--dry-run", "with -r: only check and list what would be written")
+    .option(
+      "--in-batches",
+      "with -r: use several transactions above 250,000 entries, and write file by file if one is refused; not atomic",
+    )
     .option(
       "--if-changed",
       "skip files that the volume has already, with the same SHA-256; a pipe goes through a temporary file",

@@ -28,7 +28,7 @@ const DEPENDENCES: readonly Dependence[] = [
   { ...withRecursive(["put", "get"], "--links"), hasEffect: ({ recursive, links }) => recursive || !links },
   withRecursive(["put", "get"], "--no-links"),
   withRecursive(["put"], "--dry-run"),
-  withRecursive(["rm", "cp"], "--in-batches"),
+  withRecursive(["put", "rm", "cp"], "--in-batches"),
   ...["--merge", "--no-watch"].map(
     (flag): Dependence => ({
       commands: ["mv", "rm", "cp"],

@@ -11,7 +11,7 @@ import type { PutOptions } from "./file.js";
 
 /**
  * The status codes with which the service may reject a transaction although most of its files could be written. After
- * one of these, `put -r` falls back to one call per file.
+ * one of these, `put -r --in-batches` falls back to one call per file.
  */
 const REFUSALS = /^(INVALID_ARGUMENT|FAILED_PRECONDITION|ALREADY_EXISTS|PERMISSION_DENIED|ABORTED|RESOURCE_EXHAUSTED)$/;
 

@@ -20,6 +20,7 @@ export interface PutOptions extends ExcludeFlags {
   readonly recursive?: boolean;
   readonly links?: boolean;
   readonly dryRun?: boolean;
+  readonly inBatches?: boolean;
   /** Skip a file that the volume has already, and that a write would leave as it is. */
   readonly ifChanged?: boolean;
   readonly parallel?: number;

@@ -1,6 +1,6 @@
 /**
- * The fallback of `put -r`, which writes each file in its own operation. It is used if the replica does not support
- * large transactions, or has rejected the transaction.
+ * The fallback of `put -r --in-batches`, which writes each file in its own operation. It is used if the replica has
+ * rejected a transaction.
  */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";

@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { isReason, SyncError } from "@safefile/client";
 import { composedIn } from "@safefile/client/internal/sync/composed-names";
-import { LocalChangeError } from "@safefile/client/internal/sync/local-change";
+import { againIfChanged, LocalChangeError } from "@safefile/client/internal/sync/local-change";
 import { type LocalFile, type LocalLink, type LocalTree, walkLocal } from "@safefile/client/internal/sync/local-tree";
 import { readFiles, wentAway } from "@safefile/client/internal/sync/source-tree";
 import { batchesOf, digestOfSteps } from "@safefile/client/internal/sync/transfer";
 import type { CommandContext } from "../command-context.js";
 import { excludesOf } from "../excludes.js";
-import { CliError, failureOf } from "../failure.js";
+import { CliError, EXIT, failureOf } from "../failure.js";
 import { shownName } from "../names.js";
 import { observed, transfer } from "../sync/transfer.js";
 import { isRefusal, type Piece, pieceOf, sameIn, writtenIn } from "./batches.js";
@@ -17,11 +17,13 @@ import { againWith, PutReport } from "./report.js";
 import { putSingly } from "./singly.js";
 
 /**
- * Matches the suffix `.singly-N` of a request id. A tree is written in batches, each of which is one transaction. If
+ * Matches the suffix `.singly-N` of a request id. With --in-batches, a tree is written in several transactions. If
  * batch N is rejected, the rest is written file by file, and the id that is printed for a rerun gets this suffix. The
  * rerun then switches at the same batch, so it repeats the same requests and writes nothing twice.
  */
 const SINGLY = /\.singly-(\d+)$/;
+
+const FILE_BY_FILE = "No file of the tree was written. With --in-batches, the command writes each file that it can.";
 
 /** `put -r` */
 export async function putTree(
@@ -43,8 +45,8 @@ export async function putTree(
 }
 
 /**
- * Writes a tree in one transaction, or in several if the tree is too large for a single transaction. If the service
- * rejects a transaction, all remaining files are written individually.
+ * Writes a tree in one transaction. With --in-batches it takes several if the tree is too large for one, and if the
+ * service rejects a transaction, all remaining files are written individually.
  */
 class TreePut {
   readonly #run: string;
@@ -71,11 +73,19 @@ class TreePut {
     const { context, options, report } = this;
     let requestId = options.requestId ?? this.#run;
     try {
-      if (this.#singlyFrom > 0 || options.dryRun) await this.#inBatches(local);
+      if (!options.inBatches && this.#singlyFrom === Number.POSITIVE_INFINITY)
+        await againIfChanged(observed(context), () => this.#inBatches(local));
+      else if (this.#singlyFrom > 0 || options.dryRun) await this.#inBatches(local);
       if (this.#singlyFrom === Number.POSITIVE_INFINITY || options.dryRun) return await report.end(requestId, false);
     } catch (error) {
       const isLocal = error instanceof LocalChangeError;
       if (error instanceof CliError || (error instanceof SyncError && !isLocal) || options.dryRun) throw error;
+      if (!options.inBatches && isLocal) throw error;
+      if (!options.inBatches && isRefusal(error)) {
+        const failure = failureOf(error, context.address);
+        const advice = [failure.advice, FILE_BY_FILE].filter(Boolean).join(" ");
+        throw new CliError(failure.message, failure.exitCode, { cause: error, failure: { ...failure, advice } });
+      }
       if (!isLocal && !isRefusal(error)) {
         const failure = failureOf(error, context.address);
         const isUnreached = failure.code === "UNAVAILABLE" && !failure.reason && failure.outcome !== "UNKNOWN";
@@ -99,9 +109,17 @@ class TreePut {
     const { context, options, report, target } = this;
     const written: Piece[] = [];
     try {
-      for (const [at, batch] of batchesOf(await this.#piecesOf(local)).entries()) {
+      const pieces = await this.#piecesOf(local);
+      const batches = batchesOf(options.inBatches ? pieces : pieces.filter(({ step }) => step));
+      if (batches.length > 1 && !options.inBatches)
+        throw new CliError(
+          "The tree has too many entries for one transaction. Nothing was changed; add --in-batches, each of which is atomic by itself.",
+          EXIT.usage,
+        );
+      for (const [at, batch] of batches.entries()) {
         if (!options.dryRun && at >= this.#singlyFrom) return;
-        if (!options.dryRun) await this.#send(batch);
+        // A dry run validates only the first batch, because later batches depend on the changes of earlier ones.
+        if (!options.dryRun || at === 0) await this.#send(batch);
         this.#batchesDone++;
         for (const piece of batch) written.push(piece);
       }
@@ -129,6 +147,7 @@ class TreePut {
         requestId,
         keepRights: keepsRights(options),
       });
+      if (options.dryRun) return;
       this.report.operationIds.push(result.operationId);
       this.report.countCaveats(result);
     } catch (error) {

@@ -160,12 +160,14 @@ class TreeProgress(_message.Message):
     def __init__(self, stage: _Optional[_Union[_common_pb2.Stage, str]] = ..., done_count: _Optional[int] = ..., path_count: _Optional[int] = ...) -> None: ...
 
 class TreeResult(_message.Message):
-    __slots__ = ("result", "changed_count")
+    __slots__ = ("result", "changed_count", "unchecked_writes")
     RESULT_FIELD_NUMBER: _ClassVar[int]
     CHANGED_COUNT_FIELD_NUMBER: _ClassVar[int]
+    UNCHECKED_WRITES_FIELD_NUMBER: _ClassVar[int]
     result: _common_pb2.MutationResult
     changed_count: int
-    def __init__(self, result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ..., changed_count: _Optional[int] = ...) -> None: ...
+    unchecked_writes: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ..., changed_count: _Optional[int] = ..., unchecked_writes: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ChangeTreeResponse(_message.Message):
     __slots__ = ("ready", "progress", "result")

@@ -227,8 +227,8 @@ pub struct MutationOptions {
     /// The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
     /// mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
     /// both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
-    /// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id is not compared in this
-    /// field, nor in the next.
+    /// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id must deny reading to the
+    /// same users as the first request.
     #[prost(uint32, tag="9")]
     pub umask: u32,
     /// Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
@@ -3358,7 +3358,8 @@ pub struct CopyFileRequest {
     #[prost(string, tag="4")]
     pub target_path: ::prost::alloc::string::String,
     /// Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
-    /// exists. The mode of a copy over a file gives the group and others only what both files gave them.
+    /// exists. A copy over a file keeps that file's owner, group and POSIX ACL, and gives the group and others only what both
+    /// files gave them.
     #[prost(bool, tag="5")]
     pub overwrite: bool,
     /// Condition on the target. Unset means no check.
@@ -5031,11 +5032,13 @@ pub struct StartRestoreRequest {
     /// it, the last one for the deepest of these decides, so `!` can take a file out of a selected directory.
     #[prost(string, repeated, tag="7")]
     pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
+    /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits,
+    /// but reach as deep as in a .gitignore: `*.key` and `cache` match at any depth, `/cache` only at the top, and `a/*`
+    /// has all below `a`. That does not hold for a glob that negates with `!`.
     /// An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
     /// to 2 MiB. Captures, schedules and snapshots show a longer one as
     /// `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as
-    /// other tools read that: `*.log` at any depth, with the tree's path in front, or in a foreign syntax.
+    /// other tools read that: with the tree's path in front, or in a foreign syntax.
     #[prost(string, repeated, tag="8")]
     pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Also deletes selected files and links that did not exist at the point, and at a snapshot such directories, too.
@@ -6966,6 +6969,10 @@ pub struct TreeResult {
     /// How many paths got a revision.
     #[prost(int64, tag="2")]
     pub changed_count: i64,
+    /// For `validate_only`, which takes no contents: the writes that a content rule judges by their bytes, by their positions
+    /// among the writes, from 0. To check one, send it to UploadFile with `validate_only`.
+    #[prost(uint32, repeated, tag="3")]
+    pub unchecked_writes: ::prost::alloc::vec::Vec<u32>,
 }
 /// One message of the server.
 #[derive(Clone, PartialEq, ::prost::Message)]

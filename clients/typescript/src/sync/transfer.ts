@@ -1,19 +1,24 @@
 import { createHash } from "node:crypto";
 import { lstatSync } from "node:fs";
 import { hostname, userInfo } from "node:os";
+import { Readable } from "node:stream";
 import { TREE_PATHS_MAX, type TreeChanged, type TreeChangeProgress } from "../change-tree.js";
 import { onDisk, shownName } from "../paths/shown-name.js";
 import { isReason } from "../safefile-error.js";
-import type { TreeStep } from "../tree-steps.js";
+import { type MeasuredWrite, measured, piecesOf, type TreeStep } from "../tree-steps.js";
 import type { LocalTreeOptions, SyncContext } from "./context.js";
 import { type DigestedFile, isYoung, type LocalContent } from "./digests.js";
 import { LocalChangeError } from "./local-change.js";
+import { eachParallel } from "./pool.js";
 
 export interface TransferOptions extends Pick<LocalTreeOptions, "labels" | "lockId" | "dryRun"> {
   readonly requestId?: string | undefined;
   readonly umask?: number | undefined;
   readonly keepRights?: boolean | undefined;
 }
+
+const CHECKS_PARALLEL = 8;
+const OBSTACLES = ["PATH_INVALID", "PATH_NOT_FOUND", "ALREADY_EXISTS"] as const;
 
 /** The maximum number of steps in a batch. Tests lower it, because a tree above the real limit takes minutes. */
 const stepsMax = (): number => Number(process.env.SAFEFILE_TEST_BATCH_STEPS) || TREE_PATHS_MAX;
@@ -43,7 +48,11 @@ export async function transfer(
     validateOnly: options.dryRun ?? false,
     signal,
   };
-  if (options.dryRun) return await client.changeTree(steps, sent);
+  if (options.dryRun) {
+    const tried = await client.changeTree(steps, sent);
+    await checkContents({ client, signal }, steps, tried.uncheckedWrites ?? []);
+    return tried;
+  }
   const bytesTotal = bytesOf(steps);
   const counts = { task, filesTotal: steps.length, filesDone: 0, bytesTotal, bytesDone: 0 };
   const onProgress = (now: TreeChangeProgress): void =>
@@ -65,6 +74,24 @@ export async function transfer(
     const [changed] = steps.filter((step) => step.path === path).flatMap(fileOf);
     throw changed ? new LocalChangeError(changed.local) : error;
   }
+}
+
+/** Has the service judge the bytes of those writes of a dry run for which it has asked. Throws CONTENT_REJECTED. */
+async function checkContents(
+  { client, signal }: Pick<SyncContext, "client" | "signal">,
+  steps: readonly TreeStep[],
+  positions: readonly number[],
+): Promise<void> {
+  const writes = steps.filter((step) => step.action === "write");
+  await eachParallel(positions, CHECKS_PARALLEL, async (position) => {
+    const { path, data, sizeBytes, sha256 } = (await measured(writes[position]!)) as MeasuredWrite;
+    // The service does not keep the bytes of a source that can be read only once.
+    const source = Readable.from(piecesOf(data));
+    await client.upload(path, source, { sizeBytes, sha256, validateOnly: true, signal }).catch((error: unknown) => {
+      // The transaction would first clear what is in the way of this single write.
+      if (!OBSTACLES.some((reason) => isReason(error, reason))) throw error;
+    });
+  });
 }
 
 /** The local file that a step sends, if any. */
@@ -95,7 +122,7 @@ export function digestOfSteps(steps: readonly TreeStep[], ...more: unknown[]): s
 }
 
 /**
- * Derives a request id from the steps, the host and the user. A rerun thus gets the same id, and resumes an interrupted
+ * Derives a request id from the steps, the host, the user and the umask. A rerun thus gets the same id, and resumes an interrupted
  * upload.
  *
  * If an earlier run with this id has completed, the service changes nothing and answers with `replayed`. The files may
@@ -106,4 +133,4 @@ export const resumableId = (
   { labels, lockId }: TransferOptions,
   ...more: unknown[]
 ): string =>
-  `tree.${digestOfSteps(steps, hostname(), process.getuid?.() ?? userInfo().username, labels, lockId, ...more)}`;
+  `tree.${digestOfSteps(steps, hostname(), process.getuid?.() ?? userInfo().username, process.umask(), labels, lockId, ...more)}`;
