@@ -50,7 +50,7 @@ export const live = (path: Path): string => `live/${path}`;
 /** The file of the one client lock that changes of the model depend on. */
 export const LOCK_FILE = "locks/lock";
 /** The marker of a change that depends on that lock. `path` is the first of its paths. */
-export const marker = (operation: Operation, path: Path): string => `locks/${operation}.${path}`;
+export const marker = (operation: Operation, path: Path): string => `dependents/${operation}.${path}`;
 export const baton = (path: Path): string => `batons/${path}`;
 
 const parentOf = (name: string): string => name.slice(0, name.lastIndexOf("/"));

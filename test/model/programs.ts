@@ -356,12 +356,11 @@ export class Replica {
    * only: the grant finds them by their markers.
    */
   *grant(dependents: readonly Operation[]): Program {
-    const early = this.has("markers listed early") ? yield* call.list("locks") : undefined;
+    const early = this.has("markers listed early") ? yield* call.list("dependents") : undefined;
     const hasEnded = yield* call.unlink(call.LOCK_FILE);
     const isSkipped = this.has("no look for markers") || (!hasEnded && this.has("markers only after an expiry"));
-    for (const name of isSkipped ? [] : (early ?? (yield* call.list("locks")))) {
-      const [operation, path] = name.split(".") as [Operation, Path?];
-      if (path === undefined) continue;
+    for (const name of isSkipped ? [] : (early ?? (yield* call.list("dependents")))) {
+      const [operation, path] = name.split(".") as [Operation, Path];
       if (this.has("marker removed first")) yield* call.unlink(call.marker(operation, path));
       yield* this.stopDependent(operation, path);
       yield* call.unlink(call.marker(operation, path));

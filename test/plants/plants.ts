@@ -339,7 +339,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "the file of a replaced lock is not removed",
     file: "services/locks/client-locks/client-locks.js",
-    text: "await this.records.remove(over);",
+    text: "await this.records.remove(conflicting);",
     planted: "",
     suite: "tokens",
     says: /unlink locks\/\S+ is missing/,
@@ -372,8 +372,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a grant leaves the changes of the lock before it alone",
     file: "services/locks/client-locks/client-locks.js",
-    text: "hold), this.dependents.stopOrphans()",
-    planted: "hold)",
+    text: "this.dependents.stopOrphans(unrelated)",
+    planted: "undefined",
     suite: "dependents",
     says: /landed in the next term/,
     by: { only: "a write that freezes" },

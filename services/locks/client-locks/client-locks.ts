@@ -18,7 +18,7 @@ import type { Fence } from "../../storage/protocol/fence.js";
 import type { LockEntry } from "../leases/entry.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
 import { formatEntry } from "../leases/server.js";
-import type { Target } from "../leases/target.js";
+import { conflict, type Target } from "../leases/target.js";
 import type { OuterLock } from "../leases/tree-lease.js";
 import type { Dependents } from "./dependents.js";
 import { askAll, errorPathOf, getLease, listLeases, releaseAll } from "./lease-queries.js";
@@ -153,14 +153,17 @@ export class ClientLocks {
     wanted.signal.throwIfAborted();
     const { entry } = hold;
     const ttlMs = wanted.firstTtlMs ?? wanted.ttlMs;
-    const over = await this.records.conflicting(entry.targets, entry.id);
-    // Check the lease before removing anything. If this process was paused until its lease expired, the files in `over`
-    // may belong to newer locks that are still held.
+    const conflicting: LeaseId[] = [];
+    const unrelated: LeaseId[] = [];
+    for (const { id, targets } of (await this.records.all()).map((record) => record.entry))
+      (targets.some((a) => entry.targets.some((b) => conflict(a, b))) ? conflicting : unrelated).push(id);
+    // The conflicting locks have ended, or they would have blocked the lease. But if this process was paused until its
+    // lease expired, they may be newer locks that are still held.
     hold.assertHeld();
-    await this.records.remove(over);
+    await this.records.remove(conflicting);
     hold.assertHeld();
     // The draft is not begun earlier, because its creation would block the listing of the same directory.
-    const fenced = allOf([this.withTokens(wanted, hold), this.dependents.stopOrphans()]);
+    const fenced = allOf([this.withTokens(wanted, hold), this.dependents.stopOrphans(unrelated)]);
     const record = await this.records.add(
       entry.id,
       fenced.then(([withTokens]) => withTokens),

@@ -12,7 +12,7 @@ export interface Dependent {
   readonly decidedBy: "claim" | "manifest" | PathHash;
 }
 
-/** The name of an empty file in `.safefile/locks/`: `<lock>.<operation>.<decidedBy>`. See `Dependents`. */
+/** The name of an empty file in `.safefile/dependents/`: `<lock>.<operation>.<decidedBy>`. See `Dependents`. */
 export interface DependentMarker extends Dependent {
   readonly lockId: LeaseId;
 }

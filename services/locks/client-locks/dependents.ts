@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { allOf, eachOf } from "../../model/async/each.js";
-import { SingleFlights } from "../../model/async/serial.js";
+import { coalesced, SingleFlights } from "../../model/async/serial.js";
 import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { Resolution } from "../../storage/protocol/resolver.js";
+import { succeeded } from "../../volume/volume.js";
 import { type Dependent, type DependentMarker, markerLeafOf, markersIn } from "./dependent-marker.js";
 import { isLockId } from "./record.js";
 import type { LockRecords } from "./records.js";
 
+/** The markers are not in `locks/`: a directory takes one change at a time, each a round trip on a network volume. */
+const DIRECTORY = "dependents";
 const PARALLEL = 16;
 
 /**
@@ -17,7 +20,7 @@ export type StopDependent = (dependent: Dependent) => Promise<Resolution | undef
 
 /**
  * The operations under way that depend on client locks. They may change any path, so the batons of a lock's own paths
- * do not show them. Each has an empty file beside the lock's, its marker.
+ * do not show them. Each has an empty file for each of its locks, its marker.
  *
  * Invariant (I3): once a lock is granted, no operation commits that depends on a conflicting lock before it. The
  * operation makes its marker, becomes stoppable by its staged name or its claim, and then checks the lock's file. The
@@ -34,6 +37,11 @@ export class Dependents {
     { readonly leaves: readonly string[]; readonly made: Promise<unknown> }
   >();
   private readonly stopping = new SingleFlights<Resolution | undefined>();
+  /** All markers, by a listing that begins after the call. */
+  private readonly markers = coalesced(async () => {
+    const { volume } = this.records;
+    return markersIn((await volume.list(volume.control(DIRECTORY))) ?? []);
+  });
 
   constructor(
     private readonly records: LockRecords,
@@ -43,7 +51,7 @@ export class Dependents {
   /** Begins to make the markers of an operation, which meanwhile gets its lease and its batons. */
   begin(dependent: Dependent, lockIds: readonly LeaseId[]): void {
     const leaves = [...new Set(lockIds.filter(isLockId))].map((lockId) => markerLeafOf({ lockId, ...dependent }));
-    const made = allOf(leaves.map((leaf) => this.records.addEmpty(leaf)));
+    const made = allOf(leaves.map((leaf) => this.add(leaf)));
     // `marked` reports the failure.
     made.catch(() => undefined);
     this.own.set(dependent.operation, { leaves, made });
@@ -64,7 +72,7 @@ export class Dependents {
     const own = this.own.get(operation);
     this.own.delete(operation);
     if (!own || !isSettled) return;
-    const remove = () => allOf(own.leaves.map((leaf) => this.records.removeEmpty(leaf)));
+    const remove = () => allOf(own.leaves.map((leaf) => this.remove(leaf)));
     Promise.allSettled([own.made])
       .then(remove)
       .catch(() => undefined);
@@ -72,25 +80,19 @@ export class Dependents {
 
   /**
    * Stops or publishes the operations whose lock has no file any more. A marker does not say which paths that lock had,
-   * so this takes those of all locks. Each of them is due to fail with LOCK_LOST.
+   * so this takes those of all locks but the `unrelated` ones. Each of them is due to fail with LOCK_LOST.
    */
-  async stopOrphans(): Promise<void> {
-    const leaves = await this.records.leaves();
-    const listed = new Set(leaves);
-    const orphans = markersIn(leaves).filter(({ lockId }) => !listed.has(lockId));
-    await eachOf(
-      Map.groupBy(orphans, ({ lockId }) => lockId),
-      1,
-      async ([lockId, markers]) => {
-        // A listing may miss a lock that was granted while it ran.
-        if (!(await this.records.isInForce(lockId))) await this.stopAll(markers);
-      },
-    );
+  async stopOrphans(unrelated: readonly LeaseId[] = []): Promise<void> {
+    const byLock = Map.groupBy(await this.markers(), ({ lockId }) => lockId);
+    for (const id of unrelated) byLock.delete(id);
+    await eachOf(byLock, PARALLEL, async ([lockId, markers]) => {
+      if (!(await this.records.isInForce(lockId))) await this.stopAll(markers);
+    });
   }
 
   /** Stops or publishes the operations of a lock whose file was removed. Returns the outcomes of those under way. */
   async stopThoseOf(id: LeaseId): Promise<Resolution[]> {
-    return await this.stopAll(markersIn(await this.records.leaves()).filter(({ lockId }) => lockId === id));
+    return await this.stopAll((await this.markers()).filter(({ lockId }) => lockId === id));
   }
 
   private async stopAll(markers: readonly DependentMarker[]): Promise<Resolution[]> {
@@ -99,11 +101,24 @@ export class Dependents {
       const leaf = markerLeafOf(marker);
       const resolution = await this.stopping.run(leaf, async () => {
         const outcome = await this.stop(marker);
-        await this.records.removeEmpty(leaf);
+        await this.remove(leaf);
         return outcome;
       });
       if (resolution) resolutions.push(resolution);
     });
     return resolutions;
+  }
+
+  private async add(leaf: string): Promise<void> {
+    const { volume } = this.records;
+    const create = () => succeeded(volume.createWith(volume.control(`${DIRECTORY}/${leaf}`), "", false), ["EEXIST"]);
+    if (await succeeded(create(), ["ENOENT"])) return;
+    await succeeded(volume.makeDirectory(volume.control(DIRECTORY)), ["EEXIST"]);
+    await create();
+  }
+
+  private async remove(leaf: string): Promise<void> {
+    const { volume } = this.records;
+    await succeeded(volume.unlink(volume.control(`${DIRECTORY}/${leaf}`)), ["ENOENT"]);
   }
 }

@@ -6,7 +6,6 @@ import { renameOnce } from "../../volume/network/repeats.js";
 import { readWhole } from "../../volume/network/stale-names.js";
 import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { formatEntry, type LockServer, tuplesOf } from "../leases/server.js";
-import { conflict, type Target } from "../leases/target.js";
 import { listServer } from "../leases/view.js";
 import { fromText, isLeaseId, isLockId, type LockRecord, toText } from "./record.js";
 
@@ -63,7 +62,7 @@ export class LockRecords {
   }
 
   /** All names in the directory of the locks, by a listing that begins after the call. */
-  readonly leaves: () => Promise<readonly string[]> = coalesced(async () => {
+  private readonly leaves: () => Promise<readonly string[]> = coalesced(async () => {
     const leaves = (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
     this.seenMarkers = markersAmong(leaves);
     return leaves;
@@ -115,15 +114,6 @@ export class LockRecords {
   async isInForce(id: LeaseId): Promise<boolean> {
     if (!this.volume.keepsOldNames) return await this.isThere(id);
     return (await this.leaves()).includes(id);
-  }
-
-  /** Makes an empty file, without a flush. Does nothing if the directory is missing, since no lock has a file then. */
-  async addEmpty(leaf: string): Promise<void> {
-    await succeeded(this.volume.createWith(this.name(leaf), "", false), ["EEXIST", "ENOENT"]);
-  }
-
-  async removeEmpty(leaf: string): Promise<void> {
-    await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
   }
 
   /**
@@ -188,18 +178,6 @@ export class LockRecords {
     for (const leaf of removed.flatMap((id) => this.seenMarkers.get(id) ?? []))
       await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
     return removed;
-  }
-
-  /**
-   * The locks, other than `own`, whose files conflict with `targets`. If the caller holds a lease on `targets`, these
-   * locks must have ended, or they would have blocked that lease.
-   */
-  async conflicting(targets: readonly Target[], own: LeaseId): Promise<LeaseId[]> {
-    const all = await this.all();
-    return all
-      .map(({ entry }) => entry)
-      .filter(({ id, targets: theirs }) => id !== own && theirs.some((a) => targets.some((b) => conflict(a, b))))
-      .map(({ id }) => id);
   }
 
   /** The lock's file and last renewal; undefined when the file is gone. */

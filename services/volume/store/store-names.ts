@@ -17,7 +17,7 @@ export const MOVED_FOREIGN = "foreign.";
 const TOP = [
   "staging|fenced|committed|batons|births|closed|journal|checkpoints|objects|uploads|imports|trees|history",
   "incarnations|members|generations|starts|locks|incidents|audit|redis|clock|mirror|reports|notified|reserve|lifted",
-  `${JOBS}|found|server|rebuild|verification|repairing|repaired|outdated|unconfirmed`,
+  `${JOBS}|dependents|found|server|rebuild|verification|repairing|repaired|outdated|unconfirmed`,
   `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}`,
   // The names that occur only if the history has its own directory (the setting `historyRoot`). That directory may be a
   // mount point, and so may contain `lost+found`.
@@ -62,7 +62,8 @@ const UNFILTERED = [
   [`${JOBS}/requests`, "[0-9a-f]+"],
   ["captures/schedules", `[0-9a-f]{64}(\\.(\\d+|removed))?|${DRAFT}`],
   ["incidents", `${ID}(\\.resolved)?|suspects\\..+|${DRAFT}`],
-  ["locks", `[\\w-]{12,32}\\.[pv]?\\d+(\\.(\\d+|broken|${OPERATION}\\.(${HASH}|claim|manifest)))?|${DRAFT}`],
+  ["locks", `[\\w-]{12,32}\\.[pv]?\\d+(\\.(\\d+|broken))?|${DRAFT}`],
+  ["dependents", `[\\w-]{12,32}\\.\\d+\\.${OPERATION}\\.(${HASH}|claim|manifest)`],
   ["redis", "(connected|index)\\..+"],
   ["clock", `trusted|${ID}\\.draft`],
   ["mirror", "(offered|status|draft)\\..+"],

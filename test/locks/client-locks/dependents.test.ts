@@ -51,8 +51,8 @@ for (const [name, way] of Object.entries(WAYS))
       outcomes.add(outcome);
     }
     assert.deepEqual([...outcomes], ["LOCK_LOST", "OK"]);
-    const locks = `${replicas.root}/.safefile/locks`;
-    await until("no marker is left", async () => (await readdir(locks)).every((leaf) => leaf.endsWith(".broken")));
+    const markers = `${replicas.root}/.safefile/dependents`;
+    await until("no marker is left", async () => (await readdir(markers)).length === 0);
   });
 
 test("I3: a shared lock, and one on a tree above, stop the changes of the lock before, too", async (t) => {

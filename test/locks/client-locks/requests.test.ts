@@ -3,10 +3,12 @@ import { test } from "node:test";
 import { OWN_WORK } from "../../../services/admission/shares.js";
 import { releaseAll } from "../../../services/locks/client-locks/lease-queries.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
+import type { LeaseId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Name, Volume } from "../../../services/volume/volume.js";
 import { type Tamper, toWrite, World } from "../../support/core.js";
 import { until } from "../../support/eventually.js";
+import { outcomeOf } from "./deposed.js";
 
 const COUNTED = ["list", "create", "createWith", "rename", "link", "unlink", "syncDirectory", "openRead"] as const;
 const CALLER = { identity: "", requestSha256: "", name: "", party: "", labels: {}, traceId: "" };
@@ -16,13 +18,14 @@ test("the requests of a client lock, its first renewal and its release", async (
   const counting =
     (call: (typeof COUNTED)[number]) =>
     (real: Volume, name: Name, ...rest: unknown[]) => {
-      const directory = /\/(locks|batons)\b/.exec(name.at)?.[1];
+      const directory = /\/(locks|dependents|batons)\b/.exec(name.at)?.[1];
       if (directory) calls.push(`${call} ${directory}`);
       return Reflect.apply(real[call], real, [name, ...rest]);
     };
   const tamper: Tamper = Object.fromEntries(COUNTED.map((call) => [call, counting(call)]));
-  const { clientLocks, leases } = await (await World.start(t)).core({ config: { volumeKind: "network" }, tamper });
-  const lockAndRelease = async (requestId: string) => {
+  const core = await (await World.start(t)).core({ config: { volumeKind: "network" }, tamper });
+  const { clientLocks, leases } = core;
+  const lockAndRelease = async (requestId: string, work?: (id: LeaseId) => Promise<void>) => {
     const terms = {
       targets: [pathTarget("a" as FilePath)],
       ttlMs: 60_000,
@@ -33,6 +36,7 @@ test("the requests of a client lock, its first renewal and its release", async (
     };
     const { lock } = await clientLocks.acquire({ ...terms, ...CALLER, signal: t.signal }, OWN_WORK);
     await clientLocks.renew(lock.record.entry.id, terms.ttlMs, "");
+    await work?.(lock.record.entry.id);
     assert.ok(await clientLocks.release(lock.record.entry.id, ""));
   };
   await lockAndRelease("first");
@@ -44,7 +48,7 @@ test("the requests of a client lock, its first renewal and its release", async (
     // The draft is begun before the fence, and so overlaps with it.
     ...["list locks", "list locks", "create locks"],
     // So does the search for changes that depend on ended locks.
-    "list locks",
+    "list dependents",
     ...["list batons", "rename batons", "syncDirectory batons"],
     ...["rename locks", "syncDirectory locks"],
     "list locks",
@@ -54,6 +58,13 @@ test("the requests of a client lock, its first renewal and its release", async (
     asks.calls.map((call) => call.arguments[0]),
     ["acquire", "renew", "renew", "release"],
   );
+
+  await lockAndRelease("written", async (underLock) => {
+    calls.length = 0;
+    assert.equal(await outcomeOf(core, { underLock, intents: [toWrite("a", "x")] }), "OK");
+    assert.ok(calls.includes("createWith dependents"));
+    assert.ok(!calls.some((call) => call.endsWith(" locks")), "a write holds up no other lock");
+  });
 });
 
 test("a lock, a write under it and the release run six scripts on a lock server", async (t) => {
