@@ -40,6 +40,7 @@ export const LOCK_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "name",
+    isDirect: true,
   },
   RenewLock: {
     // For a renewal, the handler checks `lock` on the lock's paths. Releasing one's own lock needs no permission.
@@ -52,6 +53,7 @@ export const LOCK_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "none",
+    isDirect: true,
   },
   ReleaseLock: {
     needs: nothing,
@@ -63,6 +65,7 @@ export const LOCK_RPCS = {
     servedWhile: "healthy",
     task: undefined,
     deployed: "none",
+    isDirect: true,
   },
   ListLocks: {
     needs: nothing,
