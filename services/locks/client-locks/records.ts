@@ -71,6 +71,9 @@ export class LockRecords {
   /** All locks that have a file. Concurrent calls share a listing, since thousands of lock calls may each need one. */
   readonly all: () => Promise<readonly LockRecord[]> = coalesced(() => this.readAll());
 
+  /** Flushes the directory, by a call that begins after this one. Concurrent grants and releases share it. */
+  private readonly syncNames = coalesced(() => this.volume.syncDirectory(this.volume.control(DIRECTORY)));
+
   /** The names of the time-to-live markers, by the id of their lock. */
   private readonly markers = coalesced(async () => markersAmong(await this.leaves()));
 
@@ -137,7 +140,7 @@ export class LockRecords {
       throw error;
     }
     await renameOnce(this.volume, draft, this.name(leaf));
-    await this.volume.syncDirectory(this.volume.control(DIRECTORY));
+    await this.syncNames();
   }
 
   private async writeDraft(draft: Name, coming: Promise<Draft>): Promise<void> {
@@ -173,7 +176,7 @@ export class LockRecords {
       this.read.delete(id);
     }
     if (removed.length === 0) return removed;
-    await this.volume.syncDirectory(this.volume.control(DIRECTORY));
+    await this.syncNames();
     // `removeRest` finds a marker that another replica has made since the last listing.
     for (const leaf of removed.flatMap((id) => this.seenMarkers.get(id) ?? []))
       await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);

@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
+import { basename } from "node:path";
 import { test } from "node:test";
 import { OWN_WORK } from "../../../services/admission/shares.js";
 import { releaseAll } from "../../../services/locks/client-locks/lease-queries.js";
+import type { LockRecord } from "../../../services/locks/client-locks/record.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Name, Volume } from "../../../services/volume/volume.js";
 import { type Tamper, toWrite, World } from "../../support/core.js";
 import { until } from "../../support/eventually.js";
-import { outcomeOf } from "./deposed.js";
+import { lead, outcomeOf } from "./deposed.js";
 
 const COUNTED = ["list", "create", "createWith", "rename", "link", "unlink", "syncDirectory", "openRead"] as const;
 const CALLER = { identity: "", requestSha256: "", name: "", party: "", labels: {}, traceId: "" };
@@ -90,6 +92,34 @@ test("a lock, a write under it and the release run six scripts on a lock server"
     asks.calls.map((each) => each.arguments[0]),
     ["acquire", "renew", "renew", "acquire", "release", "release"],
   );
+});
+
+test("the ends of locks share a flush, and each waits for one that began after its unlink", async (t) => {
+  const tamper: Tamper = {};
+  const core = await (await World.start(t)).core({ tamper });
+  const locks = await Promise.all([..."abcdefgh"].map((path) => lead(core, pathTarget(path as FilePath))));
+  const unlinked = new Set<string>();
+  const flushed = new Set<string>();
+  let flushes = 0;
+  tamper.unlink = async (real, name) => {
+    await real.unlink(name);
+    unlinked.add(basename(name.at));
+  };
+  tamper.syncDirectory = async (real, name) => {
+    if (name.controlPath !== "locks") return await real.syncDirectory(name);
+    const covered = [...unlinked];
+    flushes += 1;
+    await until(async () => locks.every(({ entry }) => unlinked.has(entry.id)));
+    for (const id of covered) flushed.add(id);
+  };
+  const remove = async ({ entry: { id } }: LockRecord) => {
+    await core.clientLocks.records.remove([id]);
+    return flushed.has(id);
+  };
+  const first = remove(locks[0]!);
+  await until(async () => flushes > 0);
+  assert.ok((await Promise.all([first, ...locks.slice(1).map(remove)])).every(Boolean));
+  assert.equal(flushes, 2);
 });
 
 test("a release during an outage of the lock servers leaves the lock whole", async (t) => {
