@@ -7,7 +7,7 @@ import { allOf } from "../../model/async/each.js";
 import { pause } from "../../model/async/waiting.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath, PathHash } from "../../model/paths/path.js";
+import { type FilePath, type PathHash, pathHash } from "../../model/paths/path.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { type Baton, batonDirectory, isFinished, newestBaton, shardOf } from "./baton.js";
 import type { Batons, Hint } from "./batons.js";
@@ -42,7 +42,7 @@ export class Fence {
 
   constructor(
     private readonly volume: Volume,
-    private readonly batons: Pick<Batons, "gate" | "cold" | "move">,
+    private readonly batons: Pick<Batons, "gate" | "cold" | "move" | "guess" | "takeSeen">,
     private readonly takeover: Takeover,
     private readonly resolver: Resolver,
     private readonly nextOperation: () => OperationId,
@@ -118,8 +118,11 @@ export class Fence {
     return wasUnderWay ? resolution : undefined;
   }
 
-  private raiseOne(path: FilePath, aboveEpoch: number, stopped: Map<OperationId, Resolution>): Promise<Baton> {
-    return this.takeover.take(path, {
+  private async raiseOne(path: FilePath, aboveEpoch: number, stopped: Map<OperationId, Resolution>): Promise<Baton> {
+    const guess = this.batons.guess(pathHash(path));
+    const guessed = guess && isFinished(guess) && (await this.batons.takeSeen(guess, { ...guess, aboveEpoch }));
+    if (guessed) return guessed;
+    return await this.takeover.take(path, {
       hint: () => this.hintOf(path),
       aboveEpoch,
       maker: this.nextOperation,

@@ -50,8 +50,7 @@ test("the requests of a client lock, its first renewal and its release", async (
     // The draft is begun before the fence, and so overlaps with it.
     ...["list locks", "list locks", "create locks"],
     // So does the search for changes that depend on ended locks.
-    "list dependents",
-    ...["list batons", "rename batons", "syncDirectory batons"],
+    ...["rename batons", "list dependents", "syncDirectory batons"],
     ...["rename locks", "syncDirectory locks"],
     "list locks",
     ...["unlink locks", "syncDirectory locks"],
