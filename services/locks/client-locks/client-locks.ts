@@ -68,6 +68,12 @@ export interface HeldLock {
   readonly remainingMs: number;
 }
 
+function newRecord(wanted: ClientLockRequest, entry: LockEntry, token: number): LockRecord {
+  const { ttlMs, firstTtlMs, requestId, identity, requestSha256, labels } = wanted;
+  const tokens = entry.targets.map(({ mode }) => (mode === "exclusive" ? token : 0));
+  return { entry, tokens, ttlMs, firstTtlMs, requestId, requestSha256, labels, acquireTimeMs: Date.now(), identity };
+}
+
 /**
  * The locks of LockService. A lock is an entry in the lock tables of Redis, which only its client renews, and a file on
  * the volume. Redis decides whether the lock has expired. The file outlives Redis and the replica, and proves that the
@@ -146,8 +152,8 @@ export class ClientLocks {
   /**
    * Turns a granted lease into a client's lock. It first fences earlier writers, so that they can no longer commit (I3).
    * Those that depend on an ended lock are fenced by removing that lock's file, and stopping the ones under way. All
-   * other writers of the paths are fenced by raising the epochs of their batons. Only then is the new lock's file
-   * written, since a repeated request takes that file for a complete grant.
+   * other writers of the paths are fenced by raising the epochs of their batons. Only then does the new lock's file
+   * get its name, since a repeated request takes that file for a complete grant.
    */
   private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
     wanted.signal.throwIfAborted();
@@ -162,36 +168,18 @@ export class ClientLocks {
     hold.assertHeld();
     await this.records.remove(conflicting);
     hold.assertHeld();
+    const exclusive = entry.targets.filter(({ mode }) => mode === "exclusive").map(({ path }) => path);
+    const known = Promise.withResolvers<number>();
+    const raised = this.fence.raiseTogether(exclusive, known.resolve);
+    const fenced = allOf([raised, this.dependents.stopOrphans(unrelated)]);
+    const coming = Promise.race([known.promise, raised]).then((token) => newRecord(wanted, entry, token));
     // The draft is not begun earlier, because its creation would block the listing of the same directory.
-    const fenced = allOf([this.withTokens(wanted, hold), this.dependents.stopOrphans(unrelated)]);
-    const record = await this.records.add(
-      entry.id,
-      fenced.then(([withTokens]) => withTokens),
-    );
+    const record = await this.records.add(entry.id, coming, fenced);
     await hold.leave();
     wanted.signal.throwIfAborted();
     if (!(await this.prolong(record, ttlMs)))
       throw new LockEndedError({ lockId: entry.id, path: errorPathOf(entry.targets) });
     return { record, remainingMs: ttlMs };
-  }
-
-  /** Raises the epochs of the paths, and returns the new lock's record. */
-  private async withTokens(wanted: ClientLockRequest, { entry }: HeldLease): Promise<LockRecord> {
-    const { ttlMs, firstTtlMs, requestId, identity, requestSha256, labels } = wanted;
-    const exclusive = entry.targets.filter(({ mode }) => mode === "exclusive").map(({ path }) => path);
-    const { tokens } = await this.fence.raiseTogether(exclusive);
-    const rising = tokens[Symbol.iterator]();
-    return {
-      entry,
-      tokens: entry.targets.map(({ mode }) => (mode === "exclusive" ? (rising.next().value ?? 0) : 0)),
-      ttlMs,
-      firstTtlMs,
-      requestId,
-      requestSha256,
-      labels,
-      acquireTimeMs: Date.now(),
-      identity,
-    };
   }
 
   /** Lets the lock last for `ttlMs` from here on. Returns whether a majority of the servers still had it. */

@@ -120,21 +120,21 @@ export class LockRecords {
   }
 
   /**
-   * Writes the file of a lock, durably. Its draft is created while `coming` is pending, and is complete before it gets
-   * its name.
+   * Writes the file of a lock, durably. Its draft is created while `coming` is pending, and flushed while `fenced`
+   * is. It gets its name after both.
    */
-  async add(id: LeaseId, coming: Promise<LockRecord>): Promise<LockRecord> {
+  async add(id: LeaseId, coming: Promise<LockRecord>, fenced: Promise<unknown>): Promise<LockRecord> {
     const draft = coming.then((record) => ({ text: toText(record), hasFirstTerm: record.firstTtlMs !== undefined }));
-    await this.create(id, draft);
+    await this.create(id, draft, fenced);
     const record = await coming;
     this.read.set(id, record);
     return record;
   }
 
-  private async create(leaf: string, coming: Promise<Draft>): Promise<void> {
+  private async create(leaf: string, coming: Promise<Draft>, ready?: Promise<unknown>): Promise<void> {
     const draft = this.name(`${DRAFT}${ulid()}`);
     try {
-      await allOf([coming, this.writeDraft(draft, coming)]);
+      await allOf([coming, ready, this.writeDraft(draft, coming)]);
     } catch (error) {
       await this.volume.unlink(draft).catch(() => undefined);
       throw error;

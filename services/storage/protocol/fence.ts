@@ -52,25 +52,28 @@ export class Fence {
   /**
    * Raises all paths to the same epoch. The new lock holder's token then exceeds every token that was issued earlier
    * for any of these paths. The batons ensure that whatever the clock says, and the clock does if the batons went back.
+   * `onKnown` gets the token before it is durable.
    */
-  async raiseTogether(paths: readonly (FilePath | "")[]): Promise<Pick<Raised, "tokens">> {
-    const { tokens } = await this.raise(paths, clockEpoch());
+  async raiseTogether(paths: readonly (FilePath | "")[], onKnown?: (token: number) => void): Promise<number> {
+    const { tokens } = await this.raise(paths, clockEpoch(), onKnown);
     const highest = Math.max(...tokens);
     const lower = paths.filter((_, at) => tokens[at] !== highest);
     if (lower.length > 0) await this.raise(lower, highest - 1);
-    return { tokens: tokens.map(() => highest) };
+    return highest;
   }
 
   /**
    * Raises the epoch of each path. The new epochs are durable on return, so no token is issued twice even after a
    * crash.
    */
-  async raise(paths: readonly (FilePath | "")[], aboveEpoch = 0): Promise<Raised> {
+  async raise(paths: readonly (FilePath | "")[], aboveEpoch = 0, onKnown?: (highest: number) => void): Promise<Raised> {
     using _pass = await this.batons.gate.enter();
     const { barrier } = this.batons.cold;
     const stopped = new Map<OperationId, Resolution>();
     const raised: Baton[] = [];
     for (const path of paths) raised.push(await this.raiseOne(path as FilePath, aboveEpoch, stopped));
+    const tokens = raised.map(({ epoch }) => epoch);
+    onKnown?.(tokens.reduce((one, other) => Math.max(one, other), 0));
     const directories = new Set<string>();
     for (const baton of raised) {
       if (this.durable.get(baton.hash) !== barrier) directories.add("batons").add(shardOf(baton.hash));
@@ -78,7 +81,7 @@ export class Fence {
     }
     if (directories.size > DIRECTORIES_MAX || !(await this.syncEach(directories))) await this.volume.syncAll();
     for (const { hash } of raised) this.durable.set(hash, barrier);
-    return { tokens: raised.map(({ epoch }) => epoch), stopped };
+    return { tokens, stopped };
   }
 
   /**

@@ -142,7 +142,7 @@ test("I19: of two snapshots that start at once, one gives way", async (t) => {
 
 test("a fencing token rises after the volume is put back from a copy, and after the clock is set back", async (t) => {
   const { world, serve, copy } = await start(t);
-  const tokenOf = async ({ fence }: Core) => (await fence.raiseTogether(["leader" as FilePath])).tokens[0]!;
+  const tokenOf = ({ fence }: Core) => fence.raiseTogether(["leader" as FilePath]);
   const { core } = await serve(world.root);
   await tokenOf(core);
   const backup = await copy();

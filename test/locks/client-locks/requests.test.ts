@@ -8,7 +8,7 @@ import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Name, Volume } from "../../../services/volume/volume.js";
-import { type Tamper, toWrite, World } from "../../support/core.js";
+import { ioError, type Tamper, toWrite, World } from "../../support/core.js";
 import { until } from "../../support/eventually.js";
 import { lead, outcomeOf } from "./deposed.js";
 
@@ -91,6 +91,30 @@ test("a lock, a write under it and the release run six scripts on a lock server"
     asks.calls.map((each) => each.arguments[0]),
     ["acquire", "renew", "renew", "acquire", "release", "release"],
   );
+});
+
+test("a lock's file is flushed together with its token, and gets its name only afterwards", async (t) => {
+  const tamper: Tamper = {};
+  const core = await (await World.start(t)).core({ tamper });
+  const steps: string[] = [];
+  tamper.create = async (real, name, mode) => {
+    const file = await real.create(name, mode);
+    if (name.controlPath?.startsWith("locks/")) t.mock.method(file, "sync", async () => void steps.push("draft"));
+    return file;
+  };
+  tamper.syncDirectory = async (real, name) => {
+    if (name.controlPath !== "batons") return await real.syncDirectory(name);
+    await until(async () => steps.includes("draft"));
+    await real.syncDirectory(name);
+    steps.push("token");
+    throw ioError("EIO");
+  };
+  tamper.rename = (real, source, target) => {
+    if (target.controlPath?.startsWith("locks/")) steps.push("name");
+    return real.rename(source, target);
+  };
+  await assert.rejects(lead(core), { code: "EIO" });
+  assert.deepEqual(steps, ["draft", "token"]);
 });
 
 test("the ends of locks share a flush, and each waits for one that began after its unlink", async (t) => {
