@@ -18,7 +18,7 @@ import type { Fence } from "../../storage/protocol/fence.js";
 import type { LockEntry } from "../leases/entry.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
 import { formatEntry } from "../leases/server.js";
-import type { Target } from "../leases/target.js";
+import { conflict, type Target } from "../leases/target.js";
 import type { OuterLock } from "../leases/tree-lease.js";
 import type { Dependents } from "./dependents.js";
 import { askAll, errorPathOf, getLease, listLeases, releaseAll } from "./lease-queries.js";
@@ -66,6 +66,12 @@ export const namesLocks = (named: NamedLocks): boolean => lockIdsOf(named).lengt
 export interface HeldLock {
   readonly record: LockRecord;
   readonly remainingMs: number;
+}
+
+function newRecord(wanted: ClientLockRequest, entry: LockEntry, token: number): LockRecord {
+  const { ttlMs, firstTtlMs, requestId, identity, requestSha256, labels } = wanted;
+  const tokens = entry.targets.map(({ mode }) => (mode === "exclusive" ? token : 0));
+  return { entry, tokens, ttlMs, firstTtlMs, requestId, requestSha256, labels, acquireTimeMs: Date.now(), identity };
 }
 
 /**
@@ -146,49 +152,34 @@ export class ClientLocks {
   /**
    * Turns a granted lease into a client's lock. It first fences earlier writers, so that they can no longer commit (I3).
    * Those that depend on an ended lock are fenced by removing that lock's file, and stopping the ones under way. All
-   * other writers of the paths are fenced by raising the epochs of their batons. Only then is the new lock's file
-   * written, since a repeated request takes that file for a complete grant.
+   * other writers of the paths are fenced by raising the epochs of their batons. Only then does the new lock's file
+   * get its name, since a repeated request takes that file for a complete grant.
    */
   private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
     wanted.signal.throwIfAborted();
     const { entry } = hold;
     const ttlMs = wanted.firstTtlMs ?? wanted.ttlMs;
-    const over = await this.records.conflicting(entry.targets, entry.id);
-    // Check the lease before removing anything. If this process was paused until its lease expired, the files in `over`
-    // may belong to newer locks that are still held.
+    const conflicting: LeaseId[] = [];
+    const unrelated: LeaseId[] = [];
+    for (const { id, targets } of (await this.records.all()).map((record) => record.entry))
+      (targets.some((a) => entry.targets.some((b) => conflict(a, b))) ? conflicting : unrelated).push(id);
+    // The conflicting locks have ended, or they would have blocked the lease. But if this process was paused until its
+    // lease expired, they may be newer locks that are still held.
     hold.assertHeld();
-    await this.records.remove(over);
+    await this.records.remove(conflicting);
     hold.assertHeld();
+    const exclusive = entry.targets.filter(({ mode }) => mode === "exclusive").map(({ path }) => path);
+    const known = Promise.withResolvers<number>();
+    const raised = this.fence.raiseTogether(exclusive, known.resolve);
+    const fenced = allOf([raised, this.dependents.stopOrphans(unrelated)]);
+    const coming = Promise.race([known.promise, raised]).then((token) => newRecord(wanted, entry, token));
     // The draft is not begun earlier, because its creation would block the listing of the same directory.
-    const fenced = allOf([this.withTokens(wanted, hold), this.dependents.stopOrphans()]);
-    const record = await this.records.add(
-      entry.id,
-      fenced.then(([withTokens]) => withTokens),
-    );
+    const record = await this.records.add(entry.id, coming, fenced);
     await hold.leave();
     wanted.signal.throwIfAborted();
     if (!(await this.prolong(record, ttlMs)))
       throw new LockEndedError({ lockId: entry.id, path: errorPathOf(entry.targets) });
     return { record, remainingMs: ttlMs };
-  }
-
-  /** Raises the epochs of the paths, and returns the new lock's record. */
-  private async withTokens(wanted: ClientLockRequest, { entry }: HeldLease): Promise<LockRecord> {
-    const { ttlMs, firstTtlMs, requestId, identity, requestSha256, labels } = wanted;
-    const exclusive = entry.targets.filter(({ mode }) => mode === "exclusive").map(({ path }) => path);
-    const { tokens } = await this.fence.raiseTogether(exclusive);
-    const rising = tokens[Symbol.iterator]();
-    return {
-      entry,
-      tokens: entry.targets.map(({ mode }) => (mode === "exclusive" ? (rising.next().value ?? 0) : 0)),
-      ttlMs,
-      firstTtlMs,
-      requestId,
-      requestSha256,
-      labels,
-      acquireTimeMs: Date.now(),
-      identity,
-    };
   }
 
   /** Lets the lock last for `ttlMs` from here on. Returns whether a majority of the servers still had it. */

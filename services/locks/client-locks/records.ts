@@ -6,7 +6,6 @@ import { renameOnce } from "../../volume/network/repeats.js";
 import { readWhole } from "../../volume/network/stale-names.js";
 import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { formatEntry, type LockServer, tuplesOf } from "../leases/server.js";
-import { conflict, type Target } from "../leases/target.js";
 import { listServer } from "../leases/view.js";
 import { fromText, isLeaseId, isLockId, type LockRecord, toText } from "./record.js";
 
@@ -63,7 +62,7 @@ export class LockRecords {
   }
 
   /** All names in the directory of the locks, by a listing that begins after the call. */
-  readonly leaves: () => Promise<readonly string[]> = coalesced(async () => {
+  private readonly leaves: () => Promise<readonly string[]> = coalesced(async () => {
     const leaves = (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
     this.seenMarkers = markersAmong(leaves);
     return leaves;
@@ -71,6 +70,9 @@ export class LockRecords {
 
   /** All locks that have a file. Concurrent calls share a listing, since thousands of lock calls may each need one. */
   readonly all: () => Promise<readonly LockRecord[]> = coalesced(() => this.readAll());
+
+  /** Flushes the directory, by a call that begins after this one. Concurrent grants and releases share it. */
+  private readonly syncNames = coalesced(() => this.volume.syncDirectory(this.volume.control(DIRECTORY)));
 
   /** The names of the time-to-live markers, by the id of their lock. */
   private readonly markers = coalesced(async () => markersAmong(await this.leaves()));
@@ -117,37 +119,28 @@ export class LockRecords {
     return (await this.leaves()).includes(id);
   }
 
-  /** Makes an empty file, without a flush. Does nothing if the directory is missing, since no lock has a file then. */
-  async addEmpty(leaf: string): Promise<void> {
-    await succeeded(this.volume.createWith(this.name(leaf), "", false), ["EEXIST", "ENOENT"]);
-  }
-
-  async removeEmpty(leaf: string): Promise<void> {
-    await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
-  }
-
   /**
-   * Writes the file of a lock, durably. Its draft is created while `coming` is pending, and is complete before it gets
-   * its name.
+   * Writes the file of a lock, durably. Its draft is created while `coming` is pending, and flushed while `fenced`
+   * is. It gets its name after both.
    */
-  async add(id: LeaseId, coming: Promise<LockRecord>): Promise<LockRecord> {
+  async add(id: LeaseId, coming: Promise<LockRecord>, fenced: Promise<unknown>): Promise<LockRecord> {
     const draft = coming.then((record) => ({ text: toText(record), hasFirstTerm: record.firstTtlMs !== undefined }));
-    await this.create(id, draft);
+    await this.create(id, draft, fenced);
     const record = await coming;
     this.read.set(id, record);
     return record;
   }
 
-  private async create(leaf: string, coming: Promise<Draft>): Promise<void> {
+  private async create(leaf: string, coming: Promise<Draft>, ready?: Promise<unknown>): Promise<void> {
     const draft = this.name(`${DRAFT}${ulid()}`);
     try {
-      await allOf([coming, this.writeDraft(draft, coming)]);
+      await allOf([coming, ready, this.writeDraft(draft, coming)]);
     } catch (error) {
       await this.volume.unlink(draft).catch(() => undefined);
       throw error;
     }
     await renameOnce(this.volume, draft, this.name(leaf));
-    await this.volume.syncDirectory(this.volume.control(DIRECTORY));
+    await this.syncNames();
   }
 
   private async writeDraft(draft: Name, coming: Promise<Draft>): Promise<void> {
@@ -183,23 +176,11 @@ export class LockRecords {
       this.read.delete(id);
     }
     if (removed.length === 0) return removed;
-    await this.volume.syncDirectory(this.volume.control(DIRECTORY));
+    await this.syncNames();
     // `removeRest` finds a marker that another replica has made since the last listing.
     for (const leaf of removed.flatMap((id) => this.seenMarkers.get(id) ?? []))
       await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
     return removed;
-  }
-
-  /**
-   * The locks, other than `own`, whose files conflict with `targets`. If the caller holds a lease on `targets`, these
-   * locks must have ended, or they would have blocked that lease.
-   */
-  async conflicting(targets: readonly Target[], own: LeaseId): Promise<LeaseId[]> {
-    const all = await this.all();
-    return all
-      .map(({ entry }) => entry)
-      .filter(({ id, targets: theirs }) => id !== own && theirs.some((a) => targets.some((b) => conflict(a, b))))
-      .map(({ id }) => id);
   }
 
   /** The lock's file and last renewal; undefined when the file is gone. */

@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
+import { basename } from "node:path";
 import { test } from "node:test";
 import { OWN_WORK } from "../../../services/admission/shares.js";
 import { releaseAll } from "../../../services/locks/client-locks/lease-queries.js";
+import type { LockRecord } from "../../../services/locks/client-locks/record.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
+import type { LeaseId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Name, Volume } from "../../../services/volume/volume.js";
-import { type Tamper, toWrite, World } from "../../support/core.js";
+import { ioError, type Tamper, toWrite, World } from "../../support/core.js";
 import { until } from "../../support/eventually.js";
+import { lead, outcomeOf } from "./deposed.js";
 
 const COUNTED = ["list", "create", "createWith", "rename", "link", "unlink", "syncDirectory", "openRead"] as const;
 const CALLER = { identity: "", requestSha256: "", name: "", party: "", labels: {}, traceId: "" };
@@ -16,13 +20,14 @@ test("the requests of a client lock, its first renewal and its release", async (
   const counting =
     (call: (typeof COUNTED)[number]) =>
     (real: Volume, name: Name, ...rest: unknown[]) => {
-      const directory = /\/(locks|batons)\b/.exec(name.at)?.[1];
+      const directory = /\/(locks|dependents|batons)\b/.exec(name.at)?.[1];
       if (directory) calls.push(`${call} ${directory}`);
       return Reflect.apply(real[call], real, [name, ...rest]);
     };
   const tamper: Tamper = Object.fromEntries(COUNTED.map((call) => [call, counting(call)]));
-  const { clientLocks, leases } = await (await World.start(t)).core({ config: { volumeKind: "network" }, tamper });
-  const lockAndRelease = async (requestId: string) => {
+  const core = await (await World.start(t)).core({ config: { volumeKind: "network" }, tamper });
+  const { clientLocks, leases } = core;
+  const lockAndRelease = async (requestId: string, work?: (id: LeaseId) => Promise<void>) => {
     const terms = {
       targets: [pathTarget("a" as FilePath)],
       ttlMs: 60_000,
@@ -33,6 +38,7 @@ test("the requests of a client lock, its first renewal and its release", async (
     };
     const { lock } = await clientLocks.acquire({ ...terms, ...CALLER, signal: t.signal }, OWN_WORK);
     await clientLocks.renew(lock.record.entry.id, terms.ttlMs, "");
+    await work?.(lock.record.entry.id);
     assert.ok(await clientLocks.release(lock.record.entry.id, ""));
   };
   await lockAndRelease("first");
@@ -44,8 +50,7 @@ test("the requests of a client lock, its first renewal and its release", async (
     // The draft is begun before the fence, and so overlaps with it.
     ...["list locks", "list locks", "create locks"],
     // So does the search for changes that depend on ended locks.
-    "list locks",
-    ...["list batons", "rename batons", "syncDirectory batons"],
+    ...["rename batons", "list dependents", "syncDirectory batons"],
     ...["rename locks", "syncDirectory locks"],
     "list locks",
     ...["unlink locks", "syncDirectory locks"],
@@ -54,6 +59,13 @@ test("the requests of a client lock, its first renewal and its release", async (
     asks.calls.map((call) => call.arguments[0]),
     ["acquire", "renew", "renew", "release"],
   );
+
+  await lockAndRelease("written", async (underLock) => {
+    calls.length = 0;
+    assert.equal(await outcomeOf(core, { underLock, intents: [toWrite("a", "x")] }), "OK");
+    assert.ok(calls.includes("createWith dependents"));
+    assert.ok(!calls.some((call) => call.endsWith(" locks")), "a write holds up no other lock");
+  });
 });
 
 test("a lock, a write under it and the release run six scripts on a lock server", async (t) => {
@@ -79,6 +91,58 @@ test("a lock, a write under it and the release run six scripts on a lock server"
     asks.calls.map((each) => each.arguments[0]),
     ["acquire", "renew", "renew", "acquire", "release", "release"],
   );
+});
+
+test("a lock's file is flushed together with its token, and gets its name only afterwards", async (t) => {
+  const tamper: Tamper = {};
+  const core = await (await World.start(t)).core({ tamper });
+  const steps: string[] = [];
+  tamper.create = async (real, name, mode) => {
+    const file = await real.create(name, mode);
+    if (name.controlPath?.startsWith("locks/")) t.mock.method(file, "sync", async () => void steps.push("draft"));
+    return file;
+  };
+  tamper.syncDirectory = async (real, name) => {
+    if (name.controlPath !== "batons") return await real.syncDirectory(name);
+    await until(async () => steps.includes("draft"));
+    await real.syncDirectory(name);
+    steps.push("token");
+    throw ioError("EIO");
+  };
+  tamper.rename = (real, source, target) => {
+    if (target.controlPath?.startsWith("locks/")) steps.push("name");
+    return real.rename(source, target);
+  };
+  await assert.rejects(lead(core), { code: "EIO" });
+  assert.deepEqual(steps, ["draft", "token"]);
+});
+
+test("the ends of locks share a flush, and each waits for one that began after its unlink", async (t) => {
+  const tamper: Tamper = {};
+  const core = await (await World.start(t)).core({ tamper });
+  const locks = await Promise.all([..."abcdefgh"].map((path) => lead(core, pathTarget(path as FilePath))));
+  const unlinked = new Set<string>();
+  const flushed = new Set<string>();
+  let flushes = 0;
+  tamper.unlink = async (real, name) => {
+    await real.unlink(name);
+    unlinked.add(basename(name.at));
+  };
+  tamper.syncDirectory = async (real, name) => {
+    if (name.controlPath !== "locks") return await real.syncDirectory(name);
+    const covered = [...unlinked];
+    flushes += 1;
+    await until(async () => locks.every(({ entry }) => unlinked.has(entry.id)));
+    for (const id of covered) flushed.add(id);
+  };
+  const remove = async ({ entry: { id } }: LockRecord) => {
+    await core.clientLocks.records.remove([id]);
+    return flushed.has(id);
+  };
+  const first = remove(locks[0]!);
+  await until(async () => flushes > 0);
+  assert.ok((await Promise.all([first, ...locks.slice(1).map(remove)])).every(Boolean));
+  assert.equal(flushes, 2);
 });
 
 test("a release during an outage of the lock servers leaves the lock whole", async (t) => {
