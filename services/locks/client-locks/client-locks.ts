@@ -162,7 +162,8 @@ export class ClientLocks {
     const conflicting: LeaseId[] = [];
     const unrelated: LeaseId[] = [];
     for (const { id, targets } of (await this.records.all()).map((record) => record.entry))
-      (targets.some((a) => entry.targets.some((b) => conflict(a, b))) ? conflicting : unrelated).push(id);
+      if (id !== entry.id)
+        (targets.some((a) => entry.targets.some((b) => conflict(a, b))) ? conflicting : unrelated).push(id);
     // The conflicting locks have ended, or they would have blocked the lease. But if this process was paused until its
     // lease expired, they may be newer locks that are still held.
     hold.assertHeld();
