@@ -16,6 +16,7 @@ import { figuresTable, type Measure } from "./figures/figure.js";
 import { forgetting } from "./figures/forgetting.js";
 import { largeContents } from "./figures/large-contents.js";
 import { largeTransaction } from "./figures/large-transaction.js";
+import { libraries } from "./figures/libraries.js";
 import { listing } from "./figures/listing.js";
 import { log } from "./figures/log.js";
 import { memory } from "./figures/memory.js";
@@ -49,6 +50,7 @@ const isRecorded = !isQuick && (ONLY.length === 0 || process.env.SAFEFILE_BENCH_
 const ON_REQUEST = [
   ...["Cost of whole files", "Ten files", "Stat", "Growth", "revisions", "packed history", "scale", "cold paths"],
   "large contents",
+  "libraries",
   ...["compaction", "forgetting", "versions", "replay", "large transaction", "capture", "mirror", FLEET],
 ];
 
@@ -124,7 +126,7 @@ const FIGURES: Readonly<Record<string, Measure>> = {
 };
 
 /** The measurements that write their own table. */
-const TABLES = { [CLUSTER]: cluster, [FLEET]: fleet, [LATENCY]: latency };
+const TABLES = { [CLUSTER]: cluster, [FLEET]: fleet, [LATENCY]: latency, libraries };
 
 async function measure<T>(each: (cleanup: Cleanup, directory: string) => Promise<T>, base: string): Promise<T> {
   const cleanup = new Cleanup();

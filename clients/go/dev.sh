@@ -26,7 +26,12 @@ PATH="$PATH:/usr/local/go/bin:$HOME/go/bin"
 # These programs run for seconds, so optimisation would cost more than it saves. test/install/clients.root.release.test.ts has the
 # same flags, and with -trimpath it finds gRPC compiled although its sources lie elsewhere.
 readonly quick="-trimpath '-gcflags=all=-dwarf=false -N -l'"
-export GOFLAGS="$quick ${GOFLAGS:-}"
+if [[ -n ${SAFEFILE_DRIVER_OPTIMIZED:-} ]]; then
+  readonly bin="$here/bin/optimized"
+else
+  readonly bin="$here/bin"
+  export GOFLAGS="$quick ${GOFLAGS:-}"
+fi
 
 # Prints what is missing and fails, or nothing.
 toolchain() {
@@ -67,10 +72,10 @@ generate() {
 
 build() {
   cd "$here"
-  mkdir -p bin
+  mkdir -p "$bin"
   # Builds both programs and with them all packages. `./...` would link every time and throw the result away.
-  go build -p 2 -o bin/ ./example >&2
-  go build -C internal/conformance -p 2 -o "$here/bin/" . >&2
+  go build -p 2 -o "$bin/" ./example >&2
+  go build -C internal/conformance -p 2 -o "$bin/" . >&2
 }
 
 format() {
@@ -103,12 +108,12 @@ case "${1:-}" in
     for module in . cmd/safefile-mount internal/conformance; do go test -C "$here/$module" -p 2 -vet=off ./...; done
     ;;
   driver)
-    [[ -x $here/bin/conformance ]] || build
-    exec "$here/bin/conformance"
+    [[ -x $bin/conformance ]] || build
+    exec "$bin/conformance"
     ;;
   example)
-    [[ -x $here/bin/example ]] || build
-    exec "$here/bin/example"
+    [[ -x $bin/example ]] || build
+    exec "$bin/example"
     ;;
   *)
     sed -n 's/^# \{0,1\}//; 2,12p' "${BASH_SOURCE[0]}" >&2

@@ -7,6 +7,7 @@ target="$here/target"
 PATH="$PATH:/usr/bin"
 # The first compiler alone starts faster, and all these runs are short.
 quick=(-XX:+UseSerialGC -XX:TieredStopAtLevel=1)
+[ -z "${SAFEFILE_DRIVER_OPTIMIZED:-}" ] || quick=(-XX:+UseSerialGC)
 export MAVEN_OPTS="-XX:TieredStopAtLevel=1 ${MAVEN_OPTS:-}"
 
 # All output of Maven goes to standard error, because the standard output of the driver is a protocol.

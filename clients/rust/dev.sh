@@ -11,6 +11,11 @@ export PATH="$PATH:$HOME/.cargo/bin"
 export CARGO_TERM_COLOR="${CARGO_TERM_COLOR:-never}"
 jobs="${CARGO_BUILD_JOBS:-2}"
 profile="$here/target/debug"
+targets=(--workspace --bins --examples)
+if [[ -n "${SAFEFILE_DRIVER_OPTIMIZED:-}" ]]; then
+  profile="$here/target/release"
+  targets=(--release --package safefile-conformance)
+fi
 
 # Dependencies are fetched once. After that cargo uses no network.
 offline() {
@@ -34,7 +39,7 @@ install_plugins() {
 
 build() {
   offline
-  cargo build --locked --jobs "$jobs" --workspace --bins --examples >&2
+  cargo build --locked --jobs "$jobs" "${targets[@]}" >&2
 }
 
 cd "$here"

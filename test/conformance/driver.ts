@@ -64,6 +64,10 @@ export class Driver {
     this.#child.kill(signal);
   }
 
+  get pid(): number {
+    return Number(this.#child.pid);
+  }
+
   get said(): string {
     return this.#said;
   }

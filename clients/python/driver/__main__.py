@@ -21,6 +21,7 @@ from driver.contents import Received
 from driver.golden import golden
 from driver.opening import client_arguments
 from driver.states import Troubles, change_value, ending_with, state_value
+from driver.timing import timing
 from driver.tracing import tracing
 from driver.values import answer, message, messages
 from driver.verbs import CALLS, ITERATIONS
@@ -138,6 +139,8 @@ class Driver:
                 return {}
             case "download":
                 return self._download(self._client(name), args)
+            case "time":
+                return timing(self._client(name), args)
             case "watch":
                 return self._watch(name, args)
             case "watchNext":

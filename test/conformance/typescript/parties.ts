@@ -10,6 +10,7 @@ import { LOCK_CALLS } from "./lock-calls.js";
 import { Party } from "./party.js";
 import { PAST_CALLS } from "./past-calls.js";
 import { RECIPE_CALLS } from "./recipe-calls.js";
+import { timing } from "./timing.js";
 
 /** The clients of the driver, by name. */
 export class Parties {
@@ -30,6 +31,7 @@ export class Parties {
       return {};
     }
     if (verb === "sleep") return await sleep(args.ms, {});
+    if (verb === "time") return await timing(party.client, args);
     if (verb === "within") return await this.#within(name, party, args);
     const call = CALLS[verb] ?? LOCK_CALLS[verb] ?? HISTORY_CALLS[verb] ?? PAST_CALLS[verb] ?? RECIPE_CALLS[verb];
     if (call === undefined) throw new Error(`${verb} is no verb`);

@@ -52,7 +52,7 @@ var verbs = map[string]func(*call) (any, error){
 	"acquire": acquire, "renew": renew, "release": release, "listLocks": listLocks, "breakLock": breakLock,
 	"hold": hold, "held": isHeld, "unhold": unhold,
 	"readFiles": readFiles, "readTree": readTree, "nextState": nextState, "changes": changes,
-	"lead": lead, "leader": leader, "troubles": troubles,
+	"lead": lead, "leader": leader, "troubles": troubles, "time": timing,
 }
 
 func (d *driver) run(ctx context.Context, command command) (any, error) {

@@ -147,6 +147,7 @@ impl Driver {
             "changes" => recipes::changes(client, args).await,
             "lead" => self.recipes.lead(client, args).await,
             "leader" => recipes::leader(client, args).await,
+            "time" => crate::timing::timing(client, args).await,
             "stat" => files::stat(client, args).await,
             "list" => files::list(client, args).await,
             "read" => files::read(client, args).await,

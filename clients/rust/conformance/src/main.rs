@@ -14,6 +14,7 @@ mod past;
 mod recipes;
 mod recovery;
 mod telemetry;
+mod timing;
 mod trees;
 mod upload;
 mod watches;

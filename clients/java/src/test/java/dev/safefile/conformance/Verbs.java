@@ -46,6 +46,7 @@ final class Verbs {
         add("close", this::close);
         add("threads", Verbs::threads);
         add("sleep", Verbs::sleep, "ms");
+        add("time", args -> Timing.run(client(args), args), "call", "path", "files", "times");
         add("golden", Golden::decode, "kind", "file");
         new ReadVerbs(this).add();
         new ChangeVerbs(this).add();
