@@ -182,7 +182,7 @@ func connect(address string, given clientSettings) (*Client, error) {
 		grpc.WithDefaultServiceConfig(balancerConfig),
 		grpc.WithTransportCredentials(settings.credentials),
 		grpc.WithUserAgent("safefile-go/" + Version),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax), grpc.ForceCodecV2(newChunkCodec())),
 		grpc.WithInitialWindowSize(streamWindowBytes),
 		grpc.WithInitialConnWindowSize(connectionWindowBytes),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveEvery, Timeout: keepaliveAnswer}),
