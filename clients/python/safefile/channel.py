@@ -10,6 +10,7 @@ from typing import Any, Self
 import grpc
 
 from safefile.access import Access
+from safefile.allocator import keep_freed_buffers
 from safefile.call import OPTION_NAMES, Call, CallState
 from safefile.certificates import Certificates
 from safefile.errors import ClosedError
@@ -26,6 +27,7 @@ _DISCONNECTED = (grpc.ChannelConnectivity.IDLE.value[0], grpc.ChannelConnectivit
 
 class Channel(Methods, grpc.Channel):
     def __init__(self, address: str | Sequence[str], access: Access, settings: Settings) -> None:
+        keep_freed_buffers()
         self.failover = Failover(Replicas(address, access, settings), Certificates(access), _Transport(access))
         self._access = access
         self._interceptors = settings.interceptors

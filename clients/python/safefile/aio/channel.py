@@ -15,6 +15,7 @@ from safefile.access import Access
 from safefile.aio.call import CALLS
 from safefile.aio.call_state import LAST_INTERCEPTORS, CallState, soon
 from safefile.aio.closing import calls_of, close_channel
+from safefile.allocator import keep_freed_buffers
 from safefile.certificates import Certificates
 from safefile.errors import ClosedError
 from safefile.failover import Failover
@@ -31,6 +32,7 @@ class Channel(Methods, grpc.aio.Channel):
             if not isinstance(each, grpc.aio.ClientInterceptor):
                 raise TypeError(f"an interceptor must be a grpc.aio.ClientInterceptor, not {type(each).__name__}")
         transport = _Transport(settings.interceptors)
+        keep_freed_buffers()
         self.failover = Failover(Replicas(address, access, settings), Certificates(access), transport)
         self._access = access
 
