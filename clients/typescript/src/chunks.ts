@@ -1,3 +1,4 @@
+import { ReadStream } from "node:fs";
 import { types } from "node:util";
 
 /** Where the bytes of an upload come from. A function is called for each attempt; a stream can be read only once. */
@@ -23,7 +24,7 @@ export async function* chunksOf(source: UploadSource, chunkBytes: number): Async
     for (let at = 0; at < source.length; at += chunkBytes) yield source.subarray(at, at + chunkBytes);
     return;
   }
-  const pieces = checked(typeof source === "function" ? source() : source);
+  const pieces = checked(typeof source === "function" ? source() : source, chunkBytes);
   let pending: Promise<IteratorResult<Uint8Array>> | undefined;
   let partial: PartialChunk | undefined;
   try {
@@ -60,11 +61,21 @@ export async function* chunksOf(source: UploadSource, chunkBytes: number): Async
   }
 }
 
-async function* checked(pieces: Pieces): AsyncGenerator<Uint8Array> {
+async function* checked(pieces: Pieces, chunkBytes: number): AsyncGenerator<Uint8Array> {
+  if (pieces instanceof ReadStream) readInChunks(pieces, chunkBytes);
   for await (const piece of pieces) {
     if (!types.isUint8Array(piece)) throw new TypeError("an upload is made of Uint8Array pieces, not of text");
     yield piece;
   }
+}
+
+/**
+ * By default a file is read in pieces of 64 KiB, each with a trip to a thread and a copy into its chunk. A stream that
+ * was once asked for more reads that much from then on.
+ */
+function readInChunks(file: ReadStream, chunkBytes: number): void {
+  const ready = file.readableLength === 0 ? file.read(chunkBytes) : null;
+  if (ready !== null) file.unshift(ready);
 }
 
 /** Bytes that wait for the rest of their chunk. They are copied, because the source may reuse its buffer. */
