@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -146,23 +147,18 @@ func editsOf(args []editArgs) ([]safefile.Edit, error) {
 
 // result converts the answer to a change for the report.
 func result(found *safefilev1.MutationResult, err error) (any, error) {
-	if err != nil {
-		return nil, err
-	}
-	return object{"result": canonical(found)}, nil
+	return object{"result": canonical(found)}, err
 }
 
-func write(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		Path       string     `json:"path"`
-		Content    *content   `json:"content"`
-		Mode       *uint32    `json:"mode"`
-		UpdateTime *time.Time `json:"updateTime"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type writeArgs struct {
+	changeArgs
+	Path       string     `json:"path"`
+	Content    *content   `json:"content"`
+	Mode       *uint32    `json:"mode"`
+	UpdateTime *time.Time `json:"updateTime"`
+}
+
+func write(c *call, args writeArgs) (any, error) {
 	data, err := args.Content.bytes()
 	if err != nil {
 		return nil, err
@@ -176,17 +172,15 @@ func write(c *call) (any, error) {
 	return result(c.client.Write(ctx, args.Path, data, with.list...))
 }
 
-func appendBytes(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		Path    string   `json:"path"`
-		Content *content `json:"content"`
-		Mode    *uint32  `json:"mode"`
-		InPlace bool     `json:"inPlace"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type appendArgs struct {
+	changeArgs
+	Path    string   `json:"path"`
+	Content *content `json:"content"`
+	Mode    *uint32  `json:"mode"`
+	InPlace bool     `json:"inPlace"`
+}
+
+func appendBytes(c *call, args appendArgs) (any, error) {
 	data, err := args.Content.bytes()
 	if err != nil {
 		return nil, err
@@ -206,15 +200,13 @@ func appendBytes(c *call) (any, error) {
 	return object{"result": canonical(found.Result), "offset": found.Offset}, nil
 }
 
-func patch(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		Path  string     `json:"path"`
-		Edits []editArgs `json:"edits"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type patchArgs struct {
+	changeArgs
+	Path  string     `json:"path"`
+	Edits []editArgs `json:"edits"`
+}
+
+func patch(c *call, args patchArgs) (any, error) {
 	edits, err := editsOf(args.Edits)
 	if err != nil {
 		return nil, err
@@ -226,39 +218,31 @@ func patch(c *call) (any, error) {
 	return result(c.client.Patch(ctx, args.Path, edits, with.list...))
 }
 
-func setAttributes(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		attributeArgs
-		Path string  `json:"path"`
-		Mode *uint32 `json:"mode"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type setAttributesArgs struct {
+	changeArgs
+	attributeArgs
+	Path string  `json:"path"`
+	Mode *uint32 `json:"mode"`
+}
+
+func setAttributes(ctx context.Context, c *call, args setAttributesArgs) (any, error) {
 	var with options[safefile.AttributesOption]
 	with.change(args.changeArgs)
 	with.mode(args.Mode)
 	with.attributes(args.attributeArgs)
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	return result(c.client.SetAttributes(ctx, args.Path, with.list...))
 }
 
-func move(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		targetArgs
-		Path string `json:"path"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type moveArgs struct {
+	changeArgs
+	targetArgs
+	Path string `json:"path"`
+}
+
+func move(ctx context.Context, c *call, args moveArgs) (any, error) {
 	var with options[safefile.MoveOption]
 	with.change(args.changeArgs)
 	with.target(args.targetArgs)
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	found, err := c.client.Move(ctx, args.Path, args.Target, with.list...)
 	if err != nil {
 		return nil, err
@@ -266,77 +250,61 @@ func move(c *call) (any, error) {
 	return object{"result": canonical(found.Result), "sourceRevision": canonical(found.SourceRevision)}, nil
 }
 
-func copyFile(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		targetArgs
-		Path     string  `json:"path"`
-		Revision integer `json:"revision"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type copyArgs struct {
+	changeArgs
+	targetArgs
+	Path     string  `json:"path"`
+	Revision integer `json:"revision"`
+}
+
+func copyFile(ctx context.Context, c *call, args copyArgs) (any, error) {
 	var with options[safefile.CopyOption]
 	with.change(args.changeArgs)
 	with.target(args.targetArgs)
 	with.add(safefile.FromRevision(int64(args.Revision)))
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	return result(c.client.Copy(ctx, args.Path, args.Target, with.list...))
 }
 
-func makeDirectory(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		Path          string  `json:"path"`
-		Mode          *uint32 `json:"mode"`
-		AllowExisting bool    `json:"allowExisting"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type makeDirectoryArgs struct {
+	changeArgs
+	Path          string  `json:"path"`
+	Mode          *uint32 `json:"mode"`
+	AllowExisting bool    `json:"allowExisting"`
+}
+
+func makeDirectory(ctx context.Context, c *call, args makeDirectoryArgs) (any, error) {
 	var with options[safefile.MakeDirectoryOption]
 	with.change(args.changeArgs)
 	with.mode(args.Mode)
 	if args.AllowExisting {
 		with.add(safefile.AllowExisting())
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	return result(c.client.MakeDirectory(ctx, args.Path, with.list...))
 }
 
-func remove(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		Path      string `json:"path"`
-		Recursive bool   `json:"recursive"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type removeArgs struct {
+	changeArgs
+	Path      string `json:"path"`
+	Recursive bool   `json:"recursive"`
+}
+
+func remove(ctx context.Context, c *call, args removeArgs) (any, error) {
 	var with options[safefile.RemoveOption]
 	with.change(args.changeArgs)
 	if args.Recursive {
 		with.add(safefile.Recursive())
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	return result(c.client.Remove(ctx, args.Path, with.list...))
 }
 
-func rollback(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		Path     string  `json:"path"`
-		Revision integer `json:"revision"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type rollbackArgs struct {
+	changeArgs
+	Path     string  `json:"path"`
+	Revision integer `json:"revision"`
+}
+
+func rollback(ctx context.Context, c *call, args rollbackArgs) (any, error) {
 	var with options[safefile.ChangeOption]
 	with.change(args.changeArgs)
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	return result(c.client.Rollback(ctx, args.Path, int64(args.Revision), with.list...))
 }

@@ -39,20 +39,52 @@ type call struct {
 	args json.RawMessage
 }
 
+// verb runs a command, and returns the value of its answer.
+type verb = func(*call) (any, error)
+
 // verbs maps the verbs of PROTOCOL.md to their functions.
-var verbs = map[string]func(*call) (any, error){
-	"stat": stat, "list": list, "read": read, "download": download, "readRevision": readRevision,
-	"revisions": revisions,
-	"write":     write, "upload": upload, "append": appendBytes, "patch": patch, "setAttributes": setAttributes,
-	"move": move, "copy": copyFile, "makeDirectory": makeDirectory, "remove": remove, "rollback": rollback,
-	"transaction": transaction, "changeTree": changeTree,
-	"startRestore": startRestore, "watchRestore": watchRestore,
-	"runRestore": runRestore, "runUndo": runUndo, "waitForRestore": waitForRestore,
-	"watch": startWatch, "watchNext": watchNext, "watchStop": watchStop,
-	"acquire": acquire, "renew": renew, "release": release, "listLocks": listLocks, "breakLock": breakLock,
-	"hold": hold, "held": isHeld, "unhold": unhold,
-	"readFiles": readFiles, "readTree": readTree, "nextState": nextState, "changes": changes,
-	"lead": lead, "leader": leader, "troubles": troubles,
+var verbs = map[string]verb{
+	"stat":           withDeadline(stat),
+	"list":           withDeadline(list),
+	"read":           withDeadline(read),
+	"download":       withArgs(download),
+	"readRevision":   withArgs(readRevision),
+	"revisions":      withDeadline(revisions),
+	"write":          withArgs(write),
+	"upload":         withArgs(upload),
+	"append":         withArgs(appendBytes),
+	"patch":          withArgs(patch),
+	"setAttributes":  withDeadline(setAttributes),
+	"move":           withDeadline(move),
+	"copy":           withDeadline(copyFile),
+	"makeDirectory":  withDeadline(makeDirectory),
+	"remove":         withDeadline(remove),
+	"rollback":       withDeadline(rollback),
+	"transaction":    withArgs(transaction),
+	"changeTree":     withArgs(changeTree),
+	"startRestore":   withDeadline(startRestore),
+	"watchRestore":   withDeadline(watchRestore),
+	"runRestore":     withDeadline(runRestore),
+	"runUndo":        withDeadline(runUndo),
+	"waitForRestore": withDeadline(waitForRestore),
+	"watch":          withArgs(startWatch),
+	"watchNext":      withDeadline(watchNext),
+	"watchStop":      withArgs(watchStop),
+	"acquire":        withDeadline(acquire),
+	"renew":          withDeadline(renew),
+	"release":        withDeadline(release),
+	"listLocks":      withDeadline(listLocks),
+	"breakLock":      withDeadline(breakLock),
+	"hold":           withDeadline(hold),
+	"held":           withArgs(isHeld),
+	"unhold":         withDeadline(unhold),
+	"readFiles":      withDeadline(readFiles),
+	"readTree":       withDeadline(readTree),
+	"nextState":      withArgs(nextState),
+	"changes":        withDeadline(changes),
+	"lead":           withArgs(lead),
+	"leader":         withDeadline(leader),
+	"troubles":       withArgs(troubles),
 }
 
 func (d *driver) run(ctx context.Context, command command) (any, error) {
@@ -62,14 +94,14 @@ func (d *driver) run(ctx context.Context, command command) (any, error) {
 	c := &call{ctx: ctx, driver: d, name: command.Client, args: command.Args}
 	switch command.Verb {
 	case "golden":
-		return golden(c)
+		return withArgs(golden)(c)
 	case "threads":
 		return object{"count": runtime.NumGoroutine()}, nil
 	case "open":
-		return open(c)
+		return withArgs(open)(c)
 	case "resign":
 		// A lead may outlast its client.
-		return resign(c)
+		return withArgs(resign)(c)
 	}
 	d.mutex.Lock()
 	c.client = d.clients[command.Client]
@@ -84,18 +116,35 @@ func (d *driver) run(ctx context.Context, command command) (any, error) {
 		defer c.dropFollowers()
 		return object{}, c.client.Close()
 	}
-	verb, ok := verbs[command.Verb]
+	found, ok := verbs[command.Verb]
 	if !ok {
 		return nil, fmt.Errorf("the driver does not know the verb %q", command.Verb)
 	}
-	return verb(c)
+	return found(c)
 }
 
-// decode reads the arguments, and refuses those that the verb does not have.
-func (c *call) decode(into any) error {
-	decoder := json.NewDecoder(strings.NewReader(string(c.args)))
-	decoder.DisallowUnknownFields()
-	return decoder.Decode(into)
+// withArgs makes a verb that reads its arguments, and refuses those that it does not have.
+func withArgs[A any](run func(*call, A) (any, error)) verb {
+	return func(c *call) (any, error) {
+		var args A
+		decoder := json.NewDecoder(strings.NewReader(string(c.args)))
+		decoder.DisallowUnknownFields()
+		if err := decoder.Decode(&args); err != nil {
+			return nil, err
+		}
+		return run(c, args)
+	}
+}
+
+// withDeadline also starts the call's deadline. A verb that makes content first starts it itself, afterwards.
+func withDeadline[A interface {
+	context(context.Context) (context.Context, context.CancelFunc)
+}](run func(context.Context, *call, A) (any, error)) verb {
+	return withArgs(func(c *call, args A) (any, error) {
+		ctx, cancel := args.context(c.ctx)
+		defer cancel()
+		return run(ctx, c, args)
+	})
 }
 
 // milliseconds is a duration in JSON.
@@ -145,28 +194,26 @@ func (a callArgs) streamContext(parent context.Context) (context.Context, contex
 	return ctx, cancel
 }
 
-func open(c *call) (any, error) {
-	var args struct {
-		Addresses []string `json:"addresses"`
-		Retry     struct {
-			AttemptsMax  int          `json:"attemptsMax"`
-			TimeMsMax    milliseconds `json:"timeMsMax"`
-			BackoffMsMin milliseconds `json:"backoffMsMin"`
-			BackoffMsMax milliseconds `json:"backoffMsMax"`
-		} `json:"retry"`
-		DeadlineMs  *milliseconds `json:"deadlineMs"`
-		IdleMs      *milliseconds `json:"idleMs"`
-		CA          string        `json:"ca"`
-		Certificate string        `json:"certificate"`
-		Key         string        `json:"key"`
-		ServerName  string        `json:"serverName"`
-		Token       string        `json:"token"`
-		Tokens      []string      `json:"tokens"`
-		TokenFile   string        `json:"tokenFile"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type openArgs struct {
+	Addresses []string `json:"addresses"`
+	Retry     struct {
+		AttemptsMax  int          `json:"attemptsMax"`
+		TimeMsMax    milliseconds `json:"timeMsMax"`
+		BackoffMsMin milliseconds `json:"backoffMsMin"`
+		BackoffMsMax milliseconds `json:"backoffMsMax"`
+	} `json:"retry"`
+	DeadlineMs  *milliseconds `json:"deadlineMs"`
+	IdleMs      *milliseconds `json:"idleMs"`
+	CA          string        `json:"ca"`
+	Certificate string        `json:"certificate"`
+	Key         string        `json:"key"`
+	ServerName  string        `json:"serverName"`
+	Token       string        `json:"token"`
+	Tokens      []string      `json:"tokens"`
+	TokenFile   string        `json:"tokenFile"`
+}
+
+func open(c *call, args openArgs) (any, error) {
 	options := []safefile.ClientOption{safefile.WithRetry(safefile.RetryPolicy{
 		AttemptsMax: args.Retry.AttemptsMax,
 		TimeMax:     args.Retry.TimeMsMax.duration(),

@@ -23,15 +23,13 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+type goldenArgs struct {
+	Kind string `json:"kind"`
+	File string `json:"file"`
+}
+
 // golden decodes a golden file, without a server.
-func golden(c *call) (any, error) {
-	var args struct {
-		Kind string `json:"kind"`
-		File string `json:"file"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func golden(c *call, args goldenArgs) (any, error) {
 	data, err := os.ReadFile(args.File)
 	if err != nil {
 		return nil, err

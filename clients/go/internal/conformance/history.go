@@ -14,16 +14,14 @@ import (
 )
 
 // withRequest makes a verb whose arguments are a request in protobuf's JSON.
-func withRequest[R proto.Message](
-	verb func(context.Context, *safefile.Client, R) (any, error),
-) func(*call) (any, error) {
+func withRequest[R proto.Message](run func(context.Context, *safefile.Client, R) (any, error)) verb {
 	return func(c *call) (any, error) {
 		var none R
 		request := none.ProtoReflect().New().Interface().(R)
 		if err := protojson.Unmarshal(c.args, request); err != nil {
 			return nil, err
 		}
-		return verb(c.ctx, c.client, request)
+		return run(c.ctx, c.client, request)
 	}
 }
 
@@ -34,7 +32,7 @@ func policiesValue(found []*v1.RetentionPolicy, err error) (any, error) {
 }
 
 func init() {
-	maps.Copy(verbs, map[string]func(*call) (any, error){
+	maps.Copy(verbs, map[string]verb{
 		"getRevision": withRequest(func(
 			ctx context.Context, c *safefile.Client, r *v1.GetRevisionRequest,
 		) (any, error) {
@@ -73,8 +71,7 @@ func init() {
 		"verifyStore": withRequest(func(
 			ctx context.Context, c *safefile.Client, r *v1.VerifyStoreRequest,
 		) (any, error) {
-			found, err := all(c.VerifyStore(ctx, r))
-			return object{"events": found}, err
+			return listedValue("events", c.VerifyStore(ctx, r))
 		}),
 		"getMirror": withRequest(func(ctx context.Context, c *safefile.Client, _ *v1.GetMirrorRequest) (any, error) {
 			return messageValue(c.GetMirror(ctx))
@@ -92,8 +89,7 @@ func init() {
 		"verifyMirror": withRequest(func(
 			ctx context.Context, c *safefile.Client, r *v1.VerifyMirrorRequest,
 		) (any, error) {
-			found, err := all(c.VerifyMirror(ctx, r))
-			return object{"events": found}, err
+			return listedValue("events", c.VerifyMirror(ctx, r))
 		}),
 		"undo": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.StartRestoreRequest) (any, error) {
 			return messageValue(c.Undo(ctx, r.Path, r.GetUndo()))
@@ -105,27 +101,24 @@ func init() {
 			return messageValue(c.GetRestore(ctx, r.RestoreId))
 		}),
 		"restores": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.ListRestoresRequest) (any, error) {
-			found, err := all(c.Restores(ctx, r))
-			return object{"restores": found}, err
+			return listedValue("restores", c.Restores(ctx, r))
 		}),
 		"cancelRestore": withRequest(func(
 			ctx context.Context, c *safefile.Client, r *v1.CancelRestoreRequest,
 		) (any, error) {
 			return messageValue(c.CancelRestore(ctx, r.RestoreId))
 		}),
-		"importTree": importTree,
+		"importTree": withArgs(importTree),
 	})
 }
 
-func importTree(c *call) (any, error) {
-	var args struct {
-		Header  json.RawMessage `json:"header"`
-		Export  json.RawMessage `json:"export"`
-		Content *content        `json:"content"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type importTreeArgs struct {
+	Header  json.RawMessage `json:"header"`
+	Export  json.RawMessage `json:"export"`
+	Content *content        `json:"content"`
+}
+
+func importTree(c *call, args importTreeArgs) (any, error) {
 	header, export := &v1.ImportHeader{}, &v1.ExportTreeRequest{}
 	err := protojson.Unmarshal(args.Header, header)
 	if err != nil {

@@ -13,22 +13,20 @@ import (
 
 var errResigned = errors.New("the leader has resigned")
 
-func lead(c *call) (any, error) {
-	var args struct {
-		handleArgs
-		Path          string        `json:"path"`
-		TTLMs         *milliseconds `json:"ttlMs"`
-		Owner         string        `json:"owner"`
-		Target        string        `json:"target"`
-		PauseMs       milliseconds  `json:"pauseMs"`
-		Appends       int           `json:"appends"`
-		LastError     string        `json:"lastError"`
-		IgnoresErrors bool          `json:"ignoresErrors"`
-		Lingers       bool          `json:"lingers"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type leadArgs struct {
+	handleArgs
+	Path          string        `json:"path"`
+	TTLMs         *milliseconds `json:"ttlMs"`
+	Owner         string        `json:"owner"`
+	Target        string        `json:"target"`
+	PauseMs       milliseconds  `json:"pauseMs"`
+	Appends       int           `json:"appends"`
+	LastError     string        `json:"lastError"`
+	IgnoresErrors bool          `json:"ignoresErrors"`
+	Lingers       bool          `json:"lingers"`
+}
+
+func lead(c *call, args leadArgs) (any, error) {
 	with := []safefile.LeadOption{safefile.Owner(args.Owner), c.recorder(args.Handle)}
 	if args.TTLMs != nil {
 		with = append(with, safefile.TTL(args.TTLMs.duration()))
@@ -79,20 +77,12 @@ func (c *call) recorder(handle string) safefile.TroubleOption {
 	})
 }
 
-func troubles(c *call) (any, error) {
-	var args handleArgs
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func troubles(c *call, args handleArgs) (any, error) {
 	words, _ := c.driver.troubles.LoadOrStore(c.key(args.Handle), "")
 	return object{"troubles": words}, nil
 }
 
-func resign(c *call) (any, error) {
-	var args handleArgs
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func resign(c *call, args handleArgs) (any, error) {
 	end, ok := c.driver.leads.LoadAndDelete(c.key(args.Handle))
 	if !ok {
 		return nil, fmt.Errorf("there is no lead %q", args.Handle)
@@ -101,16 +91,12 @@ func resign(c *call) (any, error) {
 	return object{}, nil
 }
 
-func leader(c *call) (any, error) {
-	var args struct {
-		callArgs
-		Path string `json:"path"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+type leaderArgs struct {
+	callArgs
+	Path string `json:"path"`
+}
+
+func leader(ctx context.Context, c *call, args leaderArgs) (any, error) {
 	lock, err := c.client.Leader(ctx, args.Path)
 	if lock == nil {
 		return object{}, err

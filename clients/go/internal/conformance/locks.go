@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 
 	safefile "github.com/safefile/safefile/clients/go"
@@ -50,109 +51,70 @@ func (a *lockArgs) options() []safefile.LockOption {
 	return with.list
 }
 
-func acquire(c *call) (any, error) {
-	var args lockArgs
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+func acquire(ctx context.Context, c *call, args lockArgs) (any, error) {
 	found, err := c.client.Locks.Acquire(ctx, args.targets(), args.options()...)
-	if err != nil {
-		return nil, err
-	}
-	return object{"lock": canonical(found)}, nil
+	return object{"lock": canonical(found)}, err
 }
 
-func renew(c *call) (any, error) {
-	var args struct {
-		callArgs
-		LockID string        `json:"lockId"`
-		TTLMs  *milliseconds `json:"ttlMs"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type renewArgs struct {
+	callArgs
+	LockID string        `json:"lockId"`
+	TTLMs  *milliseconds `json:"ttlMs"`
+}
+
+func renew(ctx context.Context, c *call, args renewArgs) (any, error) {
 	var with options[safefile.RenewOption]
 	if args.TTLMs != nil {
 		with.add(safefile.TTL(args.TTLMs.duration()))
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	found, err := c.client.Locks.Renew(ctx, args.LockID, with.list...)
-	if err != nil {
-		return nil, err
-	}
-	return object{"lock": canonical(found)}, nil
+	return object{"lock": canonical(found)}, err
 }
 
-func release(c *call) (any, error) {
-	var args struct {
-		callArgs
-		LockID string `json:"lockId"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+type releaseArgs struct {
+	callArgs
+	LockID string `json:"lockId"`
+}
+
+func release(ctx context.Context, c *call, args releaseArgs) (any, error) {
 	released, err := c.client.Locks.Release(ctx, args.LockID)
-	if err != nil {
-		return nil, err
-	}
-	return object{"released": released}, nil
+	return object{"released": released}, err
 }
 
-func listLocks(c *call) (any, error) {
-	var args struct {
-		callArgs
-		Path            string `json:"path"`
-		ClientLocksOnly bool   `json:"clientLocksOnly"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type listLocksArgs struct {
+	callArgs
+	Path            string `json:"path"`
+	ClientLocksOnly bool   `json:"clientLocksOnly"`
+}
+
+func listLocks(ctx context.Context, c *call, args listLocksArgs) (any, error) {
 	var with options[safefile.LocksOption]
 	with.add(safefile.AtOrBelow(args.Path))
 	if args.ClientLocksOnly {
 		with.add(safefile.ClientLocksOnly())
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
-	found, err := all(c.client.Locks.List(ctx, with.list...))
-	if err != nil {
-		return nil, err
-	}
-	return object{"locks": found}, nil
+	return listedValue("locks", c.client.Locks.List(ctx, with.list...))
 }
 
-func breakLock(c *call) (any, error) {
-	var args struct {
-		callArgs
-		LockID string `json:"lockId"`
-		Reason string `json:"reason"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+type breakLockArgs struct {
+	callArgs
+	LockID string `json:"lockId"`
+	Reason string `json:"reason"`
+}
+
+func breakLock(ctx context.Context, c *call, args breakLockArgs) (any, error) {
 	if _, err := c.client.Locks.Break(ctx, args.LockID, args.Reason); err != nil {
 		return nil, err
 	}
 	return object{}, nil
 }
 
-func hold(c *call) (any, error) {
-	var args struct {
-		lockArgs
-		Handle string `json:"handle"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+type holdArgs struct {
+	lockArgs
+	Handle string `json:"handle"`
+}
+
+func hold(ctx context.Context, c *call, args holdArgs) (any, error) {
 	found, err := c.client.Locks.Hold(ctx, args.targets(), args.options()...)
 	if err != nil {
 		return nil, err
@@ -163,11 +125,7 @@ func hold(c *call) (any, error) {
 	return object{"lockId": found.ID(), "fencingToken": found.FencingToken()}, nil
 }
 
-func isHeld(c *call) (any, error) {
-	var args handleArgs
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func isHeld(c *call, args handleArgs) (any, error) {
 	found, err := c.hold(args.Handle)
 	if err != nil {
 		return nil, err
@@ -175,17 +133,11 @@ func isHeld(c *call) (any, error) {
 	return object{"lost": found.Err() != nil}, nil
 }
 
-func unhold(c *call) (any, error) {
-	var args handleArgs
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func unhold(ctx context.Context, c *call, args handleArgs) (any, error) {
 	found, err := c.hold(args.Handle)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	released, err := found.Release(ctx)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,7 @@ func listing[O any](recursive bool, pageSize int32, more ...O) []O {
 // The verbs for links, captures, snapshots and the past.
 func init() {
 	type client = safefile.Client
-	maps.Copy(verbs, map[string]func(*call) (any, error){
+	maps.Copy(verbs, map[string]verb{
 		"link": withRequest(func(ctx context.Context, c *client, r *v1.MakeLinkRequest) (any, error) {
 			var with []safefile.LinkOption
 			if r.Overwrite {

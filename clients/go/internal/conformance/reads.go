@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -12,33 +13,24 @@ import (
 
 const pieceBytes = 256 * 1024
 
-func stat(c *call) (any, error) {
-	var args struct {
-		callArgs
-		Path string `json:"path"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
-	found, err := c.client.Stat(ctx, args.Path)
-	if err != nil {
-		return nil, err
-	}
-	return object{"file": canonical(found)}, nil
+type statArgs struct {
+	callArgs
+	Path string `json:"path"`
 }
 
-func list(c *call) (any, error) {
-	var args struct {
-		callArgs
-		Path      string `json:"path"`
-		Recursive bool   `json:"recursive"`
-		PageSize  *int32 `json:"pageSize"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func stat(ctx context.Context, c *call, args statArgs) (any, error) {
+	found, err := c.client.Stat(ctx, args.Path)
+	return object{"file": canonical(found)}, err
+}
+
+type listArgs struct {
+	callArgs
+	Path      string `json:"path"`
+	Recursive bool   `json:"recursive"`
+	PageSize  *int32 `json:"pageSize"`
+}
+
+func list(ctx context.Context, c *call, args listArgs) (any, error) {
 	var with options[safefile.ListOption]
 	if args.Recursive {
 		with.add(safefile.Recursive())
@@ -48,25 +40,18 @@ func list(c *call) (any, error) {
 	}
 	leftOut := []json.RawMessage{}
 	with.add(safefile.OnLeftOut(func(entry *safefilev1.LeftOutEntry) { leftOut = append(leftOut, canonical(entry)) }))
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	found, err := all(c.client.List(ctx, args.Path, with.list...))
-	if err != nil {
-		return nil, err
-	}
-	return object{"files": found, "leftOut": leftOut}, nil
+	return object{"files": found, "leftOut": leftOut}, err
 }
 
-func revisions(c *call) (any, error) {
-	var args struct {
-		callArgs
-		Path      string `json:"path"`
-		Recursive bool   `json:"recursive"`
-		PageSize  *int32 `json:"pageSize"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type revisionsArgs struct {
+	callArgs
+	Path      string `json:"path"`
+	Recursive bool   `json:"recursive"`
+	PageSize  *int32 `json:"pageSize"`
+}
+
+func revisions(ctx context.Context, c *call, args revisionsArgs) (any, error) {
 	var with options[safefile.RevisionsOption]
 	if args.Recursive {
 		with.add(safefile.Recursive())
@@ -74,13 +59,7 @@ func revisions(c *call) (any, error) {
 	if args.PageSize != nil {
 		with.add(safefile.PageSize(*args.PageSize))
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
-	found, err := all(c.client.Revisions(ctx, args.Path, with.list...))
-	if err != nil {
-		return nil, err
-	}
-	return object{"revisions": found}, nil
+	return listedValue("revisions", c.client.Revisions(ctx, args.Path, with.list...))
 }
 
 type rangeArgs struct {
@@ -98,62 +77,48 @@ func (o *options[O]) part(a rangeArgs) {
 	}
 }
 
+type readArgs struct {
+	callArgs
+	rangeArgs
+	Path string `json:"path"`
+}
+
 // read has no deadline, because it is a stream of content.
-func read(c *call) (any, error) {
-	var args struct {
-		callArgs
-		rangeArgs
-		Path string `json:"path"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func read(ctx context.Context, c *call, args readArgs) (any, error) {
 	var with options[safefile.ReadOption]
 	with.part(args.rangeArgs)
 	if args.BytesMax != nil {
 		with.add(safefile.MaxBytes(int64(*args.BytesMax)))
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	data, file, err := c.client.Read(ctx, args.Path, with.list...)
-	if err != nil {
-		return nil, err
-	}
-	return object{"file": canonical(file), "content": contentValue(data)}, nil
+	return object{"file": canonical(file), "content": contentValue(data)}, err
 }
 
-func readRevision(c *call) (any, error) {
-	var args struct {
-		callArgs
-		rangeArgs
-		Path     string  `json:"path"`
-		Revision integer `json:"revision"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type readRevisionArgs struct {
+	callArgs
+	rangeArgs
+	Path     string  `json:"path"`
+	Revision integer `json:"revision"`
+}
+
+func readRevision(c *call, args readRevisionArgs) (any, error) {
 	var with options[safefile.ReadOption]
 	with.part(args.rangeArgs)
 	ctx, cancel := args.streamContext(c.ctx)
 	defer cancel()
 	data, revision, err := c.client.ReadRevision(ctx, args.Path, int64(args.Revision), with.list...)
-	if err != nil {
-		return nil, err
-	}
-	return object{"revision": canonical(revision), "content": contentValue(data)}, nil
+	return object{"revision": canonical(revision), "content": contentValue(data)}, err
 }
 
-func download(c *call) (value any, err error) {
-	var args struct {
-		callArgs
-		rangeArgs
-		Path           string       `json:"path"`
-		PauseMs        milliseconds `json:"pauseMs"`
-		StopAfterBytes *integer     `json:"stopAfterBytes"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type downloadArgs struct {
+	callArgs
+	rangeArgs
+	Path           string       `json:"path"`
+	PauseMs        milliseconds `json:"pauseMs"`
+	StopAfterBytes *integer     `json:"stopAfterBytes"`
+}
+
+func download(c *call, args downloadArgs) (value any, err error) {
 	var with options[safefile.DownloadOption]
 	with.part(args.rangeArgs)
 	ctx, cancel := args.streamContext(c.ctx)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -9,30 +10,33 @@ import (
 	v1 "github.com/safefile/safefile/clients/go/safefilev1"
 )
 
-func startRestore(c *call) (any, error) { return restore(c, false) }
-func runRestore(c *call) (any, error)   { return restore(c, true) }
+type restoreArgs struct {
+	callArgs
+	Path          string            `json:"path"`
+	Tree          bool              `json:"tree"`
+	AsOfTime      *time.Time        `json:"asOfTime"`
+	AsOfOperation *string           `json:"asOfOperation"`
+	AsOfSnapshot  *string           `json:"asOfSnapshot"`
+	Overwrite     string            `json:"overwrite"`
+	Include       []string          `json:"include"`
+	Exclude       []string          `json:"exclude"`
+	DeleteExtra   bool              `json:"deleteExtra"`
+	TargetPath    string            `json:"targetPath"`
+	DryRun        bool              `json:"dryRun"`
+	RequestID     *string           `json:"requestId"`
+	Priority      *int32            `json:"priority"`
+	Labels        map[string]string `json:"labels"`
+}
 
-func restore(c *call, isAwaited bool) (any, error) {
-	var args struct {
-		callArgs
-		Path          string            `json:"path"`
-		Tree          bool              `json:"tree"`
-		AsOfTime      *time.Time        `json:"asOfTime"`
-		AsOfOperation *string           `json:"asOfOperation"`
-		AsOfSnapshot  *string           `json:"asOfSnapshot"`
-		Overwrite     string            `json:"overwrite"`
-		Include       []string          `json:"include"`
-		Exclude       []string          `json:"exclude"`
-		DeleteExtra   bool              `json:"deleteExtra"`
-		TargetPath    string            `json:"targetPath"`
-		DryRun        bool              `json:"dryRun"`
-		RequestID     *string           `json:"requestId"`
-		Priority      *int32            `json:"priority"`
-		Labels        map[string]string `json:"labels"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func startRestore(ctx context.Context, c *call, args restoreArgs) (any, error) {
+	return restore(ctx, c, args, false)
+}
+
+func runRestore(ctx context.Context, c *call, args restoreArgs) (any, error) {
+	return restore(ctx, c, args, true)
+}
+
+func restore(ctx context.Context, c *call, args restoreArgs, isAwaited bool) (any, error) {
 	var with options[safefile.RestoreOption]
 	if args.Tree {
 		with.add(safefile.Tree())
@@ -71,8 +75,6 @@ func restore(c *call, isAwaited bool) (any, error) {
 	case args.AsOfOperation != nil:
 		point = safefile.AsOfOperation(*args.AsOfOperation)
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	if isAwaited {
 		return awaited(func(report safefile.RestoreWaitOption) (*v1.Restore, error) {
 			given := []safefile.RunRestoreOption{report}
@@ -83,57 +85,38 @@ func restore(c *call, isAwaited bool) (any, error) {
 		})
 	}
 	found, err := c.client.StartRestore(ctx, args.Path, point, with.list...)
-	if err != nil {
-		return nil, err
-	}
-	return object{"restoreId": found.GetRestoreId(), "restore": canonical(found.GetRestore())}, nil
+	return object{"restoreId": found.GetRestoreId(), "restore": canonical(found.GetRestore())}, err
 }
 
-func watchRestore(c *call) (any, error) {
-	var args struct {
-		callArgs
-		RestoreID string `json:"restoreId"`
-		Cursor    string `json:"cursor"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
-	found, err := all(c.client.WatchRestore(ctx, args.RestoreID, safefile.ResumeAfter(args.Cursor)))
-	if err != nil {
-		return nil, err
-	}
-	return object{"events": found}, nil
+type watchRestoreArgs struct {
+	callArgs
+	RestoreID string `json:"restoreId"`
+	Cursor    string `json:"cursor"`
 }
 
-func runUndo(c *call) (any, error) {
-	var args struct {
-		callArgs
-		Path        string `json:"path"`
-		OperationID string `json:"operationId"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+func watchRestore(ctx context.Context, c *call, args watchRestoreArgs) (any, error) {
+	return listedValue("events", c.client.WatchRestore(ctx, args.RestoreID, safefile.ResumeAfter(args.Cursor)))
+}
+
+type runUndoArgs struct {
+	callArgs
+	Path        string `json:"path"`
+	OperationID string `json:"operationId"`
+}
+
+func runUndo(ctx context.Context, c *call, args runUndoArgs) (any, error) {
 	return awaited(func(report safefile.RestoreWaitOption) (*v1.Restore, error) {
 		changes := &v1.UndoSelector{OperationId: args.OperationID}
 		return c.client.RunUndo(ctx, args.Path, changes, report)
 	})
 }
 
-func waitForRestore(c *call) (any, error) {
-	var args struct {
-		callArgs
-		RestoreID string `json:"restoreId"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+type waitForRestoreArgs struct {
+	callArgs
+	RestoreID string `json:"restoreId"`
+}
+
+func waitForRestore(ctx context.Context, c *call, args waitForRestoreArgs) (any, error) {
 	return awaited(func(report safefile.RestoreWaitOption) (*v1.Restore, error) {
 		return c.client.WaitForRestore(ctx, args.RestoreID, report)
 	})

@@ -9,21 +9,17 @@ import (
 
 // These verbs are added here, because within itself refers to the table of verbs.
 func init() {
-	verbs["within"] = within
-	verbs["sleep"] = sleep
-	verbs["update"] = update
+	verbs["within"] = withDeadline(within)
+	verbs["sleep"] = withArgs(sleep)
+	verbs["update"] = withDeadline(update)
 }
 
-func within(c *call) (any, error) {
-	var args struct {
-		lockArgs
-		Steps []command `json:"steps"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+type withinArgs struct {
+	lockArgs
+	Steps []command `json:"steps"`
+}
+
+func within(ctx context.Context, c *call, args withinArgs) (any, error) {
 	values := []any{}
 	err := c.client.Locks.With(ctx, args.targets(), func(ctx context.Context, _ *safefile.HeldLock) error {
 		for _, step := range args.Steps {
@@ -39,29 +35,23 @@ func within(c *call) (any, error) {
 	return object{"values": values}, err
 }
 
-func sleep(c *call) (any, error) {
-	var args struct {
-		Ms milliseconds `json:"ms"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type sleepArgs struct {
+	Ms milliseconds `json:"ms"`
+}
+
+func sleep(c *call, args sleepArgs) (any, error) {
 	time.Sleep(args.Ms.duration())
 	return object{}, nil
 }
 
-func update(c *call) (any, error) {
-	var args struct {
-		callArgs
-		Path     string `json:"path"`
-		Suffix   string `json:"suffix"`
-		Attempts *int   `json:"attempts"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+type updateArgs struct {
+	callArgs
+	Path     string `json:"path"`
+	Suffix   string `json:"suffix"`
+	Attempts *int   `json:"attempts"`
+}
+
+func update(ctx context.Context, c *call, args updateArgs) (any, error) {
 	add := func(text string) (string, error) { return text + args.Suffix, nil }
 	with := []safefile.UpdateOption{safefile.Initial("")}
 	if args.Attempts != nil {

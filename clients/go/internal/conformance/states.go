@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"iter"
@@ -24,17 +25,13 @@ func (a stateArgs) options() []safefile.StateOption {
 	return nil
 }
 
-func readFiles(c *call) (any, error) {
-	var args struct {
-		stateArgs
-		Paths  []string `json:"paths"`
-		TextOf string   `json:"textOf"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+type readFilesArgs struct {
+	stateArgs
+	Paths  []string `json:"paths"`
+	TextOf string   `json:"textOf"`
+}
+
+func readFiles(ctx context.Context, c *call, args readFilesArgs) (any, error) {
 	state, err := c.client.ReadFiles(ctx, args.Paths, args.options()...)
 	return stateOrText(state, args.TextOf, err)
 }
@@ -50,17 +47,13 @@ func stateOrText(state *safefile.State, textOf string, err error) (any, error) {
 	return object{"text": text}, err
 }
 
-func readTree(c *call) (any, error) {
-	var args struct {
-		stateArgs
-		Path   string `json:"path"`
-		TextOf string `json:"textOf"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
+type readTreeArgs struct {
+	stateArgs
+	Path   string `json:"path"`
+	TextOf string `json:"textOf"`
+}
+
+func readTree(ctx context.Context, c *call, args readTreeArgs) (any, error) {
 	state, err := c.client.ReadTree(ctx, args.Path, args.options()...)
 	return stateOrText(state, args.TextOf, err)
 }
@@ -72,14 +65,12 @@ type follower struct {
 	stop func()
 }
 
-func nextState(c *call) (any, error) {
-	var args struct {
-		handleArgs
-		Path string `json:"path"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type nextStateArgs struct {
+	handleArgs
+	Path string `json:"path"`
+}
+
+func nextState(c *call, args nextStateArgs) (any, error) {
 	stored, _ := c.driver.followers.LoadOrStore(c.key(args.Handle), &follower{})
 	found := stored.(*follower)
 	found.Lock()
@@ -120,23 +111,19 @@ func stateValue(state *safefile.State, err error) (any, error) {
 	return object{"found": found, "missing": append([]string{}, state.Missing...), "resumeToken": state.ResumeToken}, nil
 }
 
-func changes(c *call) (any, error) {
-	var args struct {
-		callArgs
-		Path        string `json:"path"`
-		Recursive   bool   `json:"recursive"`
-		ResumeToken string `json:"resumeToken"`
-		Count       int    `json:"count"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type changesArgs struct {
+	callArgs
+	Path        string `json:"path"`
+	Recursive   bool   `json:"recursive"`
+	ResumeToken string `json:"resumeToken"`
+	Count       int    `json:"count"`
+}
+
+func changes(ctx context.Context, c *call, args changesArgs) (any, error) {
 	with := []safefile.WatchOption{safefile.ResumeAfter(args.ResumeToken)}
 	if args.Recursive {
 		with = append(with, safefile.Recursive())
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	found := []object{}
 	for change, err := range c.client.Changes(ctx, args.Path, with...) {
 		if err != nil {

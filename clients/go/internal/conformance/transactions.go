@@ -21,14 +21,12 @@ type stepArgs struct {
 	Revision integer    `json:"revision"`
 }
 
-func transaction(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		Steps []stepArgs `json:"steps"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type transactionArgs struct {
+	changeArgs
+	Steps []stepArgs `json:"steps"`
+}
+
+func transaction(c *call, args transactionArgs) (any, error) {
 	var tx safefile.Transaction
 	for _, step := range args.Steps {
 		if err := step.addTo(&tx); err != nil {

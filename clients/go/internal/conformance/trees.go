@@ -19,14 +19,12 @@ type treeStepArgs struct {
 	DeltaBase   string   `json:"deltaBasePath"`
 }
 
-func changeTree(c *call) (any, error) {
-	var args struct {
-		changeArgs
-		Steps []treeStepArgs `json:"steps"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type changeTreeArgs struct {
+	changeArgs
+	Steps []treeStepArgs `json:"steps"`
+}
+
+func changeTree(c *call, args changeTreeArgs) (any, error) {
 	var tx safefile.TreeTransaction
 	for _, step := range args.Steps {
 		if err := step.addTo(&tx); err != nil {

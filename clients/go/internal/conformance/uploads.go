@@ -30,11 +30,7 @@ type uploadArgs struct {
 	PauseMs        milliseconds `json:"pauseMs"`
 }
 
-func upload(c *call) (any, error) {
-	var args uploadArgs
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func upload(c *call, args uploadArgs) (any, error) {
 	source, end, err := args.source()
 	if err != nil {
 		return nil, err

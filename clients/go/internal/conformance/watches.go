@@ -31,17 +31,15 @@ type handleArgs struct {
 // key makes the key of a handle, which belongs to one client.
 func (c *call) key(handle string) string { return c.name + "/" + handle }
 
-func startWatch(c *call) (any, error) {
-	var args struct {
-		handleArgs
-		Path        string `json:"path"`
-		Recursive   bool   `json:"recursive"`
-		ResumeToken string `json:"resumeToken"`
-		Releases    bool   `json:"followReleases"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type watchArgs struct {
+	handleArgs
+	Path        string `json:"path"`
+	Recursive   bool   `json:"recursive"`
+	ResumeToken string `json:"resumeToken"`
+	Releases    bool   `json:"followReleases"`
+}
+
+func startWatch(c *call, args watchArgs) (any, error) {
 	var with options[safefile.WatchOption]
 	with.add(safefile.ResumeAfter(args.ResumeToken))
 	if args.Releases {
@@ -78,20 +76,16 @@ func startWatch(c *call) (any, error) {
 	return object{}, nil
 }
 
-func watchNext(c *call) (any, error) {
-	var args struct {
-		handleArgs
-		Changes int `json:"changes"`
-	}
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+type watchNextArgs struct {
+	handleArgs
+	Changes int `json:"changes"`
+}
+
+func watchNext(ctx context.Context, c *call, args watchNextArgs) (any, error) {
 	found, err := c.watch(args.Handle)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context(c.ctx)
-	defer cancel()
 	enough := func() bool { return found.changes >= args.Changes && (len(found.events) > 0 || !found.ended) }
 	if err := found.wait(ctx, enough); err != nil {
 		return nil, err
@@ -106,11 +100,7 @@ func watchNext(c *call) (any, error) {
 	return object{"events": events}, nil
 }
 
-func watchStop(c *call) (any, error) {
-	var args handleArgs
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func watchStop(c *call, args handleArgs) (any, error) {
 	found, err := c.watch(args.Handle)
 	if err != nil {
 		return nil, err
