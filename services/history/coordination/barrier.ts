@@ -148,14 +148,6 @@ export class Barrier {
     return undefined;
   }
 
-  /** Waits up to `waitMs` for all replicas to note `barrier`, then calls `compact`. Throws BarrierHeldError. */
-  async pass(barrier: number, compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
-    const goal = await this.untilNoted(barrier, performance.now() + waitMs, signal);
-    await compact();
-    const missing = await this.missing(goal);
-    if (missing) throw missing;
-  }
-
   /**
    * Begins a barrier and waits until it has passed. A record cannot be packed before the previous change of its path.
    * With concurrent writes, that change may lie beyond another replica's checkpoint, where compaction stops. In that

@@ -134,5 +134,3 @@ export const COLD_SCENARIOS = {
   "a transaction and capture": of(COLD, "ACTX", "", COMMITTED, "captured"),
   "a transaction and forgetting": of(DELETED, "AFTR", "", COMMITTED, "forgotten"),
 } satisfies Record<string, ColdScenario>;
-
-export type ColdScenarioName = keyof typeof COLD_SCENARIOS;
