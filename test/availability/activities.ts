@@ -9,15 +9,14 @@ const RESTORE_PACE_MS = 4_000;
 const STREAM = { pieces: 6, pieceBytes: 20_000, pauseMs: 400 };
 const content = { text: "x" };
 
-/** The drivers of version 0.4.0 have no `update`. */
 export const updating =
-  (verb: "update" | "append", volume: string): Activity =>
+  (volume: string): Activity =>
   async (caller) => {
     const path = `${caller.directory}/log`;
     const updates: string[] = [];
     caller.repeat(PACE_MS, async (round) => {
       const [text, begunMs] = [`${round}\n`, performance.now()];
-      await caller.tell(verb, { path, ...(verb === "update" ? { suffix: text } : { content: { text } }) });
+      await caller.tell("update", { path, suffix: text });
       // After a failed update the number of the revision is not known.
       if (updates.push(`${round}`) === round) caller.acknowledged.set({ path, revision: round }, begunMs);
     });

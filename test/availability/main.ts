@@ -5,14 +5,12 @@
  * - EVENTS: a pattern for the names of the events. LANGUAGES: a list with commas.
  * - REVISIONS (100000): how many the volume gets, each with a request id, before Redis servers fail.
  * - NGINX=1: the programs call through nginx, with the settings of the manual.
- * - CHECKOUT: the libraries are those of this built checkout of version 0.4.0.
  * - ON=glusterfs: the replicas are on two hosts of that volume.
  * - PROMETHEUS=1: a Prometheus with the shipped rules scrapes the run, and outages last until their alerts fire. That
  *   adds about half an hour. With a higher number, such as 20, the times in the rules are divided by it.
  * - SHORT=1: see `Trial.isShort`.
  */
 import { execFileSync } from "node:child_process";
-import path from "node:path";
 import { ROOT } from "../../scripts/test/files.js";
 import { Driver } from "../conformance/driver.js";
 import { languages } from "../conformance/languages.js";
@@ -32,17 +30,13 @@ import { BARE, type Limits, runEvent, runSuccessions, type Trial, violationsOf, 
 
 const { env } = process;
 const isBehindProxy = env.NGINX === "1";
-const hasOldClients = Boolean(env.CHECKOUT);
 const isShort = env.SHORT === "1";
 const rulesSpeed = Number(env.PROMETHEUS || 0);
 const isSelected = ({ name }: { name: string }): boolean => new RegExp(env.EVENTS ?? "").test(name);
-const events = [...EVENTS, ...PLATFORM_EVENTS].filter(
-  (event) => isSelected(event) && !(event.reach && (isBehindProxy || hasOldClients)),
-);
-const successions = hasOldClients ? [] : SUCCESSIONS.filter(isSelected);
+const events = [...EVENTS, ...PLATFORM_EVENTS].filter((event) => isSelected(event) && !(event.reach && isBehindProxy));
+const successions = SUCCESSIONS.filter(isSelected);
 const outages = rulesSpeed > 0 ? OUTAGES.filter(isSelected) : [];
 const say = (line: string) => process.stdout.write(`${line}\n`);
-const inCheckout = (word: string): string => word.replace(path.resolve(ROOT), path.resolve(env.CHECKOUT || ROOT));
 
 env.SAFEFILE_TEST_LANGUAGES = env.LANGUAGES || "typescript,go,python,java,rust";
 const clients = languages();
@@ -51,15 +45,14 @@ if (events.some(({ reach }) => reach === "balancer")) execFileSync("haproxy", ["
 // The builds need the network of the host.
 if (!isInOwnNetwork)
   for (const { build, cwd } of clients)
-    if (build)
-      execFileSync(build[0]!, build.slice(1).map(inCheckout), { cwd: inCheckout(cwd), stdio: ["ignore", 2, 2] });
+    if (build) execFileSync(build[0]!, build.slice(1), { cwd, stdio: ["ignore", 2, 2] });
 enterOwnNetwork();
 // The names of the trial are its own, and no proxy can be reached from its network.
 for (const name of Object.keys(env)) if (/^(https?|grpc|all)_proxy$/i.test(name)) delete env[name];
 
 function startDriver(language: string, cleanup: Cleanup): Driver {
   const { driver, cwd } = clients.find(({ name }) => name === language)!;
-  return new Driver(driver.map(inCheckout), inCheckout(cwd), cleanup);
+  return new Driver(driver, cwd, cleanup);
 }
 
 async function setUp(cleanup: Cleanup): Promise<Trial> {
@@ -75,16 +68,7 @@ async function setUp(cleanup: Cleanup): Promise<Trial> {
   ];
   drivers.set(BARE, new Driver(bare, ROOT, cleanup, { PYTHONPATH: "clients/python" }));
   const connection = isBehindProxy ? await behindNginx(site) : { addresses: site.addresses };
-  return {
-    site,
-    drivers,
-    connection,
-    startDriver,
-    prometheus,
-    isBehindProxy,
-    hasOldClients,
-    isShort,
-  };
+  return { site, drivers, connection, startDriver, prometheus, isBehindProxy, isShort };
 }
 
 async function behindNginx({ cleanup, addresses }: Site): Promise<object> {

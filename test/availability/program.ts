@@ -3,13 +3,13 @@ import type { Caller, Noticed } from "./caller.js";
 import { following, leading } from "./recipes.js";
 import { watching } from "./watching.js";
 
-export type ProgramKind = "library" | "old library" | "bare stubs";
+export type ProgramKind = "library" | "bare stubs";
 
 /** Starts all that a program of this kind can do. The function ends the work, and compares it with `volume`. */
 export async function startProgram(caller: Caller, kind: ProgramKind, volume: string): Promise<() => Promise<Noticed>> {
   const activities = [
     restoring,
-    updating(kind === "old library" ? "append" : "update", volume),
+    updating(volume),
     creating,
     holding,
     ...(kind === "library" ? [standingBy, streaming, leading, following] : []),

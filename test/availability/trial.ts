@@ -25,7 +25,6 @@ export interface Trial {
   /** The arguments of the drivers' `open`. */
   readonly connection: object;
   readonly isBehindProxy: boolean;
-  readonly hasOldClients: boolean;
   /** Drains are short, an outage ends once all programs work, and pauses are not judged. For a busy machine. */
   readonly isShort: boolean;
 }
@@ -34,10 +33,7 @@ export type Limits = Omit<TrialEvent, "happen">;
 
 const directoryOf = (event: Limits, program: string): string => `${event.name} ${program}`.replace(/\W+/g, "-");
 
-function kindOf(trial: Trial, program: string): ProgramKind {
-  if (program === BARE) return BARE;
-  return trial.hasOldClients ? "old library" : "library";
-}
+const kindOf = (program: string): ProgramKind => (program === BARE ? BARE : "library");
 
 /** Lets one program for each driver work through an event. Returns what each has noticed. */
 export async function runEvent(trial: Trial, event: TrialEvent): Promise<Map<string, Noticed>> {
@@ -59,7 +55,7 @@ async function runPrograms(trial: Trial, event: TrialEvent): Promise<Map<string,
   for (const [name, driver] of trial.drivers) {
     const caller = new Caller(driver, directoryOf(event, name));
     await caller.tell("open", trial.connection);
-    ends.set(name, await startProgram(caller, kindOf(trial, name), trial.site.volume));
+    ends.set(name, await startProgram(caller, kindOf(name), trial.site.volume));
     programs.set(name, caller);
   }
   const untilAllWork = async (afterMs = 0): Promise<void> => {
