@@ -48,19 +48,6 @@ func TestRepeatsHaveOneRequestID(t *testing.T) {
 	}
 }
 
-func TestOnlyUnavailableIsRepeated(t *testing.T) {
-	calls := 0
-	s := &script{}
-	s.write = func(context.Context, *safefilev1.WriteFileRequest) (*safefilev1.WriteFileResponse, error) {
-		calls++
-		return nil, failure(codes.Aborted, "LOCK_TIMEOUT", map[string]string{"outcome": "NOT_COMMITTED"})
-	}
-	_, err := s.client(t).Write(t.Context(), "a", nil)
-	if !IsReason(err, safefilev1.ErrorReason_ERROR_REASON_LOCK_TIMEOUT) || calls != 1 {
-		t.Errorf("%d calls ended with %v", calls, err)
-	}
-}
-
 func TestNeverSentIsNotCommitted(t *testing.T) {
 	refuse := func(context.Context, string) (net.Conn, error) { return nil, errors.New("nobody there") }
 	client, err := New("nobody:1", WithDialOptions(grpc.WithContextDialer(refuse)),

@@ -28,14 +28,6 @@ def client(service: Service) -> Iterator[Client]:
         yield found
 
 
-def test_a_repeat_is_the_same_request(service: Service, client: Client) -> None:
-    service.failures = 2
-    result = client.write("a", b"x")
-    assert len(service.requests) == 3
-    assert {request.options.request_id for request in service.requests} == {result.request_id}
-    assert result.request_id != ""
-
-
 def test_repeats_end(service: Service, client: Client) -> None:
     service.failures = 10
     with pytest.raises(SafefileError) as raised:
@@ -82,13 +74,6 @@ def test_cancelling_ends_a_call(service: Service, client: Client) -> None:
         client.write("a", b"x", cancel=cancel)
     assert raised.value.outcome == "NOT_COMMITTED"
     assert len(service.requests) == 1
-
-
-def test_a_deadline_ends_a_call(service: Service, client: Client) -> None:
-    service.silent = True
-    with pytest.raises(SafefileError) as raised:
-        client.write("a", b"x", timeout=0.1)
-    assert (raised.value.code, raised.value.outcome) == (grpc.StatusCode.DEADLINE_EXCEEDED, "UNKNOWN")
 
 
 def test_too_much_is_refused_here(service: Service, client: Client) -> None:

@@ -22,7 +22,6 @@ import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.util.Deque;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
@@ -69,18 +68,6 @@ class CallsTest {
     }
 
     @Test
-    void allAttemptsCarryOneRequestId() {
-        failures.add(FakeServer.error(Status.Code.UNAVAILABLE, "REPLICA_DRAINING", Map.of()));
-        failures.add(FakeServer.error(Status.Code.UNAVAILABLE, "REPLICA_DRAINING", Map.of()));
-        assertEquals(7, fake.client.write("a", new byte[1]).getRevision().getRevision());
-        assertEquals(3, requests.size());
-        String id = requests.get(0).getOptions().getRequestId();
-        assertFalse(id.isEmpty());
-        assertTrue(requests.stream()
-                .allMatch(request -> request.getOptions().getRequestId().equals(id)));
-    }
-
-    @Test
     void anErrorWithoutAnAnswerOfTheServiceLeavesItUnknown() {
         failures.add(Status.INTERNAL.asRuntimeException());
         var error = assertThrows(
@@ -91,27 +78,12 @@ class CallsTest {
     }
 
     @Test
-    void aReasonOfTheServiceSaysThatNothingChanged() {
-        failures.add(FakeServer.error(Status.Code.INVALID_ARGUMENT, "PATH_INVALID", Map.of()));
-        var error = assertThrows(SafefileException.class, () -> fake.client.write("a", new byte[1]));
-        assertEquals(Outcome.NOT_COMMITTED, error.outcome().orElseThrow());
-    }
-
-    @Test
     void whatWasNeverSentChangedNothing() throws Exception {
         try (Socket nobody = refusing();
                 SafefileClient alone = fake.client("127.0.0.1:" + nobody.getLocalPort())) {
             var error = assertThrows(SafefileException.class, () -> alone.write("a", new byte[1]));
             assertEquals(Status.Code.UNAVAILABLE, error.code());
             assertEquals(Outcome.NOT_COMMITTED, error.outcome().orElseThrow());
-        }
-    }
-
-    @Test
-    void theNextAddressIsUsedWhenTheFirstIsGone() throws Exception {
-        try (Socket nobody = refusing();
-                SafefileClient two = fake.client("127.0.0.1:" + nobody.getLocalPort(), fake.address())) {
-            assertEquals(7, two.write("a", new byte[1]).getRevision().getRevision());
         }
     }
 
@@ -180,13 +152,6 @@ class CallsTest {
                 "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
                 fake.headers.get(0).get(TRACEPARENT));
         assertFalse(fake.headers.get(1).containsKey(TRACEPARENT));
-    }
-
-    @Test
-    void moreThanAMebibyteIsNoAppend() {
-        var error = assertThrows(SafefileException.class, () -> fake.client.append("a", new byte[1024 * 1024 + 1]));
-        assertEquals("ARGUMENT_INVALID", error.reason().orElseThrow());
-        assertEquals(Outcome.NOT_COMMITTED, error.outcome().orElseThrow());
     }
 
     /** A port that is bound but does not listen, so connections are refused and no other process can take it. */

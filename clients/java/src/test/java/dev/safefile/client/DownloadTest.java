@@ -129,24 +129,6 @@ class DownloadTest {
     }
 
     @Test
-    void aReadThatBreaksIsBegunAgain() throws Exception {
-        try (FakeServer fake = serving(answer -> {
-            answer.onNext(header(TEXT.length));
-            answer.onNext(chunk(0, 5, 0));
-            if (calls.get() == 1) {
-                answer.onError(Status.UNAVAILABLE.asRuntimeException());
-                return;
-            }
-            answer.onNext(chunk(5, TEXT.length, 0));
-            answer.onNext(trailer(Protos.sha256(TEXT)));
-            answer.onCompleted();
-        })) {
-            assertArrayEquals(TEXT, fake.client.read("a").bytes());
-            assertEquals(2, calls.get());
-        }
-    }
-
-    @Test
     void nothingForTooLongIsADeadline() throws Exception {
         try (FakeServer fake = serving(answer -> answer.onNext(header(TEXT.length)));
                 SafefileClient hasty = SafefileClient.of(

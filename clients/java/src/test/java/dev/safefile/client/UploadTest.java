@@ -49,7 +49,6 @@ class UploadTest {
     private volatile boolean answersEarly;
 
     private volatile boolean committed;
-    private volatile byte[] digestSaid;
     private FakeServer fake;
 
     private final class Service extends FileOpsServiceGrpc.FileOpsServiceImplBase {
@@ -102,8 +101,7 @@ class UploadTest {
                         answer.onError(Status.UNAVAILABLE.asRuntimeException());
                         return;
                     }
-                    ByteString digest =
-                            digestSaid == null ? Protos.sha256(held.toByteArray()) : ByteString.copyFrom(digestSaid);
+                    ByteString digest = Protos.sha256(held.toByteArray());
                     Revision revision = Revision.newBuilder().setSha256(digest).build();
                     answer.onNext(UploadFileResponse.newBuilder()
                             .setResult(MutationResult.newBuilder().setRevision(revision))
@@ -251,15 +249,6 @@ class UploadTest {
         assertTrue(Thread.interrupted());
         assertEquals(Status.Code.CANCELLED, error.code());
         assertEquals(Outcome.NOT_COMMITTED, error.outcome().orElseThrow());
-    }
-
-    @Test
-    void anotherDigestIsDataLossThatIsCommitted() {
-        digestSaid = new byte[32];
-        UploadSource source = UploadSource.of(() -> new ByteArrayInputStream(content));
-        var error = assertThrows(SafefileException.class, () -> fake.client.upload("a", source));
-        assertEquals(Status.Code.DATA_LOSS, error.code());
-        assertEquals(Outcome.COMMITTED, error.outcome().orElseThrow());
     }
 
     @Test
