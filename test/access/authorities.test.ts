@@ -18,8 +18,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { DependencyLog } from "../support/dependency-log.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const root = new Authority(cleanup);
 const issuing = root.intermediate(cleanup, "Issuing");
 const sibling = root.intermediate(cleanup, "Sibling");

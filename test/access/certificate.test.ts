@@ -8,9 +8,8 @@ import { UnauthenticatedError } from "../../services/errors/index.js";
 import { Authority, type Wanted } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 const authority = new Authority(cleanup);
-after(() => cleanup.end());
 
 const issued = (wanted: Wanted): Certificate =>
   new X509Certificate(readFileSync(authority.issue(wanted).cert)).toLegacyObject() as unknown as Certificate;

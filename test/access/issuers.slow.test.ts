@@ -17,8 +17,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { DependencyLog } from "../support/dependency-log.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const directory = await tempDir(cleanup);
 const authority = new Authority(cleanup);
 

@@ -36,8 +36,7 @@ const ENDINGS = {
   demoted: "PERMISSION_DENIED PERMISSION_DENIED",
 };
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 let guarded: Guarded;
 let replica: Replica;
 let ops: Caller;

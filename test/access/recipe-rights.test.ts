@@ -97,9 +97,7 @@ const names = ["admin", "writer", "labeller", ...callers.map(({ name }) => name)
 const site = await Guarded.prepare(cleanup, rules.join("\n"), Object.fromEntries(names.map((name) => [name, []])));
 const replica = await site.start();
 function clientOf(token: string): SafefileClient {
-  const client = new SafefileClient({ address: replica.address, token });
-  cleanup.defer(() => client.close());
-  return client;
+  return cleanup.closing(new SafefileClient({ address: replica.address, token }));
 }
 const admin = clientOf("admin");
 

@@ -19,8 +19,7 @@ forbid (principal == Safefile::Identity::"token:amy", action == Safefile::Action
 const HIDDEN = "team/HR 🔒";
 const data = Buffer.from("x");
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 let guarded: Guarded;
 let replica: Replica;
 let amy: Caller;

@@ -19,8 +19,7 @@ test("one caller's snapshots do not hold up another's, on the same replica or on
   const guarded = await Guarded.prepare(cleanup, "permit (principal, action, resource);", { a: [], b: [] });
   const replicas = [await guarded.start(), await guarded.start()];
   const snapshotsOf = (token: string, at: number) => {
-    const client = new SafefileClient({ address: replicas[at]!.address, token });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new SafefileClient({ address: replicas[at]!.address, token }));
     return client.snapshots;
   };
   mkdirSync(`${guarded.volume}/d`);

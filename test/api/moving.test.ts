@@ -40,8 +40,7 @@ class Asked extends Error {}
 async function start(t: TestContext, interfere: (root: string) => Promise<void>) {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "local", assert.fail);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, "local", assert.fail));
   await mkdir(path.join(root, "d/e"), { recursive: true });
   const asked: RequestedChange[] = [];
   let looks = 0;

@@ -11,7 +11,7 @@ import { MAIN, NODE, tempDir } from "../support/cli.js";
 import { startWorld, type World } from "../support/world.js";
 import { writeRules } from "../write/content-rules/ruled.js";
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 let directory: string;
 before(async () => {
@@ -20,7 +20,6 @@ before(async () => {
   const file = await writeRules(directory, { "rules.yaml": { rules } });
   world = await startWorld(cleanup, { SAFEFILE_CONTENT_RULES_FILE: file, SAFEFILE_LOCK_WAIT_MS: "2000" });
 });
-after(() => cleanup.end());
 
 const inPlace = { inPlace: true };
 const LINES = Array.from({ length: 150_000 }, (_, at) => `€ ${at}\n`).join("");

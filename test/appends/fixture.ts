@@ -2,7 +2,7 @@ import { readFileSync, statSync } from "node:fs";
 import type { TestContext } from "node:test";
 import type { Intent } from "../../services/model/operation-request.js";
 import type { Handle, WriteOutcome } from "../../services/volume/volume.js";
-import { type Core, type CoreOptions, type Tamper, World } from "../support/core.js";
+import { type Core, type CoreOptions, type Tamper, USUAL, World } from "../support/core.js";
 import { LOG, toAppend } from "../write/pipeline/queued.js";
 
 /** Long enough for the next revision to be a delta. */
@@ -11,25 +11,13 @@ export const START = "an old line\n".repeat(30);
 export const inPlace = (line: string): Intent => ({ ...toAppend(line), inPlace: true });
 export const append = (core: Core, line: string, requestId = "") => core.changeAll([inPlace(line)], requestId);
 
-/** Appends as a replica does after the lease of another one has run out. */
-export function appendUnleased(core: Core, line: string) {
-  const { signal } = new AbortController();
-  const usual = {
-    requestId: "",
-    identity: "",
-    validateOnly: false,
-    lockWaitMs: 0,
-    priority: 0,
-    labels: {},
-    traceId: "",
-  };
-  return core.submit({
-    ...usual,
-    signal,
-    intents: [inPlace(line)],
-    standing: { lost: signal, assertHeld: () => undefined },
-  });
+/** Changes a path as a replica does after the lease of another one has run out. */
+export function changeUnleased(core: Core, intent: Intent) {
+  const standing = { lost: USUAL.signal, assertHeld: () => undefined };
+  return core.submit({ ...USUAL, lockWaitMs: 0, intents: [intent], standing });
 }
+
+export const appendUnleased = (core: Core, line: string) => changeUnleased(core, inPlace(line));
 
 /** Makes the write, or only that of its first `sizeBytes`. */
 type Write = (sizeBytes?: number) => Promise<WriteOutcome>;

@@ -4,12 +4,12 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { ROOT } from "../../scripts/packages/contents.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile, tempDir } from "../support/cli.js";
+import { exitsWith, tempDir } from "../support/cli.js";
 import { setAcl } from "../support/rights.js";
 import { startWorld, type World } from "../support/world.js";
 import { shell } from "./samples.js";
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 let local: string;
 let mirror: string;
@@ -18,15 +18,13 @@ before(async () => {
   mirror = `file://${await tempDir(cleanup)}`;
   world = await startWorld(cleanup, { SAFEFILE_MIRROR_URL: mirror });
 });
-after(() => cleanup.end());
 
 const statAt = (path: string) => statSync(`${world.volume}/${path}`);
 const modeAt = (path: string) => statAt(path).mode & 0o777;
 
 async function run(words: string, expected = 0, env = {}): Promise<string> {
   const options = { address: world.replica.address, cwd: local, env };
-  const { code, stdout, stderr } = await safefile(words.split(" "), options);
-  assert.equal(code, expected, `${words}: ${stderr}`);
+  const { stdout, stderr } = await exitsWith(expected, words, options);
   return stdout + stderr;
 }
 

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { ROOT } from "../../scripts/packages/contents.js";
 import { runHere } from "../clients/in-process.js";
 import { Cleanup } from "../support/cleanup.js";
-import { jsonLines, safefile, tempDir } from "../support/cli.js";
+import { exitsWith, jsonLines, tempDir } from "../support/cli.js";
 import { IS_ROOT } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
@@ -60,8 +60,7 @@ test("a copy between hosts counts chosen owners and labels, and no default ones"
   const cleanup = Cleanup.of(t);
   const [{ volume, replica, client }, cwd] = await Promise.all([startWorld(cleanup), tempDir(cleanup)]);
   const countsOf = async (line: string, env = {}) => {
-    const { code, stdout, stderr } = await safefile(["--json", ...line.split(" ")], { ...replica, cwd, env });
-    assert.equal(code, 0, stderr);
+    const { stdout } = await exitsWith(0, ["--json", ...line.split(" ")], { ...replica, cwd, env });
     const { ownersNotCopied = 0, attributesNotCopied = 0, attributesUnread = 0 } = jsonLines(stdout).at(-1)!;
     return [ownersNotCopied, attributesNotCopied, attributesUnread];
   };

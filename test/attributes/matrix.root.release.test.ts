@@ -9,7 +9,7 @@ import type { MutationResult } from "@safefile/client";
 import { ROOT } from "../../scripts/packages/contents.js";
 import { Host, whyNoMount } from "../mount/host.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile, tempDir } from "../support/cli.js";
+import { exitsWith, tempDir } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -35,8 +35,7 @@ test("each attribute is kept or reported, and no copy is more open", {
 
   let reported = 0;
   const run = async (words: string, expected = 0): Promise<void> => {
-    const { code, stderr } = await safefile(words.split(" "), { address: replica.address, cwd: local });
-    assert.equal(code, expected, `${words}: ${stderr}`);
+    const { stderr } = await exitsWith(expected, words, { address: replica.address, cwd: local });
     for (const [, count] of stderr.matchAll(/(\d+) entr\w+ (did not keep all|are not copied)/g))
       reported += Number(count);
   };

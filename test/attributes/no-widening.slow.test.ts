@@ -4,7 +4,7 @@ import { readFileSync, statSync } from "node:fs";
 import { after, before, test } from "node:test";
 import type { SafefileClient } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
-import { MAIN, NODE, safefile, tempDir } from "../support/cli.js";
+import { MAIN, NODE, stdoutOf, tempDir } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { hand, ownerToGive, rightsAt, setAcl } from "../support/rights.js";
@@ -12,24 +12,19 @@ import { tempVolume } from "../support/volume.js";
 import { connect, startWorld, type World } from "../support/world.js";
 import { shell } from "./samples.js";
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 let local: string;
 before(async () => {
   local = await tempDir(cleanup);
   world = await startWorld(cleanup);
 });
-after(() => cleanup.end());
 
 const modesIn = (root: string, ...paths: string[]) =>
   paths.map((path) => (statSync(`${root}/${path}`).mode & 0o777).toString(8)).join(" ");
 const modes = (...paths: string[]) => modesIn(world.volume, ...paths);
 
-async function run(words: string): Promise<string> {
-  const { code, stdout, stderr } = await safefile(words.split(" "), { address: world.replica.address, cwd: local });
-  assert.equal(code, 0, `${words}: ${stderr}`);
-  return stdout;
-}
+const run = (words: string) => stdoutOf(words, { address: world.replica.address, cwd: local });
 
 const LARGE = Buffer.alloc(2 << 20, "x");
 type Options = { mode?: number; keepRights?: boolean; umask?: number };

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { ROOT } from "../../scripts/packages/contents.js";
 import { agentAt } from "../clients/agent.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile, tempDir } from "../support/cli.js";
+import { exitsWith, tempDir } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
 import { shell } from "./samples.js";
 
@@ -112,8 +112,7 @@ test("no command leaves anything that another user can read", async (t) => {
     if (script) shell(volume, script);
     const env: Record<string, string> = words.startsWith("edit") ? { VISUAL: "echo secret >" } : {};
     const options = { address: replica.address, cwd: local, env, ...(stdin && { stdin }) };
-    const { code, stdout, stderr } = await safefile(words.replace("ID", id).split(" "), options);
-    assert.equal(code, 0, `${words}: ${stdout}${stderr}`);
+    const { stdout } = await exitsWith(0, words.replace("ID", id).split(" "), options);
     if (words.endsWith("--json")) id = /"(?:restoreId|operationId)": ?"([^"]+)"/.exec(stdout)?.[1] ?? "";
     if (makes) shell(volume, `test -f ${makes}`);
     look(words);

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { Running } from "../mount/host.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile, tempDir } from "../support/cli.js";
+import { exitsWith, tempDir } from "../support/cli.js";
 import { IS_ROOT } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
@@ -61,8 +61,7 @@ test("a share that a client of Samba has ruined comes back with its Windows righ
   const [volume, home, redis] = await Promise.all([tempVolume(cleanup), tempDir(cleanup), startRedis({ cleanup })]);
   const { address } = await startReplica({ cleanup, volume, redis: [redis.url], uid: 0 });
   const run = async (words: string): Promise<void> => {
-    const { code, stderr } = await safefile(words.split(" "), { address, stdin: "more" });
-    assert.equal(code, 0, stderr);
+    const { stderr } = await exitsWith(0, words, { address, stdin: "more" });
     assert.doesNotMatch(stderr, /did not keep|left out/);
   };
   shell(home, `mkdir ${volume}/share; echo good >good; echo ruined >ruined`);

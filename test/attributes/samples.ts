@@ -1,9 +1,8 @@
 /** A tree with one file and one directory for each attribute. */
 
-import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { lstatSync } from "node:fs";
-import { safefile } from "../support/cli.js";
+import { outputOf } from "../support/cli.js";
 import { readXattrs } from "../support/rights.js";
 
 /** Runs a script of bash in `cwd`. */
@@ -11,11 +10,7 @@ export const shell = (cwd: string, script: string): string =>
   execFileSync("bash", ["--norc", "-euc", script], { cwd, encoding: "utf8" });
 
 /** Runs a command of `safefile`, and returns all that it has printed. */
-export async function succeeds({ address }: { readonly address: string }, words: string): Promise<string> {
-  const { code, stdout, stderr } = await safefile(words.split(" "), { address });
-  assert.equal(code, 0, `${words}: ${stdout}${stderr}`);
-  return stdout + stderr;
-}
+export const succeeds = ({ address }: { readonly address: string }, words: string) => outputOf(0, words, { address });
 
 /** CAP_NET_BIND_SERVICE, permitted and effective. */
 export const SET_CAPABILITY = "setfattr -n security.capability -v 0x0100000200040000000000000000000000000000";

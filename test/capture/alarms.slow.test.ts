@@ -9,15 +9,14 @@ import { CaptureState, IncidentKind, type SafefileClient, SnapshotRole } from "@
 import { collect } from "../clients/fake-server.js";
 import { runHere } from "../clients/in-process.js";
 import { Cleanup } from "../support/cleanup.js";
-import { MAIN, NODE, safefile } from "../support/cli.js";
+import { MAIN, NODE, outputOf } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 let volume = "";
 let redis = "";
 let replica: Replica;
@@ -52,10 +51,8 @@ const alarmsOf = async (tree: string) =>
   );
 const namesOf = async (tree: string) => (await client.snapshots.list(tree)).map(({ name }) => name);
 
-async function run(code: number, ...args: string[]): Promise<string> {
-  const { stdout, stderr, ...ended } = await safefile(args, { address: replica.address });
-  assert.equal(ended.code, code, `${args.join(" ")}\n${stdout}${stderr}`);
-  return stdout + stderr;
+function run(code: number, ...args: string[]): Promise<string> {
+  return outputOf(code, args, { address: replica.address });
 }
 
 test("damage over two captures is one alarm, whose command outlasts captures, a prune and the replica", async () => {

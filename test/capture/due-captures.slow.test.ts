@@ -26,8 +26,7 @@ const NOTHING = { seen: 0, unchanged: 0, added: 0, changed: 0, deleted: 0, leftO
 async function site(t: TestContext) {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "local", assert.fail);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, "local", assert.fail));
   const store = new JobStore(volume, CAPTURES);
   const schedules = new ScheduleStore(store, async () => undefined);
   const state = {

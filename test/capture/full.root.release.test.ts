@@ -8,11 +8,11 @@ import { collect } from "../clients/fake-server.js";
 import { whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { outputOf, safefile } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
-import { connect } from "../support/world.js";
+import { worldOn } from "../support/world.js";
 
 const FILE_BYTES = 256 * 1024;
 
@@ -21,9 +21,7 @@ test("a capture warns of too little room, and stops while writers still have som
 }, async (t) => {
   const cleanup = Cleanup.of(t);
   const volume = SmallDisk.make(cleanup, "ext4").live;
-  const redis = await startRedis({ cleanup });
-  const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: { heartbeatMs: 200 } });
-  const { client } = connect(cleanup, replica);
+  const { replica, client } = await worldOn(cleanup, volume, { config: { heartbeatMs: 200 } });
   const run = (...args: string[]) => safefile(args, { address: replica.address });
   const { bavail, bsize } = statfsSync(volume);
   const files = Math.floor((0.6 * bavail * bsize) / FILE_BYTES);
@@ -53,11 +51,7 @@ test("large and sparse files need only their data, and a capture that fails tell
   const disk = SmallDisk.make(cleanup, "ext4", { mkfs: ["-N", "1500"] });
   const redis = await startRedis({ cleanup });
   const { address } = await startReplica({ cleanup, volume: disk.live, redis: [redis.url] });
-  const capture = async (expected: number): Promise<string> => {
-    const { code, stdout, stderr } = await safefile(["capture", "tree"], { address });
-    assert.equal(code, expected, stdout + stderr);
-    return stdout + stderr;
-  };
+  const capture = (expected: number) => outputOf(expected, ["capture", "tree"], { address });
   const tree = path.join(disk.live, "tree");
   const writeSmall = (): void => {
     for (let number = 0; number < 120; number++) writeFileSync(`${tree}/${number}`, randomBytes(1024));

@@ -10,10 +10,8 @@ import { ROUNDS_MAX } from "../../services/capture/alarms/rounds.js";
 import { collect } from "../clients/fake-server.js";
 import { Cleanup } from "../support/cleanup.js";
 import { until } from "../support/eventually.js";
-import { startRedis } from "../support/redis.js";
-import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
-import { connect } from "../support/world.js";
+import { worldOn } from "../support/world.js";
 
 const WORK_MS = 1_000 * Number(process.env.SAFEFILE_TEST_WORK_S ?? 15);
 const INTERVAL_MS = Math.max(1_000, WORK_MS / 120);
@@ -47,8 +45,7 @@ test("ordinary work of other programs raises no alarm, and damage after it does"
   const shell = (script: string, step = 0) =>
     promisify(execFile)("bash", ["-ec", `${git}; STEP=${step}; ${script}`], { cwd: volume });
   await shell(SETUP);
-  const redis = await startRedis({ cleanup });
-  const { client } = connect(cleanup, await startReplica({ cleanup, volume, redis: [redis.url] }));
+  const { client } = await worldOn(cleanup, volume);
   const alarms = async (unresolvedOnly = false) =>
     (await collect(client.incidents({ unresolvedOnly }))).filter(({ kind }) => kind === IncidentKind.ALARM);
   await client.captures.run("");

@@ -19,8 +19,7 @@ const CALLERS = { root: ["admins"], amy: ["team"], bob: ["team"], reader: ["read
 /** A capture waits 3 seconds for each 16 locked files. */
 const LOCKED_FILES = 256;
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 let site: Guarded;
 let survivor: Replica;
 const start = () => site.start({ heartbeatMs: 200, leaseMs: 4_000, volumeLeaseMs: 0, lockTtlMsMax: HOUR_MS });
@@ -28,9 +27,7 @@ const shell = (script: string) => execFileSync("bash", ["-ec", script], { cwd: s
 const refusal = (reason: ReasonName) => (error: unknown) => isReason(error, reason);
 
 function as(token: string, { address } = survivor): SafefileClient {
-  const client = new SafefileClient({ address, token, deadlineMs: 120_000 });
-  cleanup.defer(() => client.close());
-  return client;
+  return cleanup.closing(new SafefileClient({ address, token, deadlineMs: 120_000 }));
 }
 
 /** Makes a tree whose capture takes most of a minute and no processor time, since its changed files are locked. */

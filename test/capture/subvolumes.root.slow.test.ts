@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { exitsWith } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { connect } from "../support/world.js";
@@ -17,8 +17,7 @@ test("the snapshots of snapper are skipped, and no path leads into them", { skip
   plant(volume, { ".snapshots/1/secret": "old", "plain/.snapshots/a": "kept" });
   const redis = await startRedis({ cleanup });
   const replica = await startReplica({ cleanup, volume, redis: [redis.url] });
-  const { code, stdout, stderr } = await safefile(["capture", "."], { address: replica.address });
-  assert.equal(code, 0, stderr);
+  const { stdout, stderr } = await exitsWith(0, ["capture", "."], { address: replica.address });
   assert.match(stdout + stderr, /skipped +\.snapshots holds the snapshots/);
   const { client } = connect(cleanup, replica);
   assert.equal((await client.stat("plain/.snapshots/a")).revision, 1n);

@@ -5,17 +5,13 @@ import { whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
-import { startRedis } from "../support/redis.js";
-import { startReplica } from "../support/replica.js";
-import { connect } from "../support/world.js";
+import { worldOn } from "../support/world.js";
 
 for (const [name, config] of Object.entries({ with: {}, without: { reserveBytes: 0 } }))
   test(`status counts a full volume ${name} a reserve`, { skip: whyNoDisk("ext4") }, async (t) => {
     const cleanup = Cleanup.of(t);
     const disk = SmallDisk.make(cleanup, "ext4");
-    const redis = await startRedis({ cleanup });
-    const replica = await startReplica({ cleanup, volume: disk.live, redis: [redis.url], config });
-    const { client } = connect(cleanup, replica);
+    const { replica, client } = await worldOn(cleanup, disk.live, { config });
     const status = () => safefile(["status", "docs", "--check-safe"], replica);
     await client.write("docs/a", "a");
 

@@ -35,9 +35,7 @@ test("the verdict", async (t) => {
   const guarded = await Guarded.prepare(cleanup, RULES, Object.fromEntries(NAMES.map((name) => [name, [name]])));
   const { address } = await guarded.start({ alarmFilesMin: 20 });
   const [ops, admin, blue, guest, many] = NAMES.map((token) => {
-    const client = new SafefileClient({ address, token });
-    cleanup.defer(() => client.close());
-    return client;
+    return cleanup.closing(new SafefileClient({ address, token }));
   }) as [SafefileClient, SafefileClient, SafefileClient, SafefileClient, SafefileClient];
   const fill = (tree: string, content: (at: number) => string | Buffer) => {
     mkdirSync(`${guarded.volume}/${tree}`, { recursive: true });

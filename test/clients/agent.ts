@@ -11,8 +11,7 @@ interface Service {
 
 /** Starts `safefile mcp` as the host of an agent does. */
 export async function agentAt({ cleanup, address }: Service, flags: string[], mode: VersionNegotiationMode = "legacy") {
-  const host = new Client({ name: "test", version: "1" }, { versionNegotiation: { mode } });
-  cleanup.defer(() => host.close());
+  const host = cleanup.closing(new Client({ name: "test", version: "1" }, { versionNegotiation: { mode } }));
   await host.connect(new StdioClientTransport({ command: NODE, args: [MAIN, "mcp", "--address", address, ...flags] }));
   const send = async (name: string, input: Record<string, unknown>, shouldFail: boolean) => {
     const { content, isError = false } = await host.callTool({ name, arguments: input });

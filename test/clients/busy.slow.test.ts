@@ -18,8 +18,7 @@ const MIB = 1024 * 1024;
 setFlagsFromString("--expose-gc");
 const collect: () => void = runInNewContext("gc");
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client: other, replica } = await startWorld(cleanup);
 await other.upload("film", Buffer.alloc(12 * MIB, 1));
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { lstat, readFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import {
   isReason,
   type ReasonName,
@@ -12,16 +12,12 @@ import {
   type TransactionStep,
 } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld, stateOf, type World } from "../support/world.js";
+import { startWorld, stateOf } from "../support/world.js";
 import { FakeServer } from "./fake-server.js";
 import { fault } from "./fault.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const bytes = (text: string) => Buffer.from(text);
 const text = (name: string) => readFile(path.join(world.volume, name), "utf8");
@@ -244,8 +240,7 @@ test("a step with an unknown action is refused, and not taken for a check", asyn
 test("every kind of change is repeated with the same request id while the service is UNAVAILABLE", async (t) => {
   const ends = Cleanup.of(t);
   const fake = await FakeServer.start(ends);
-  const client = new SafefileClient({ address: fake.address, retry: { backoffMsMin: 1 } });
-  ends.defer(() => client.close());
+  const client = ends.closing(new SafefileClient({ address: fake.address, retry: { backoffMsMin: 1 } }));
   const busy = fault(14, "RECOVERY_STATE", "replaying", { metadata: { outcome: "NOT_COMMITTED" } });
   const no = fault(10, "LOCK_TIMEOUT", "locked", { metadata: { outcome: "NOT_COMMITTED" } });
   const changes: [string, () => Promise<unknown>][] = [

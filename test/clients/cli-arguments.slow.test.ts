@@ -7,8 +7,7 @@ import { tempDir } from "../support/cli.js";
 import { FakeServer } from "./fake-server.js";
 import { commandTree, runHere } from "./in-process.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const fake = await FakeServer.start(cleanup);
 const dir = await tempDir(cleanup);
 const program = commandTree();

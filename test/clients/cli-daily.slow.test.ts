@@ -6,13 +6,12 @@ import { mkdir, readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile, tempDir } from "../support/cli.js";
+import { exitsWith, tempDir } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
 import { commandTree, runHere } from "./in-process.js";
 import { shellFor } from "./shell.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup);
 const { address } = replica;
 const dir = await tempDir(cleanup);
@@ -69,8 +68,7 @@ test("put --run ends its command at a refusal or at Ctrl-C, and writes nothing",
   assert.equal((await run("put", "--run", `sleep 20; touch ${dir}/survived`, "taken", "--volume", "none")).code, 3);
   assert.ok(!existsSync(`${dir}/survived`));
   const command = `echo half; echo $$ > ${dir}/pid; echo begun >&2; sleep 20`;
-  const { code } = await safefile(["put", "--run", command, "taken"], { address, interruptAt: /begun/ });
-  assert.equal(code, 1);
+  await exitsWith(1, ["put", "--run", command, "taken"], { address, interruptAt: /begun/ });
   const pid = Number(await readFile(`${dir}/pid`, "utf8"));
   assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
   assert.equal(await text("taken"), "1");

@@ -5,19 +5,14 @@ import fs from "node:fs";
 import { dirname } from "node:path";
 import { after, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { jsonLines, safefile, tempDir } from "../support/cli.js";
+import { jsonLines, outputOf, tempDir } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup);
 const dir = await tempDir(cleanup);
 
-async function ends(code: number, line: string, cwd = dir): Promise<string> {
-  const run = await safefile(line.split(" "), { address: replica.address, cwd });
-  assert.equal(run.code, code, `${line}: ${run.stdout}${run.stderr}`);
-  return run.stdout + run.stderr;
-}
+const ends = (code: number, line: string, cwd = dir) => outputOf(code, line, { address: replica.address, cwd });
 
 function write(root: string, names: readonly string[], text = "old"): void {
   for (const name of names) {

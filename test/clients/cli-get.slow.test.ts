@@ -19,8 +19,7 @@ import { FakeServer, send } from "./fake-server.js";
 import { fault } from "./fault.js";
 import { runHere } from "./in-process.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup, { SAFEFILE_AUDIT_READS: "true" });
 const dir = await tempDir(cleanup);
 const get = (...args: string[]) => runHere(["get", "-r", ...args], { SAFEFILE_ADDRESS: replica.address });

@@ -12,8 +12,7 @@ import { startWorld } from "../support/world.js";
 import { collect } from "./fake-server.js";
 import { runHere } from "./in-process.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup);
 const dir = await tempDir(cleanup);
 

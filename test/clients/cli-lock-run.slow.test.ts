@@ -6,8 +6,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { startWorld } from "../support/world.js";
 import { shellFor } from "./shell.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup);
 const shell = await shellFor(cleanup, replica.address, volume);
 const noTerminal = spawnSync("script", ["-qec", "true", "/dev/null"]).status !== 0 && "needs script of util-linux";

@@ -10,8 +10,7 @@ import { jsonLines, MAIN, NODE, tempDir } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
 import { runHere } from "./in-process.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup);
 const env = { SAFEFILE_ADDRESS: replica.address };
 const dir = await tempDir(cleanup);

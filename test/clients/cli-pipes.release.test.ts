@@ -8,8 +8,7 @@ import { shellFor } from "./shell.js";
 
 const IDLE_MS = 1_500;
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup, { SAFEFILE_UPLOAD_IDLE_MS: String(IDLE_MS) });
 const shell = await shellFor(cleanup, replica.address, volume);
 await client.write("small", Buffer.from("new\n"));

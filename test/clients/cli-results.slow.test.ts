@@ -9,8 +9,7 @@ import { tempDir } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
 import { runHere } from "./in-process.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup);
 const dir = await tempDir(cleanup);
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { SafefileClient } from "@safefile/client";
 import { VERSION } from "../../services/model/version.js";
 import { Cleanup } from "../support/cleanup.js";
-import { jsonLines, safefile, tempDir } from "../support/cli.js";
+import { exitsWith, jsonLines, safefile, tempDir } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -20,8 +20,7 @@ test("health tells an absent, a starting and a serving replica apart, and --wait
   const socket = path.join(dir, "health");
   const address = `unix:${socket}`;
   const waiting = safefile(["health", "--wait", "--timeout", "100s", "--json"], { address });
-  const absent = await safefile(["health", "--wait", "--timeout", "2s"], { address });
-  assert.equal(absent.code, 5, absent.stderr);
+  await exitsWith(5, ["health", "--wait", "--timeout", "2s"], { address });
 
   // A replica listens before it has Redis, and serves only afterwards.
   process.kill(redis.pid, "SIGSTOP");

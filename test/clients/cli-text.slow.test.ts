@@ -13,8 +13,7 @@ import { commandTree, runHere } from "./in-process.js";
 
 const HOSTILE = "x\u001b[2J\u009b1A\u202e\u007f\r\nforged";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup);
 const dir = await tempDir(cleanup);
 const run = (...args: string[]) => runHere(args, { SAFEFILE_ADDRESS: replica.address });

@@ -5,7 +5,7 @@ import path from "node:path";
 import test, { type TestContext } from "node:test";
 import * as grpc from "@grpc/grpc-js";
 import { Cleanup } from "../support/cleanup.js";
-import { jsonLines, safefile, tempDir } from "../support/cli.js";
+import { exitsWith, jsonLines, safefile, tempDir } from "../support/cli.js";
 import { freePort } from "../support/redis.js";
 import { FakeServer, type Handler } from "./fake-server.js";
 import { fault } from "./fault.js";
@@ -105,16 +105,14 @@ for (const [code, status, reason, outcome] of [
 
 test("without a server the command exits with 5 and says how to start a replica", async () => {
   const address = `127.0.0.1:${await freePort()}`;
-  const { code, stderr } = await safefile(["ls"], { address });
-  assert.equal(code, 5);
+  const { stderr } = await exitsWith(5, ["ls"], { address });
   assert.match(stderr, /No Safefile replica answers/);
   assert.match(stderr, /safefile-server DIR/);
   assert.ok(stderr.includes(address));
 });
 
 test("a malformed address exits with 2 at once and shows the right form", async () => {
-  const { code, stderr } = await safefile(["ls"], { address: "http://127.0.0.1:7420" });
-  assert.equal(code, 2);
+  const { stderr } = await exitsWith(2, ["ls"], { address: "http://127.0.0.1:7420" });
   assert.match(stderr, /does not belong there. Did you mean 127\.0\.0\.1:7420\?/);
 });
 
@@ -309,11 +307,10 @@ test("a restore is watched to its end, and its state determines the exit code", 
   // A watch that ends without a final state does not count as success.
   assert.equal((await run("jobs", "watch", "R1")).code, 1);
   fake.plant("WatchRestore", (call) => void call.write(progress(2, {})));
-  const left = await safefile(["--json", "--progress", "jobs", "watch", "R1"], {
+  const left = await exitsWith(1, ["--json", "--progress", "jobs", "watch", "R1"], {
     address: fake.address,
     interruptAt: /progress/,
   });
-  assert.equal(left.code, 1);
   assert.match(left.stderr, /goes on without you/);
   assert.deepEqual(fake.unhit, []);
 });

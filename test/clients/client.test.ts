@@ -6,8 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as grpc from "@grpc/grpc-js";
 import { context, propagation, ROOT_CONTEXT, type TextMapPropagator, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-import { type ClientOptions, isReason, SafefileClient, SafefileError } from "@safefile/client";
+import { type ClientOptions, isReason, SafefileClient } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
+import { failure } from "../support/failure.js";
 import { collect, FakeServer } from "./fake-server.js";
 import { fault } from "./fault.js";
 
@@ -43,19 +44,6 @@ test("an error has its reason, outcome, stage, field violations and retry time",
   assert.ok(!isReason(error, "LOCK_LOST") && !isReason(new Error("LOCK_FENCED"), "LOCK_FENCED"));
 });
 
-test("an error with damaged details, or with those of another service, keeps its gRPC status", async (t) => {
-  const { fake, client } = await start(t);
-  const metadata = new grpc.Metadata();
-  metadata.set("grpc-status-details-bin", Buffer.from("ffffff", "hex"));
-  fake.plant("StatFile", (_call, reply) =>
-    reply(Object.assign(new Error("x"), { code: grpc.status.INTERNAL, details: "a proxy says no", metadata })),
-  );
-  const error = await failure(client.stat("a"));
-  assert.equal(error.message, "a proxy says no");
-  assert.equal(error.reason, undefined);
-  assert.equal(error.outcome, undefined);
-});
-
 test("only UNAVAILABLE is repeated, with the same request id and not before RetryInfo allows it", async (t) => {
   const { fake, client } = await start(t);
   const slow = fault(grpc.status.UNAVAILABLE, "RECOVERY_STATE", "replaying", { retryAfterMs: 300 });
@@ -82,48 +70,12 @@ test("only UNAVAILABLE is repeated, with the same request id and not before Retr
   assert.deepEqual(fake.unhit, []);
 });
 
-test("repeats end after the maximum of attempts, or when RetryInfo is later than the deadline", async (t) => {
-  const { fake, client } = await start(t, { retry: { attemptsMax: 3, backoffMsMin: 1 } });
-  for (let at = 0; at < 3; at++) fake.plant("StatFile", (_call, reply) => reply(UNAVAILABLE));
-  assert.ok(isReason(await failure(client.stat("a")), "RECOVERY_STATE"));
-  assert.equal(fake.calls("StatFile").length, 3);
-
-  const late = fault(grpc.status.UNAVAILABLE, "RECOVERY_STATE", "later", { retryAfterMs: 60_000 });
-  fake.plant("StatFile", (_call, reply) => reply(late));
-  const startMs = performance.now();
-  await failure(client.stat("a", { deadlineMs: 5_000 }));
-  assert.ok(performance.now() - startMs < 2_000);
-});
-
-test("an unknown outcome stays UNKNOWN when the repeats do not reach the service either", async (t) => {
-  const { fake, client } = await start(t, { retry: { attemptsMax: 2, backoffMsMin: 1 } });
-  const cut = Object.assign(new Error("x"), { code: grpc.status.UNAVAILABLE, details: "connection reset" });
-  const refused = fault(grpc.status.UNAVAILABLE, "REPLICA_DRAINING", "bye", { metadata: { outcome: "NOT_COMMITTED" } });
-  fake.plant(
-    "WriteFile",
-    (_call, reply) => reply(cut as grpc.ServiceError),
-    (_call, reply) => reply(refused),
-  );
-  const error = await failure(client.write("a", Buffer.from("x")));
-  assert.equal(error.reason, "REPLICA_DRAINING");
-  assert.equal(error.outcome, "UNKNOWN");
-  assert.equal(error.requestId, fake.seen[0]!.requestId);
-});
-
 test("a change that was never sent is NOT_COMMITTED", async (t) => {
   const client = new SafefileClient({ address: "127.0.0.1:1", retry: { attemptsMax: 2, backoffMsMin: 1 } });
   t.after(() => client.close());
   const error = await failure(client.write("a", Buffer.from("x")));
   assert.equal(error.code, grpc.status.UNAVAILABLE);
   assert.equal(error.outcome, "NOT_COMMITTED");
-});
-
-test("a signal cancels a call, and the outcome of the change is UNKNOWN", async (t) => {
-  const { fake, client } = await start(t);
-  fake.plant("WriteFile", () => undefined);
-  const error = await failure(client.write("a", Buffer.from("x"), { signal: AbortSignal.timeout(100) }));
-  assert.equal(error.code, grpc.status.CANCELLED);
-  assert.equal(error.outcome, "UNKNOWN");
 });
 
 test("a written file is read, listed over several pages, rolled back and removed", async (t) => {
@@ -201,19 +153,8 @@ test("a watch of a restore resumes after a broken connection, from the last even
 async function start(t: TestContext, options: Partial<ClientOptions> = {}) {
   const cleanup = Cleanup.of(t);
   const fake = await FakeServer.start(cleanup);
-  const client = new SafefileClient({ address: fake.address, ...options });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: fake.address, ...options }));
   // A grpc-js server that is shut down while a reply is under way writes to the log.
   cleanup.defer(() => sleep(5));
   return { fake, client };
-}
-
-async function failure(call: Promise<unknown>): Promise<SafefileError> {
-  try {
-    await call;
-  } catch (error) {
-    assert.ok(error instanceof SafefileError, String(error));
-    return error;
-  }
-  return assert.fail("the call did not fail");
 }

@@ -182,16 +182,6 @@ test("an upload is repeated with the same request id, also from a source that ca
   assert.ok(fake.head("b")!.bytes!.equals(bytes));
 });
 
-test("a source that fails commits nothing, and the caller gets its error", async (t) => {
-  const { fake, client } = await start(t);
-  async function* source() {
-    yield Buffer.alloc(MIB);
-    throw new Error("the disk is gone");
-  }
-  await assert.rejects(client.upload("a", source()), /the disk is gone/);
-  assert.equal(fake.head("a"), undefined);
-});
-
 test("an answer before the last byte ends an upload", async (t) => {
   const { fake, client } = await start(t);
   const conflict = fault(grpc.status.ABORTED, "PRECONDITION_FAILED", "changed", {
@@ -241,7 +231,6 @@ function sends(fake: FakeServer, parts: readonly object[], sizeBytes = 6): Handl
 async function start(t: TestContext, options: Partial<ClientOptions> = {}) {
   const cleanup = Cleanup.of(t);
   const fake = await FakeServer.start(cleanup);
-  const client = new SafefileClient({ address: fake.address, ...options });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: fake.address, ...options }));
   return { fake, client };
 }

@@ -9,8 +9,7 @@ import { eventually } from "../support/eventually.js";
 import { startReplica } from "../support/replica.js";
 import { connect, startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { volume, redis, replica: first, client: direct } = await startWorld(cleanup);
 const [, port] = first.address.split(":");
 const second = await startReplica({

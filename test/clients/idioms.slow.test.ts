@@ -13,8 +13,7 @@ import { NODE, tempDir } from "../support/cli.js";
 import { connect, flush, startWorld } from "../support/world.js";
 import { FakeServer } from "./fake-server.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume, redis } = await startWorld(cleanup);
 const { client: other } = connect(cleanup, replica);
 const text = (name: string) => readFile(path.join(volume, name), "utf8");

@@ -6,8 +6,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { until } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client: other, replica } = await startWorld(cleanup);
 
 function withIssuer() {
@@ -18,8 +17,7 @@ function withIssuer() {
     throw new Error("the issuer is down");
   };
   const address = [replica.address, replica.address];
-  const client = new SafefileClient({ address, token, retry: { backoffMsMin: 5, backoffMsMax: 20 } });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address, token, retry: { backoffMsMin: 5, backoffMsMax: 20 } }));
   return { client, issuer };
 }
 

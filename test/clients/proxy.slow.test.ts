@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { exitsWith } from "../support/cli.js";
 import { EnvironmentProxy } from "../support/environment-proxy.js";
 import { FakeServer } from "./fake-server.js";
 
@@ -12,8 +12,7 @@ test("a proxy from the environment is not used for a replica on this machine", a
   const { env, asked } = await EnvironmentProxy.start(cleanup);
   const [, local] = fake.address.split(":");
   for (const address of [fake.address, `localhost:${local}`, `ipv4:127.0.0.1:${local}`]) {
-    const { code, stdout, stderr } = await safefile(["ls"], { address, env });
-    assert.equal(code, 0, `${address}: ${stderr}`);
+    const { stdout } = await exitsWith(0, ["ls"], { address, env });
     assert.equal(stdout, "a\n");
   }
   assert.deepEqual(asked, []);

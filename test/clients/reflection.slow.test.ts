@@ -1,20 +1,16 @@
 /** Tools without stubs get all they need from server reflection. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 
 const BUF = fileURLToPath(new URL("../../../node_modules/.bin/buf", import.meta.url));
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 async function curl(path: string, ...args: string[]): Promise<string> {
   const url = `http://${world.replica.address}${path}`;

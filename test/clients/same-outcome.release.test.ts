@@ -14,8 +14,7 @@ import { plant } from "../sync/site.js";
 import { agentAt } from "./agent.js";
 import { command, type Interface, library, mcp, stubs } from "./interfaces.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const [volume, dir, redis] = await Promise.all([tempVolume(cleanup), tempDir(cleanup), startRedis({ cleanup })]);
 const replica = await startReplica({
   cleanup,

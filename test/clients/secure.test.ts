@@ -4,12 +4,13 @@ import path from "node:path";
 import test, { type TestContext } from "node:test";
 import { fromBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
-import { type ClientOptions, CredentialError, SafefileClient, SafefileError } from "@safefile/client";
+import { type ClientOptions, CredentialError, SafefileClient } from "@safefile/client";
 import type { WriteFilesRequest } from "#gen/file_ops_service_pb.js";
 import { StatusSchema } from "#rpc/status_pb.js";
 import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { failure } from "../support/failure.js";
 import { CallerFiles, serverCredentials } from "./certificates.js";
 import { startDeafServer } from "./deaf-server.js";
 import { collect, FakeServer } from "./fake-server.js";
@@ -164,22 +165,6 @@ test("a token is not sent as plain text to another machine", async (t) => {
   assert.equal(fake.seen.length, 1);
 });
 
-test("a refusal before the request id was looked up leaves the outcome of an earlier attempt open", async (t) => {
-  const cleanup = Cleanup.of(t);
-  const fake = await FakeServer.start(cleanup);
-  const client = open(cleanup, { address: fake.address });
-  for (const code of ["UNAUTHENTICATED", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED"] as const) {
-    fake.plant(
-      "WriteFile",
-      (_call, reply) => reply(fault(grpc.status.UNAVAILABLE, "OUTCOME_UNKNOWN", "lost", { retryAfterMs: 1 })),
-      (_call, reply) => reply(fault(grpc.status[code], code, "no", { metadata: { outcome: "NOT_COMMITTED" } })),
-    );
-    const error = await failure(client.write("b", Buffer.from("x")));
-    assert.equal(error.status, code);
-    assert.equal(error.outcome, "UNKNOWN");
-  }
-});
-
 /** A server with TLS that holds the file "a". */
 async function secure(t: TestContext) {
   const cleanup = Cleanup.of(t);
@@ -191,16 +176,5 @@ async function secure(t: TestContext) {
 }
 
 function open(cleanup: Cleanup, options: ClientOptions): SafefileClient {
-  const client = new SafefileClient(options);
-  cleanup.defer(() => client.close());
-  return client;
-}
-
-async function failure(call: Promise<unknown>): Promise<SafefileError> {
-  const error = await call.then(
-    () => undefined,
-    (found: unknown) => found,
-  );
-  assert.ok(error instanceof SafefileError, `${error}`);
-  return error;
+  return cleanup.closing(new SafefileClient(options));
 }

@@ -13,8 +13,7 @@ export async function served(t: Parameters<typeof Cleanup.of>[0]) {
   const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
   const replica = await startReplica({ cleanup, volume, redis: [redis.url] });
   const { address } = replica;
-  const client = new SafefileClient({ address });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address }));
   const run = (...args: string[]) => safefile(args, { address });
   const text = (name: string) => readFile(path.join(volume, name), "utf8");
   return { cleanup, volume, redis, replica, address, client, run, text };

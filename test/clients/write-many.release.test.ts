@@ -296,8 +296,7 @@ type Stream = grpc.ServerDuplexStream<WriteFilesRequest, object>;
 async function start(t: TestContext, options: Partial<ClientOptions> = {}) {
   const cleanup = Cleanup.of(t);
   const fake = await FakeServer.start(cleanup);
-  const client = new SafefileClient({ address: fake.address, retry: { backoffMsMin: 1 }, ...options });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: fake.address, retry: { backoffMsMin: 1 }, ...options }));
   const seen: string[][] = [];
   /** Handles a stream, and calls `look` with all request ids so far whenever another one comes. */
   const streams = (look: (ids: readonly string[], call: Stream) => unknown): Handler => {

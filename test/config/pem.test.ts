@@ -7,8 +7,7 @@ import { readAuthorities, readPair } from "../../services/config/pem.js";
 import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const authority = new Authority(cleanup);
 const own = authority.issueForServer();
 const other = authority.issueForServer();

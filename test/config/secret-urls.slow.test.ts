@@ -15,8 +15,7 @@ import { startReplica } from "../support/replica.js";
 import { LEAK, mirrorUrls, redisUrls, secrets, webhookUrls } from "./secret-urls.js";
 
 const SERVER = fileURLToPath(new URL("../../services/server/main.js", import.meta.url));
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const [redis, proxy, dir] = await Promise.all([
   startRedis({ cleanup }),
   EnvironmentProxy.start(cleanup),

@@ -16,8 +16,7 @@ import { tempDir } from "../support/cli.js";
 import { fc } from "../support/properties.js";
 import { LEAK, mirrorUrls, proxyUrls, redisUrls, webhookUrls } from "./secret-urls.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const file = `${await tempDir(cleanup)}/safefile.yaml`;
 const numRuns = 400;
 

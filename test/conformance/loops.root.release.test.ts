@@ -128,8 +128,7 @@ async function prepare(cleanup: Cleanup, names: readonly string[]) {
     callerLocksMax: 100,
   };
   const reach = { addresses: [address], ca: authority.ca };
-  const admin = new SafefileClient({ ...reach, token: await sign("admin", "1h") });
-  cleanup.defer(() => admin.close());
+  const admin = cleanup.closing(new SafefileClient({ ...reach, token: await sign("admin", "1h") }));
   return {
     admin,
     issuer,

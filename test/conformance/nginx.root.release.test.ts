@@ -31,7 +31,7 @@ const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 const CONCURRENCY = 4;
 
 describe("behind nginx", { skip: !ALL_REQUIRED && whyNoNginx }, () => {
-  const cleanup = new Cleanup();
+  const cleanup = Cleanup.of({ after });
   let service: Service;
   let authority: Authority;
   let files: { readonly ca: string; readonly certificate: string; readonly key: string };
@@ -44,7 +44,6 @@ describe("behind nginx", { skip: !ALL_REQUIRED && whyNoNginx }, () => {
     },
     { timeout: START_MS_MAX },
   );
-  after(() => cleanup.end());
 
   // All clients send the same to nginx, so one is enough for the whole table.
   for (const { name, cwd, driver: command } of languages().filter(({ name }) => name === "typescript")) {

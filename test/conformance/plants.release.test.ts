@@ -10,10 +10,9 @@ import { startService } from "./service.js";
 const CONCURRENCY = 4;
 const SUITE_MS_MAX = 15 * 60_000;
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 const service = startService(cleanup);
 service.catch(() => undefined);
-after(() => cleanup.end());
 
 // This tests the cases, so one client is enough. `make conformance PLANTS=all` runs them with all others, too.
 const [first, ...others] = languages();

@@ -29,10 +29,9 @@ const CONTENT = { text: "x" };
 const RETRY = { attemptsMax: 5, backoffMsMin: 10, backoffMsMax: 50 };
 
 export function testSecure(clients: readonly Language[]): void {
-  const shared = new Cleanup();
+  const shared = Cleanup.of({ after });
   const replica = startSecureReplica(shared);
   replica.catch(() => undefined);
-  after(() => shared.end());
 
   for (const { name, missing, cwd, build, driver: command } of clients) {
     const skip = missing !== undefined && !ALL_REQUIRED ? missing : false;

@@ -95,8 +95,7 @@ test("a page that is left open", { skip: whyNoBrowser || whyNoDisk("ext4"), time
     await tabs.ops.page.getByRole("alert").first().waitFor({ state: "detached" });
   });
 
-  const ops = new SafefileClient({ address: replica.address, token: "ops" });
-  cleanup.defer(() => ops.close());
+  const ops = cleanup.closing(new SafefileClient({ address: replica.address, token: "ops" }));
 
   await step("becomes safe with a schedule, and has its age", async () => {
     await ops.captures.schedule("", 3_600_000);

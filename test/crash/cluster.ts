@@ -111,8 +111,7 @@ export class Cluster {
     });
     this.started.push(replica);
     // The client makes no repeats, because the test must see every answer.
-    const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
-    this.cleanup.defer(() => client.close());
+    const client = this.cleanup.closing(new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } }));
     this.running[at]?.client.close();
     this.running[at] = { replica, client };
     return { replica, client };

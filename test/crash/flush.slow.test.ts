@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SafefileClient } from "@safefile/client";
-import { Redis } from "ioredis";
+import type { Redis } from "ioredis";
 import { Cleanup } from "../support/cleanup.js";
+import { redisClient } from "../support/redis.js";
 import { Cluster } from "./cluster.js";
 import { Caller, Ledger } from "./ledger.js";
 
@@ -18,8 +19,7 @@ test(`I8: ${FLUSHES} FLUSHALL under load lose no write, and a rebuilt index is t
 }, async (t) => {
   const cleanup = Cleanup.of(t);
   const cluster = await Cluster.start(cleanup, 2);
-  const redis = new Redis(cluster.redis.url);
-  cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(cleanup, cluster.redis.url);
   const ledger = new Ledger();
   const done = new AbortController();
   cleanup.defer(() => done.abort());

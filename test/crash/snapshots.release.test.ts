@@ -37,8 +37,7 @@ async function startPair(cleanup: Cleanup, aheadMs: number) {
   const start = async (at: number): Promise<void> => {
     const env: Record<string, string> = at === 1 ? { NODE_OPTIONS: `--import data:text/javascript,${script}` } : {};
     const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: CONFIG, env });
-    const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } }));
     running[at] = { replica, client };
   };
   for (const at of [0, 1]) await start(at);

@@ -130,9 +130,7 @@ const addressOf = async (run: Program): Promise<string> => (await run.waitFor(/^
 
 async function connect(cleanup: Cleanup, run: Program): Promise<SafefileClient> {
   const retry = { attemptsMax: 100, backoffMsMax: 500 };
-  const client = new SafefileClient({ address: await addressOf(run), retry });
-  cleanup.defer(() => client.close());
-  return client;
+  return cleanup.closing(new SafefileClient({ address: await addressOf(run), retry }));
 }
 
 /** The process ids of Redis and the replica, in that order. */

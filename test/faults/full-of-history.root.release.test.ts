@@ -73,8 +73,7 @@ class Caller {
 async function serve(cleanup: Cleanup, volume: string, redis: string, heartbeatMs = 200) {
   const config = { audit: "on", heartbeatMs };
   const replica = await startReplica({ cleanup, volume, redis: [redis], config });
-  const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } }));
   const command = async (...words: string[]): Promise<void> => {
     const { code, stderr } = await safefile(words, { address: replica.address });
     assert.equal(code, 0, `${words.join(" ")}: ${stderr}\n${replica.logs().slice(-3000)}`);
@@ -176,8 +175,7 @@ test("I20: a server with its own Redis reads and deletes on a full volume, start
   const start = async () => {
     const server = startProgram({ cleanup, main: "services/server/main.js", args: [disk.live], cwd: tmpdir(), env });
     const [, address = ""] = await server.waitFor(/ready at ([\d.]+:\d+)/);
-    const client = new SafefileClient({ address, retry: { attemptsMax: 100 } });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new SafefileClient({ address, retry: { attemptsMax: 100 } }));
     return { server, client };
   };
   const bytes = Buffer.from("kept");

@@ -60,8 +60,7 @@ async function afterCut(t: TestContext, change: (client: SafefileClient) => Prom
   const start = (): Promise<Replica> =>
     startReplica({ cleanup, volume: disk.live, redis: [redis.url], env, readyMsMax: WAIT_MS_MAX });
   const first = await start();
-  const client = new SafefileClient({ address, retry: { attemptsMax: 1 } });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address, retry: { attemptsMax: 1 } }));
   for (const name of [...CHANGED, "large", "removed", "untouched"]) await client.write(name, OLD);
   run("sync", "-f", disk.live);
   await change(client);

@@ -97,8 +97,7 @@ async function checkFull(
   const redis = await startRedis({ cleanup });
   const serve = async (): Promise<{ replica: Replica; client: SafefileClient }> => {
     const replica = await startReplica({ cleanup, volume, redis: [redis.url], readyMsMax: 60_000 });
-    const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } }));
     return { replica, client };
   };
   const first = await serve();

@@ -72,8 +72,7 @@ export class Victim {
       const socket = connect(at).on("error", () => undefined);
       cleanup.defer(() => socket.destroy());
       await once(socket, "connect");
-      const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
-      cleanup.defer(() => client.close());
+      const client = cleanup.closing(new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } }));
       return new Victim(cleanup, replica, client, socket, createInterface({ input: socket }));
     } catch (error) {
       await cleanup.end();
@@ -124,8 +123,7 @@ export class Site {
     const volume = directory ?? (await tempVolume(cleanup));
     const redis = await startRedis({ cleanup });
     const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: SURVIVOR });
-    const client = new SafefileClient({ address: replica.address });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new SafefileClient({ address: replica.address }));
     const leases = new Client(redis.url);
     cleanup.defer(() => leases.disconnect());
     return new Site(volume, redis, client, replica, leases);

@@ -6,7 +6,7 @@ import { server } from "../history/root/site.js";
 import { Site, storeOf } from "../integrity/repair/site.js";
 import { mirrored } from "../mirror/rebuild/origin.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { exitsWith } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { tempVolume } from "../support/volume.js";
 import { Guarded } from "../system/guarded.js";
@@ -64,8 +64,7 @@ for (const stored of STORED)
       for (const [name, digest] of packs) assert.equal(kept.get(name), digest, name);
       await assertWhole(served.client, volume, stored, answersIn(top));
       if (stored.hasExactTrees) await assertExactTrees(served.client, volume, "restored");
-      const { code, stdout, stderr } = await safefile(["audit", "verify"], served);
-      assert.equal(code, 0, stdout + stderr);
+      await exitsWith(0, ["audit", "verify"], served);
     });
 
 for (const stored of STORED.filter(({ beside }) => beside === "mirror")) {

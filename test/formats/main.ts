@@ -32,8 +32,7 @@ try {
   const start = async (settings: object) => {
     const config = { audit: "on", journalGrowBytes: 65_536, journalReserveBytes: 4_096, ...settings };
     const replica = await startReplica({ ...site, config, ...(main && { main }) });
-    const client = new Client({ address: replica.address });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new Client({ address: replica.address }));
     return { replica, client };
   };
 

@@ -19,8 +19,7 @@ const RECORD_BYTES_MAX = 65_536;
  */
 export const journalTarget: FuzzTarget = async (cleanup) => {
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "local", assert.ifError);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, "local", assert.ifError));
   const file = `${root}/.safefile/${segmentName(ID, 1)}`;
   mkdirSync(path.dirname(file), { recursive: true });
   const payloads = [0, 10, 700, 0, 50, 3].map((sizeBytes, at) =>

@@ -9,7 +9,7 @@ import { ALL_RIGHTS } from "../../services/api/grpc/rights.js";
 import { DEFAULT_POLICY } from "../../services/history/manifest/policy.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { Cleanup } from "../support/cleanup.js";
-import { jsonLines, safefile } from "../support/cli.js";
+import { jsonLines, stdoutOf } from "../support/cli.js";
 import { World } from "../support/core.js";
 import { eventually } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
@@ -28,11 +28,7 @@ function unitsByKind(parts: readonly HistoryPart[], figure: "storedBytes" | "rev
 
 async function start(cleanup: Cleanup) {
   const { client, replica } = await startWorld(cleanup);
-  const run = async (...args: string[]): Promise<string> => {
-    const { code, stdout, stderr } = await safefile(args, { address: replica.address });
-    assert.equal(code, 0, stderr);
-    return stdout;
-  };
+  const run = (...args: string[]) => stdoutOf(args, { address: replica.address });
   const heldIn = async (tree: string) => {
     const { usages, parts } = await client.history.usage(tree, { depth: 2 });
     for (const figure of ["revisions", "revisionBytes", "storedBytes"] as const)

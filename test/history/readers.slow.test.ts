@@ -4,7 +4,6 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
-import { Redis } from "ioredis";
 import type { Content } from "../../services/model/content.js";
 import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { Timeline } from "../../services/read/query/timeline.js";
@@ -13,6 +12,7 @@ import { objectNameOf } from "../../services/storage/objects/store.js";
 import { MissingRecordError } from "../../services/storage/protocol/heads.js";
 import { stored } from "../integrity/verify/store.js";
 import { type Core, type CoreOptions, toWrite, World } from "../support/core.js";
+import { redisClient } from "../support/redis.js";
 import { pruneWhileBusy } from "./busy.js";
 import { assertTidy, INLINE, keptOf, policy, prune, read, textOf, upTo } from "./kept.js";
 
@@ -33,8 +33,7 @@ async function start(t: TestContext, options: CoreOptions = {}) {
   const one = await world.core({ ...options, config });
   const other = await world.core({ config });
   await one.history.setPolicies(() => [policy({ last: 2 })]);
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   return { world, one, other, redis, key: (name: string) => `safefile:{${one.volumeId}}:${name}` };
 }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { FilePath } from "../../services/model/paths/path.js";
 import type { Engine } from "../../services/replica/wiring/engine.js";
-import { toWrite } from "../support/core.js";
+import { toWrite, USUAL } from "../support/core.js";
 import { assertClosed, assertHeads, assertTidy, keptOf, policy, prune, textOf, upTo } from "./kept.js";
 
 const PATHS = ["a", "b"];
@@ -12,10 +12,8 @@ const PINNED = 3;
 /** Makes that revision of both paths in one transaction. */
 export async function write(engine: Engine, revision: number) {
   const intents = PATHS.map((path) => toWrite(path, textOf(path, revision)));
-  const options = { identity: "", validateOnly: false, lockWaitMs: 60_000, priority: 0, labels: {}, traceId: "" };
-  const { signal } = new AbortController();
-  const { receipt } = await engine.submit({ ...options, intents, requestId: `r${revision}`, signal });
-  await engine.announcer.drained(signal);
+  const { receipt } = await engine.submit({ ...USUAL, intents, requestId: `r${revision}` });
+  await engine.announcer.drained(USUAL.signal);
   return receipt;
 }
 

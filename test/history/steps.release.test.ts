@@ -5,7 +5,7 @@ import { Sweep } from "../../services/history/compaction/sweep.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { RevisionRemovedError } from "../../services/read/query/removed.js";
 import type { Engine } from "../../services/replica/wiring/engine.js";
-import { toRemove, toWrite } from "../support/core.js";
+import { toRemove, toWrite, USUAL } from "../support/core.js";
 import { atEachStep, Site, type Work } from "./each-step.js";
 import { forgetAtOnce, numbersOf, purge } from "./forget/fixture.js";
 import { assertHeads, assertTidy, keptOf, policy, prune, upTo } from "./kept.js";
@@ -104,10 +104,8 @@ atEachStep(
 );
 
 async function change(engine: Engine, intent: ReturnType<typeof toWrite>) {
-  const options = { identity: "", validateOnly: false, lockWaitMs: 60_000, priority: 0, labels: {}, traceId: "" };
-  const { signal } = new AbortController();
-  const { receipt } = await engine.submit({ ...options, intents: [intent], requestId: "", signal });
-  await engine.announcer.drained(signal);
+  const { receipt } = await engine.submit({ ...USUAL, intents: [intent] });
+  await engine.announcer.drained(USUAL.signal);
   return receipt.record?.changes[0]?.revision;
 }
 

@@ -85,9 +85,7 @@ async function alone(cleanup: Cleanup, images: Images): Promise<void> {
     images.start(cleanup, { name: "alone", env, volumes: { "/data": "data" } }, dir, hosts.in(host));
   const connect = async ({ main }: Container, attemptsMax: number) => {
     await main.waitFor(/is ready/);
-    const client = new SafefileClient({ address: `unix:${dir}/data/api`, retry: { attemptsMax } });
-    cleanup.defer(() => client.close());
-    return client;
+    return cleanup.closing(new SafefileClient({ address: `unix:${dir}/data/api`, retry: { attemptsMax } }));
   };
 
   const first = await start();

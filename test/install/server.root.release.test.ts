@@ -21,9 +21,7 @@ async function setUp(t: TestContext) {
   const start = (args: string[], env = {}) =>
     startProgram({ cleanup, main: "services/server/main.js", args, cwd, env: { ...settings, ...env } });
   const connect = async (server: Program) => {
-    const client = new SafefileClient({ address: await addressOf(server), retry: { attemptsMax: 100 } });
-    cleanup.defer(() => client.close());
-    return client;
+    return cleanup.closing(new SafefileClient({ address: await addressOf(server), retry: { attemptsMax: 100 } }));
   };
   return { cleanup, cwd, volume, start, connect };
 }

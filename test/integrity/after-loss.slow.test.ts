@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { listOf, noise } from "../history/packs/fixture.js";
-import { safefile } from "../support/cli.js";
+import { exitsWith, safefile, stdoutOf } from "../support/cli.js";
 import { start } from "./repair/repairs.js";
 import type { Served } from "./repair/site.js";
 import { flip, stored } from "./verify/store.js";
@@ -21,10 +21,8 @@ async function captured(t: TestContext) {
   return { root, site, pack: stored(root, "history/packs/*[0-9]")[0]! };
 }
 
-async function capture({ address }: Served): Promise<string> {
-  const { code, stdout, stderr } = await safefile(["capture", "share"], { address });
-  assert.equal(code, 0, stdout + stderr);
-  return stdout;
+function capture({ address }: Served): Promise<string> {
+  return stdoutOf(["capture", "share"], { address });
 }
 
 async function isSafe({ client }: Served): Promise<boolean> {
@@ -105,11 +103,7 @@ test("a restore deletes no file as extra because its records are lost", async (t
   for (const each of stored(root, "history/packs/*")) rmSync(each);
   await site.repair();
   await using served = await site.serve();
-  const { code, stdout, stderr } = await safefile(
-    ["restore", "share", "--snapshot", "monday", "--delete-extra"],
-    served,
-  );
-  assert.equal(code, 7, stdout + stderr);
+  const { stdout, stderr } = await exitsWith(7, ["restore", "share", "--snapshot", "monday", "--delete-extra"], served);
   assert.match(stdout + stderr, /the history has lost records/);
   for (const name of NAMES) assert.deepEqual(readFileSync(`${root}/${name}`), bytesOf(name));
 });

@@ -6,18 +6,14 @@ import test from "node:test";
 import { findingsOf, mirrored, Origin } from "../mirror/rebuild/origin.js";
 import { all } from "../support/all.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { stdoutOf } from "../support/cli.js";
 import { eventually } from "../support/eventually.js";
 import { type Served, Site } from "./repair/site.js";
 
 const QUICK = { heartbeatMs: 50 };
 const ALONE = { ...QUICK, mirrorUrl: undefined };
 
-async function cli({ address }: Served, line: string): Promise<string> {
-  const { code, stdout, stderr } = await safefile(line.split(" "), { address });
-  assert.equal(code, 0, stdout + stderr);
-  return stdout;
-}
+const cli = ({ address }: Served, line: string) => stdoutOf(line, { address });
 
 /** For each incident with such a message, whether it is open or over. */
 const statesOf = async ({ client }: Served, text: RegExp): Promise<string> =>

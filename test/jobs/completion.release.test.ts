@@ -1,18 +1,14 @@
 /** The service says whether a job has done all, and how far a transaction of a restore has come. */
 import assert from "node:assert/strict";
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 test("an undo that leaves its file alone names it, throws, and has not succeeded", async () => {
   const { client } = world;

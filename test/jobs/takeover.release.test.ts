@@ -17,11 +17,8 @@ async function stuckJob(t: TestContext, kind: Kind) {
   const site = await Guarded.prepare(cleanup, RULES, { amy: ["team"], bob: ["team"] });
   const start = async (more = {}) => {
     const replica = await site.start({ ...CONFIG, treeBatchEntriesMax: 3, ...more });
-    const as = (token: string) => {
-      const client = new SafefileClient({ address: replica.address, token, deadlineMs: 120_000 });
-      cleanup.defer(() => client.close());
-      return client;
-    };
+    const as = (token: string) =>
+      cleanup.closing(new SafefileClient({ address: replica.address, token, deadlineMs: 120_000 }));
     return { replica, amy: as("amy"), bob: as("bob") };
   };
   const first = await start();

@@ -22,8 +22,7 @@ test("a process that joins a migration does not put the earlier format back when
   const formatOf = () => JSON.parse(readFileSync(file, "utf8"));
   writeFileSync(file, JSON.stringify({ ...formatOf(), features: ["migrating"] }));
   const config = schema.parse({ volumeRoot });
-  const volume = await PosixVolume.open(volumeRoot, "local", assert.ifError);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(volumeRoot, "local", assert.ifError));
   const versions: number[] = [];
   const slow = tampered(volume, {
     rename: async (real, from, to) => {

@@ -12,12 +12,11 @@ import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
 import { previousRelease, startWaiting, WAITING } from "./previous.js";
 
-const built = new Cleanup();
+const built = Cleanup.of({ after });
 let main: string;
 before(async () => {
   main = await previousRelease(built);
 });
-after(() => built.end());
 
 async function oldSite(t: TestContext, settings: object = {}) {
   const cleanup = Cleanup.of(t);

@@ -7,7 +7,7 @@ import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { REPLICA_MAIN } from "../../services/node-arguments.js";
 import { listOf } from "../history/packs/fixture.js";
 import { flip, stored } from "../integrity/verify/store.js";
-import { jsonLines, safefile } from "../support/cli.js";
+import { jsonLines, outputOf } from "../support/cli.js";
 import { eventually } from "../support/eventually.js";
 import { startReplica } from "../support/replica.js";
 import { connect } from "../support/world.js";
@@ -19,11 +19,7 @@ async function served(t: TestContext) {
   const config = { mirrorUrl: scene.url, mirrorMs: 10_000, heartbeatMs: 200, audit: "on" };
   const start = async () => {
     const replica = await startReplica({ cleanup, volume, redis: [redis.url], config });
-    const run = async (code: number, ...words: string[]): Promise<string> => {
-      const { stdout, stderr, ...ended } = await safefile(words, { address: replica.address });
-      assert.equal(ended.code, code, stdout + stderr);
-      return stdout + stderr;
-    };
+    const run = (code: number, ...words: string[]) => outputOf(code, words, { address: replica.address });
     return { replica, run, ...connect(cleanup, replica) };
   };
   return { scene, volume, start };

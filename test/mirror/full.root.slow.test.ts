@@ -7,11 +7,9 @@ import { pathToFileURL } from "node:url";
 import { whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { outputOf } from "../support/cli.js";
 import { giveToOrdinaryUser } from "../support/ordinary-user.js";
-import { startRedis } from "../support/redis.js";
-import { startReplica } from "../support/replica.js";
-import { connect } from "../support/world.js";
+import { worldOn } from "../support/world.js";
 
 const skip = whyNoDisk("ext4");
 const KiB = 1024;
@@ -23,15 +21,9 @@ async function served(t: TestContext) {
   const mirror = `${second.live}/mirror`;
   mkdirSync(mirror);
   giveToOrdinaryUser(mirror);
-  const redis = await startRedis({ cleanup });
   const config = { mirrorUrl: pathToFileURL(mirror).href, mirrorMs: 3_600_000, heartbeatMs: 200, audit: "on" };
-  const replica = await startReplica({ cleanup, volume: volume.live, redis: [redis.url], config });
-  const { client } = connect(cleanup, replica);
-  const run = async (code: number, ...words: string[]): Promise<string> => {
-    const { stdout, stderr, ...ended } = await safefile(words, { address: replica.address });
-    assert.equal(ended.code, code, stdout + stderr);
-    return stdout + stderr;
-  };
+  const { replica, client } = await worldOn(cleanup, volume.live, { config });
+  const run = (code: number, ...words: string[]) => outputOf(code, words, { address: replica.address });
   const files = (pattern: string) => globSync(`${mirror}/${pattern}`).filter((file) => statSync(file).isFile());
   const has = (bytes: Buffer) => files("**").some((file) => readFileSync(file).includes(bytes.subarray(0, 1000)));
   const ship = async (path: string, sizeBytes: number): Promise<Buffer> => {

@@ -14,9 +14,7 @@ const MIB = 1024 * 1024;
 async function setUp(t: TestContext) {
   const cleanup = Cleanup.of(t);
   const open = async (url: string) => {
-    const store = await openStore(url);
-    cleanup.defer(() => store.close());
-    return store;
+    return cleanup.closing(await openStore(url));
   };
   return { cleanup, open, s3: await FakeS3.start(cleanup) };
 }

@@ -32,16 +32,14 @@ function atFirst(faultsOf: (request: S3Request) => readonly Fault[]) {
 }
 
 describe("a mirror in SeaweedFS", { skip: whyNoS3() }, () => {
-  const cleanup = new Cleanup();
+  const cleanup = Cleanup.of({ after });
   let s3: S3Server;
   before(async () => {
     s3 = await startS3(cleanup);
   });
-  after(() => cleanup.end());
   const behindProxy = async (prefix: string) => {
     const proxy = await startProxy(cleanup, s3.endpoint);
-    const store = await openStore(s3.urlOf(prefix, proxy.url));
-    cleanup.defer(() => store.close());
+    const store = cleanup.closing(await openStore(s3.urlOf(prefix, proxy.url)));
     return { proxy, store };
   };
   const uploadsBelow = async (Prefix: string) =>
@@ -78,8 +76,7 @@ describe("a mirror in SeaweedFS", { skip: whyNoS3() }, () => {
 
   test("a listing has all pages", async () => {
     const proxy = await startProxy(cleanup, s3.endpoint);
-    const store = new S3Store(parseMirrorUrl(s3.urlOf("pages", proxy.url)) as S3Location, 2);
-    cleanup.defer(() => store.close());
+    const store = cleanup.closing(new S3Store(parseMirrorUrl(s3.urlOf("pages", proxy.url)) as S3Location, 2));
     const keys = [1, 2, 3, 4, 5, 6].map((number) => `manifests/${number}`);
     for (const key of keys) await store.put(key, chunksOf(Buffer.from(key)));
     const listed = await listOf(store.list("manifests", undefined, keys[0]));
@@ -122,8 +119,7 @@ describe("a mirror in SeaweedFS", { skip: whyNoS3() }, () => {
     };
     await client.write("a", Buffer.from("1"));
     await first.exited;
-    const store = await openStore(s3.urlOf("replicas"));
-    cleanup.defer(() => store.close());
+    const store = cleanup.closing(await openStore(s3.urlOf("replicas")));
     const reader = new MirrorReader(store, []);
     await eventually(async () => assert.deepEqual(await fixture.newest({ reader }), ["a@1=1"]));
     assert.equal((await client.getMirror()).shipperIncarnation, second.incarnation);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { safefile } from "../support/cli.js";
+import { exitsWith } from "../support/cli.js";
 import { eventually } from "../support/eventually.js";
 import { startReplica } from "../support/replica.js";
 import { Fixture } from "./fixture.js";
@@ -14,8 +14,7 @@ test("a wait for the mirror that runs out names the replica that holds it up", a
   const config = { mirrorUrl: url, heartbeatMs: 200, incarnationDeadMs: 1_000 };
   const replica = await startReplica({ cleanup: world.cleanup, volume: world.root, redis: [world.redis.url], config });
   await eventually(async () => {
-    const { code, stderr } = await safefile(["mirror", "wait", "--timeout", "2s"], replica);
-    assert.equal(code, 5, stderr);
+    const { stderr } = await exitsWith(5, ["mirror", "wait", "--timeout", "2s"], replica);
     assert.match(stderr, new RegExp(`waits for the replica ${deaf.incarnation.id}`));
   });
 });

@@ -2,13 +2,12 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile, tempDir } from "../support/cli.js";
+import { exitsWith, safefile, tempDir } from "../support/cli.js";
 
 test("mount starts safefile-mount with the options that were typed, or says how to get it", async (t) => {
   const programs = await tempDir(Cleanup.of(t));
   const options = { address: "127.0.0.1:1", env: { PATH: programs } };
-  const missing = await safefile(["mount", "past"], options);
-  assert.equal(missing.code, 1);
+  const missing = await exitsWith(1, ["mount", "past"], options);
   assert.match(missing.stderr, /safefile-mount, which is not on the PATH.*archive.*build\.sh/s);
 
   await writeFile(`${programs}/safefile-mount`, '#!/bin/sh\necho "$SAFEFILE_ADDRESS" "$@"; exit 5', { mode: 0o755 });

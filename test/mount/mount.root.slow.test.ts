@@ -26,8 +26,7 @@ test("the past as a directory", { skip: whyNoMount("rsync", "setfattr"), timeout
   const { volume } = guarded;
   const first = await guarded.start();
   const second = await guarded.start();
-  const client = new SafefileClient({ address: second.address, token: "all" });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: second.address, token: "all" }));
   const host = await Host.start(cleanup, { SAFEFILE_ADDRESS: `${first.address},${second.address}`, TZ: "Asia/Tokyo" });
   await host.run(`echo all >all; echo web >web; cd ${volume}; ${TREE}`);
   chownSync(`${volume}/teams/web/first`, 12, 34);

@@ -27,8 +27,7 @@ test("a read outlasts the server's refusal of an open that this host has allowed
   const cleanup = Cleanup.of(t);
   const [there, here] = await newDirectory((await mountOnTwoHosts(cleanup, GlusterFs.start)).volume);
   mkdirSync(`${there}/.safefile`);
-  const volume = await PosixVolume.open(here, "network", (error) => assert.fail(error));
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(here, "network", (error) => assert.fail(error)));
   for (const directory of [here, `${here}/.safefile`]) chmodSync(directory, 0o755);
   const reads = {
     journal: (name: Name) => contentOf(volume.openFollowed(name)),

@@ -11,8 +11,7 @@ import { startWorld } from "../support/world.js";
 import { history, now } from "./calls.js";
 import { asGitSees, collect, diffOf, gitApply, moment } from "./fixture.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup);
 const local = await tempDir(cleanup);
 const run = (...args: string[]) => safefile(args, { address: replica.address });

@@ -14,8 +14,7 @@ const STEPS = 40;
 /** Their order as names is not that of the paths below them, nor that of UTF-16. */
 const NAMES = ["a", "a.b", "a-", "a b", "a.b.c", "\uff21", "😀"];
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, volume } = await startWorld(cleanup);
 
 const lineOf = ({ path, type, revision, mode }: FileInfo): string =>

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, describe, test } from "node:test";
-import { Redis } from "ioredis";
+import type { Redis } from "ioredis";
 import type { RedisLogin } from "../../services/access/redis-login.js";
 import { type RedisFailure, redisServer } from "../../services/errors/index.js";
 import { connectAs, failingFast } from "../../services/redis/connecting.js";
@@ -11,10 +11,9 @@ import { examine } from "../../services/redis/examination.js";
 import { Authority, type Pair } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 import { until } from "../support/eventually.js";
-import { freePort, startRedis } from "../support/redis.js";
+import { freePort, redisClient, startRedis } from "../support/redis.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const authority = new Authority(cleanup);
 const ca = readFileSync(authority.ca);
 const usual = authority.issueForServer();
@@ -77,8 +76,7 @@ describe("the cause is named", { concurrency: true }, () => {
 
   test("too many clients, until there is room", async () => {
     const { url, tlsUrl } = await start(usual, "--tls-auth-clients", "no");
-    const admin = new Redis(url);
-    cleanup.defer(() => admin.disconnect());
+    const admin = redisClient(cleanup, url);
     await admin.config("SET", "maxclients", 1);
     const clients = await Promise.all([
       assertNamed(url, {}, /MAX_CLIENTS/),

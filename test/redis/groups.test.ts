@@ -164,8 +164,7 @@ test("a server that becomes the primary again is another run, and a rebuild does
   const cleanup = Cleanup.of(t);
   const [first, second] = await startPair(cleanup);
   const limits = { ...loadConfig({}), commandTimeoutMs: 10_000 };
-  const index = new Index(first.url, "volume", limits, () => undefined);
-  cleanup.defer(() => index.close());
+  const index = cleanup.closing(new Index(first.url, "volume", limits, () => undefined));
   await index.connected();
   const before = await index.run();
   assert.ok((await index.claimRebuild("claim", 60_000)) && (await index.clear("claim")));

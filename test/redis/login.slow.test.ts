@@ -14,8 +14,7 @@ import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 /** Speaks TLS for a Redis that may have been built without it. Lets in only clients with a certificate. */
 async function startTls(authority: Authority, redisPort: number): Promise<number> {

@@ -5,10 +5,9 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import http2 from "node:http2";
 import test from "node:test";
-import { Redis } from "ioredis";
 import { Relay } from "../conformance/relay.js";
 import { eventually } from "../support/eventually.js";
-import { startRedis } from "../support/redis.js";
+import { redisClient, startRedis } from "../support/redis.js";
 import { hasIncidents, watched } from "./observations.js";
 import { assertIndexed, threeServers } from "./three-servers.js";
 
@@ -44,8 +43,7 @@ test("a single server is replaced with a stop, and a full one allows a start", a
   await before.replica.stop();
   const redis = [urls[1]!];
   await assertIndexed((await start({ config, redis })).client, "first");
-  const admin = new Redis(urls[1]!);
-  cleanup.defer(() => admin.disconnect());
+  const admin = redisClient(cleanup, urls[1]!);
   await admin.config("SET", "maxmemory", "1");
   const { client } = await start({ config, redis, readyMsMax: 20_000 });
   assert.equal((await client.health()).takesChanges, false);

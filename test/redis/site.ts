@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { isReason, RestoreState, type SafefileClient } from "@safefile/client";
-import { Redis as RedisClient } from "ioredis";
+import type { Redis as RedisClient } from "ioredis";
 import type { Cleanup } from "../support/cleanup.js";
-import type { Redis } from "../support/redis.js";
+import { type Redis, redisClient } from "../support/redis.js";
 import { type Replica, type ReplicaOptions, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
@@ -33,8 +33,7 @@ export class Site {
     const config = { volumeLeaseMs: 0, leaseKeepMs: 0, heartbeatMs: 200 };
     const replicas = await Promise.all([1, 2].map(() => begin({ cleanup, volume, redis: [redis.url], config })));
     const [one, two] = replicas.map((replica) => connect(cleanup, replica).client) as [SafefileClient, SafefileClient];
-    const client = new RedisClient(adminUrl);
-    cleanup.defer(() => client.disconnect());
+    const client = redisClient(cleanup, adminUrl);
     return new Site(volume, one, two, client);
   }
 

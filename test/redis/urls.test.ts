@@ -115,8 +115,7 @@ test("two URLs of one server are refused at the start, and have one vote when th
 
   const errors: Error[] = [];
   const safety = { isNothingGranted: async () => true, restore: async () => undefined };
-  const leases = new Leases(redisUrls, "volume", LIMITS, safety, (error) => errors.push(error));
-  cleanup.defer(() => leases.close());
+  const leases = cleanup.closing(new Leases(redisUrls, "volume", LIMITS, safety, (error) => errors.push(error)));
   const votes = () => leases.quorum.servers.filter(({ isVoting }) => isVoting).length;
   await until("one URL is turned away", () => errors.some(({ message }) => /no second vote/.test(message)));
   await until("the two servers vote", () => votes() === 2);

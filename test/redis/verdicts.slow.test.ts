@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { AdminService } from "@safefile/client";
-import { Redis } from "ioredis";
 import { Relay } from "../conformance/relay.js";
 import { Cleanup } from "../support/cleanup.js";
 import { eventually, until } from "../support/eventually.js";
-import { freePort } from "../support/redis.js";
+import { freePort, redisClient } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
@@ -19,8 +18,7 @@ test("the index leaves a full server, and outage, incident and metrics begin and
   const { client } = await start({ config: { heartbeatMs: 500 }, env: { SAFEFILE_METRICS_LISTEN: metrics } });
   const scrape = async () => (await fetch(`http://${metrics}/metrics`)).text();
   const DOWN = /^safefile_redis_up.* 0$/m;
-  const admin = new Redis(urls[0]!);
-  cleanup.defer(() => admin.disconnect());
+  const admin = redisClient(cleanup, urls[0]!);
   await client.write("log", "");
   const sees = await watched(cleanup, client, "log");
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Redis } from "ioredis";
 import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { batonAt } from "../support/batons.js";
 import { ioError, World } from "../support/core.js";
+import { redisClient } from "../support/redis.js";
 
 for (const believed of ["as it is", "far ahead", "missing"] as const) {
   test(`I1: an acknowledged change outlives its replica, with the watermark in Redis ${believed}`, async (t) => {
@@ -21,8 +21,7 @@ for (const believed of ["as it is", "far ahead", "missing"] as const) {
     const first = await dead.write("a", "one", "request", { ifRevision: 0 });
     await dead.write("b", "other");
     await dead.announced();
-    const redis = new Redis(world.redis.url);
-    world.cleanup.defer(() => redis.disconnect());
+    const redis = redisClient(world.cleanup, world.redis.url);
     const key = `safefile:{${dead.volumeId}}:watermarks`;
     if (believed === "far ahead") await redis.hset(key, dead.incarnation.id, 1_000_000);
     if (believed === "missing") await redis.del(key);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Redis } from "ioredis";
 import { World } from "../support/core.js";
+import { redisClient } from "../support/redis.js";
 
 const PATHS = 40;
 
@@ -13,8 +13,7 @@ for (const at of [1, 20, PATHS]) {
     await core.announced();
     const before = await core.index.paths("", "", 1000);
     assert.equal(before.length, PATHS);
-    const redis = new Redis(world.redis.url);
-    world.cleanup.defer(() => redis.disconnect());
+    const redis = redisClient(world.cleanup, world.redis.url);
     const reapply = core.index.reapply.bind(core.index);
     let applied = 0;
     core.index.reapply = async (records) => {

@@ -2,15 +2,14 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { Redis } from "ioredis";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { refusal, World } from "../support/core.js";
 import { endLeases } from "../support/leases.js";
+import { redisClient } from "../support/redis.js";
 
 test("I5: a create is not acknowledged when an outside program removed its file and a rival fenced it", async (t) => {
   const world = await World.start(t);
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   const rival = await world.core();
   let paused = false;
   const core = await world.core({

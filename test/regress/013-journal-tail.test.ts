@@ -29,14 +29,12 @@ class Journal {
 
   static async begin(cleanup: Cleanup): Promise<Journal> {
     const root = await tempVolume(cleanup);
-    const volume = await PosixVolume.open(root, "local", assert.fail);
-    cleanup.defer(() => volume.close());
+    const volume = cleanup.closing(await PosixVolume.open(root, "local", assert.fail));
     await openFormat(volume);
     const incarnation = await newIncarnation(volume);
     const writer = await JournalWriter.open(volume, incarnation, LIMITS, (error) => assert.fail(String(error)));
     cleanup.defer(() => writer.close());
-    const file = await open(path.join(root, ".safefile/journal", incarnation, "00000001.log"), "r+");
-    cleanup.defer(() => file.close());
+    const file = cleanup.closing(await open(path.join(root, ".safefile/journal", incarnation, "00000001.log"), "r+"));
     return new Journal(volume, incarnation, writer, file);
   }
 

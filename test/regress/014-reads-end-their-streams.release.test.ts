@@ -20,8 +20,7 @@ test("thousands of reads over one connection succeed", {
   const redis = await startRedis({ cleanup });
   const { address } = await startReplica({ cleanup, volume, redis: [redis.url] });
   // Without retries, so that the test notices when a connection ends.
-  const client = new SafefileClient({ address, retry: { attemptsMax: 1 } });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address, retry: { attemptsMax: 1 } }));
   const content = Buffer.from("small");
   await client.write("small.txt", content);
   let reads = 0;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Redis } from "ioredis";
 import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { toWrite, World } from "../support/core.js";
+import { redisClient } from "../support/redis.js";
 
 const never = () => new Promise<never>(() => undefined);
 
@@ -28,8 +28,7 @@ test("I5: a replica that indexes its own changes again also indexes the ones bef
   await core.write("a", "two");
   await core.announced();
   // Stands for a Redis that went back to a state before both changes, which `other` has not noticed yet.
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   const prefix = `safefile:{${core.volumeId}}:`;
   await redis.del(`${prefix}f:${pathHash("a" as FilePath)}`, `${prefix}r:first`, `${prefix}watermarks`);
   const ready = (await redis.get(`${prefix}ready`)) ?? "";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Redis } from "ioredis";
 import { IndexUnavailableError } from "../../services/errors/index.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { ManagedPaths } from "../../services/past/managed-paths.js";
 import { type Core, toWrite, World } from "../support/core.js";
+import { redisClient } from "../support/redis.js";
 
 async function below({ index, tails, revisions }: Core, tree: string): Promise<FilePath[]> {
   const found: FilePath[] = [];
@@ -36,8 +36,7 @@ test("a tree does not count as empty while the index is missing, nor as complete
   const core = await world.core({ config: { lockWaitMs: 1_000 } });
   for (const path of ["d/a", "d/b"]) await core.write(path, "x");
   await core.announced();
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   const paths = core.index.paths.bind(core.index);
   core.index.paths = async (...wanted) => {
     await redis.flushall();

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
-import { Redis } from "ioredis";
 import type { OperationId } from "../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { Outcomes } from "../../services/read/query/outcomes.js";
 import { World } from "../support/core.js";
+import { redisClient } from "../support/redis.js";
 
 const F = "f" as FilePath;
 
@@ -13,8 +13,7 @@ test("I5: a request id that Redis lost is found, even if a later change of the f
   const world = await World.start(t);
   const core = await world.core();
   const other = await world.core();
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   await core.write("f", "one");
   await core.announced();
   const prefix = `safefile:{${core.volumeId}}:`;
@@ -69,8 +68,7 @@ test("I8: a replica that lost its claim on a rebuild does not clear what the nex
   const world = await World.start(t);
   const slow = await world.core();
   const next = await world.core();
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   for (const path of ["a", "b", "c"]) await slow.write(path, "x");
   await slow.announced();
   const clear = slow.index.clear.bind(slow.index);

@@ -32,8 +32,7 @@ for (const volumeKind of ["local", "network"])
       config: { volumeKind, baseSettleMs: 0 },
       env: { NODE_OPTIONS: `--import ${new URL("./large-inodes.js", import.meta.url).href}` },
     });
-    const client = new SafefileClient({ address: replica.address });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new SafefileClient({ address: replica.address }));
     await client.write("d/f", Buffer.from("first"), { ifRevision: 0 });
     await client.write("d/f", Buffer.from("second"));
     await writeFile(path.join(volume, "d/f"), "outside");

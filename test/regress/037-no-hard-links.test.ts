@@ -8,8 +8,7 @@ import { tempVolume } from "../support/volume.js";
 
 test("a file system without hard links is refused as a volume, with the reason", async (t) => {
   const cleanup = Cleanup.of(t);
-  const real = await PosixVolume.open(await tempVolume(cleanup), "local", assert.ifError);
-  cleanup.defer(() => real.close());
+  const real = cleanup.closing(await PosixVolume.open(await tempVolume(cleanup), "local", assert.ifError));
   for (const code of ["ENOTSUP", "EPERM"])
     await assert.rejects(
       openFormat(tampered(real, { link: () => Promise.reject(ioError(code)) })),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFile, chmod, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { isReason, OverwritePolicy, RecoveryService, RestoreState } from "@safefile/client";
 import { KEPT_MS } from "../../services/jobs/job-store.js";
 import { SupersededError } from "../../services/jobs/recorder.js";
@@ -10,15 +10,11 @@ import { RestoreRecorder } from "../../services/restore/run/recorder.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, safefile } from "../support/cli.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 import { asOf, now, planOf, type Request, run, start, undoOf, watch } from "./jobs.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const at = (name: string) => path.join(world.volume, name);
 const text = (name: string) => readFile(at(name), "utf8");

@@ -10,12 +10,11 @@ import { plant } from "../capture/engine/fixture.js";
 import { listOf } from "../history/packs/fixture.js";
 import { mirrored, Origin } from "../mirror/rebuild/origin.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { exitsWith } from "../support/cli.js";
 import { tempVolume } from "../support/volume.js";
 import { asOf, planOf, type Request, run, undoOf, watch } from "./jobs.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 let origin: Origin;
 let client: SafefileClient;
@@ -138,8 +137,7 @@ test("by a second restore, although no capture has seen the directories that the
   const comesBack = async (top: string): Promise<void> => {
     const before = described(at(top));
     fs.rmSync(at(top), { recursive: true });
-    const { code, stderr } = await safefile(["restore", top, "--keep-times"], { address });
-    assert.equal(code, 0, stderr);
+    await exitsWith(0, ["restore", top, "--keep-times"], { address });
     assert.deepEqual(described(at(top)), before);
   };
   // A large transaction makes these directories, and a single change the next.
@@ -160,7 +158,6 @@ test("a name whose file has changed since the plan comes back as a copy, and say
   const { id: restoreId, items, seen } = await run(client, planOf(id));
   assert.match(items.find(({ path }) => path === "t/b/kept")?.note ?? "", /hard link of t\/a\/kept, and is a copy/);
   assert.deepEqual([fs.readFileSync(at("t/b/kept"), "utf8"), seen.at(-1)?.hardLinksNotKept], ["same", 1n]);
-  const { code, stderr } = await safefile(["jobs", "watch", restoreId], { address });
-  assert.equal(code, 7, stderr);
+  const { stderr } = await exitsWith(7, ["jobs", "watch", restoreId], { address });
   assert.match(stderr, /t\/b\/kept.*is a copy now/);
 });

@@ -19,8 +19,7 @@ const RUNS = Number(process.env.SAFEFILE_TEST_RESTORE_TREES ?? 10);
 const NAMES = ["a", "b", "c", "d/a", "d/b", "d/e/a"];
 const labels = { agent: "bot" };
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, volume, replica } = await startWorld(cleanup);
 const at = (name: string) => path.join(volume, name);
 const write = (name: string, text: string) => client.write(name, Buffer.from(text), { labels });

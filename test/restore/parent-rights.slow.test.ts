@@ -11,7 +11,7 @@ import { packed, server } from "../history/root/site.js";
 import { type Served, Site } from "../integrity/repair/site.js";
 import { mirrored, Origin } from "../mirror/rebuild/origin.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { outputOf } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { type AclEntry, readXattrs, setAcl } from "../support/rights.js";
@@ -28,8 +28,7 @@ const ACL: AclEntry[] = [
 const data = Buffer.from("salaries");
 const modeOf = (path: string): string => (fs.statSync(path).mode & 0o7777).toString(8);
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 let origin: Origin;
 let served: Served;
 let client: SafefileClient;
@@ -54,10 +53,7 @@ function plant(top: string): string {
 const assertPlanted = (top: string): void =>
   assert.deepEqual([top, modeOf(top), modeOf(`${top}/in`)], [top, "700", "750"]);
 
-async function command(...words: string[]): Promise<void> {
-  const { code, stdout, stderr } = await safefile(words, served);
-  assert.equal(code, 0, stdout + stderr);
-}
+const command = (...words: string[]) => outputOf(0, words, served);
 
 const WRITERS: Record<string, (path: string) => Promise<unknown>> = {
   write: (path) => client.write(path, data),

@@ -18,8 +18,7 @@ const PLACES = Array.from({ length: 5 * UNLOGGED_MAX }, (_, place) => place);
 const PARALLEL = 4;
 
 async function storeOf(cleanup: Cleanup): Promise<RestoreStore> {
-  const volume = await PosixVolume.open(await tempVolume(cleanup), "local", assert.fail);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(await tempVolume(cleanup), "local", assert.fail));
   const jobs = new RestoreStore(volume);
   await jobs.create(JOB);
   return jobs;

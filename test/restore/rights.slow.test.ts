@@ -20,8 +20,7 @@ const RULES = `
   forbid (principal in Safefile::Group::"team", action, resource in Safefile::Path::"team/was-file/secret");
   forbid (principal, action == Safefile::Action::"delete", resource in Safefile::Path::"kept/records");`;
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const directory = await tempDir(cleanup);
 const identityFile = path.join(directory, "identities.yaml");
 const writeTokens = (callers: Record<string, string[]>) => {
@@ -33,9 +32,7 @@ await writeTokens({ admin: [], amy: ["team"], revoked: ["team"], demoted: ["team
 const site = await Guarded.prepare(cleanup, RULES, {});
 const replica = await site.start({ identityFile, drainMs: 100 });
 function as(token: string, { address } = replica): SafefileClient {
-  const client = new SafefileClient({ address, token });
-  cleanup.defer(() => client.close());
-  return client;
+  return cleanup.closing(new SafefileClient({ address, token }));
 }
 const admin = as("admin");
 const amy = as("amy");

@@ -12,8 +12,7 @@ import { until } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 import { now, planOf, type Request, run, start, undoOf, watch } from "./jobs.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, volume, replica } = await startWorld(cleanup);
 const labels = { agent: "bot" };
 const at = (name: string) => path.join(volume, name);

@@ -24,8 +24,7 @@ const RULES = `
   permit (principal, action, resource in Safefile::Path::"tenant");
   permit (principal, action == Safefile::Action::"read", resource in Safefile::Path::"public");`;
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const directory = await tempDir(cleanup);
 const identityFile = path.join(directory, "identities.yaml");
 const tokens = ["admin", "worker", "intake", "tenant"].map((name) => ({
@@ -38,9 +37,7 @@ writeFileSync(path.join(directory, "token"), "admin");
 const site = await Guarded.prepare(cleanup, RULES, {});
 const { address } = await site.start({ identityFile });
 function as(token: string): SafefileClient {
-  const client = new SafefileClient({ address, token });
-  cleanup.defer(() => client.close());
-  return client;
+  return cleanup.closing(new SafefileClient({ address, token }));
 }
 const [admin, worker, intake, tenant] = [as("admin"), as("worker"), as("intake"), as("tenant")];
 const at = (name: string) => path.join(site.volume, name);

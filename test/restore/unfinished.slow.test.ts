@@ -9,8 +9,7 @@ import { safefile } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup);
 const command = (line: string) => safefile(line.split(" "), { address: replica.address });
 const progressOf = async (id: string) => (await client.getRestore(id)).progress!;

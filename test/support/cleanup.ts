@@ -40,6 +40,12 @@ export class Cleanup {
     watch();
   }
 
+  /** Returns `opened`, and closes it at the end. */
+  closing<T extends { close(): unknown }>(opened: T): T {
+    this.defer(() => opened.close());
+    return opened;
+  }
+
   end(): Promise<void> {
     // The file's next test must not begin.
     if (Cleanup.#isInterrupted) return new Promise(() => undefined);

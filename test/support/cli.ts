@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { chmod, mkdtemp, realpath } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -60,6 +61,28 @@ export async function safefile(args: readonly string[], options: CliOptions): Pr
     if (options.cwd) process.chdir(ownDirectory);
     ownDirectory = undefined;
   }
+}
+
+/** The words of a command. A string is split at its spaces. */
+type Words = string | readonly string[];
+
+/** Runs a command that must exit with `code`. */
+export async function exitsWith(code: number, words: Words, options: CliOptions): Promise<CliRun> {
+  const args = typeof words === "string" ? words.split(" ") : words;
+  const run = await safefile(args, options);
+  assert.equal(run.code, code, `${args.join(" ")}\n${run.stdout}${run.stderr}`);
+  return run;
+}
+
+/** The same, and returns its stdout followed by its stderr. */
+export async function outputOf(code: number, words: Words, options: CliOptions): Promise<string> {
+  const { stdout, stderr } = await exitsWith(code, words, options);
+  return stdout + stderr;
+}
+
+/** Runs a command that must succeed, and returns its stdout. */
+export async function stdoutOf(words: Words, options: CliOptions): Promise<string> {
+  return (await exitsWith(0, words, options)).stdout;
 }
 
 const environmentOf = ({ address, env }: CliOptions) => ({ ...process.env, SAFEFILE_ADDRESS: address, ...env });

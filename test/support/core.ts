@@ -22,6 +22,7 @@ import { thisHost } from "../../services/volume/process.js";
 import { threadVolumes } from "../../services/volume/thread/thread.js";
 import type { Volume } from "../../services/volume/volume.js";
 import type { Observer } from "../../services/write/pipeline/pipeline.js";
+import type { Submission } from "../../services/write/pipeline/submission.js";
 import { Cleanup } from "./cleanup.js";
 import { type Redis, startRedis } from "./redis.js";
 import { tempVolume } from "./volume.js";
@@ -73,6 +74,18 @@ export interface CoreOptions {
 const NO_PRECONDITION: Precondition = { etag: undefined, ifRevision: undefined };
 const NEVER = new AbortController().signal;
 
+/** The fields of a submission that most tests do not care about. */
+export const USUAL: Omit<Submission, "intents"> = {
+  requestId: "",
+  identity: "",
+  validateOnly: false,
+  lockWaitMs: 60_000,
+  priority: 0,
+  labels: {},
+  traceId: "",
+  signal: NEVER,
+};
+
 /** A change that writes one file. */
 export function toWrite(path: string, content: string | Buffer, precondition: Partial<Precondition> = {}): Intent {
   const bytes = Buffer.from(content as string);
@@ -84,6 +97,12 @@ export const toLink = (path: string, target: string): Intent => ({
   ...toWrite(path, ""),
   source: { from: "link", target: Buffer.from(target) },
 });
+export const toAppend = (path: string, tail: string | Buffer): Intent => ({
+  ...toWrite(path, ""),
+  kind: "APPEND",
+  source: { from: "append", bytes: Buffer.from(tail as string) },
+});
+export const toMake = (path: string, mode?: number): Intent => ({ ...toRemove(path), kind: "MAKE_DIRECTORY", mode });
 export const toRemove = (path: string, kind: "DELETE" | "REMOVE_DIRECTORY" = "DELETE"): Intent => ({
   path: path as FilePath,
   kind,
@@ -153,13 +172,8 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
 
   const changeAll = async (intents: readonly Intent[], requestId = "", checks: readonly Check[] = []) => {
     const wanted = {
-      identity: "",
-      validateOnly: false,
+      ...USUAL,
       lockWaitMs: 5000,
-      priority: 0,
-      labels: {},
-      traceId: "",
-      signal: NEVER,
       linkRights: { mayAdminister: () => true, mayReadAll: () => true, demandTree: () => undefined },
     };
     return (await submit({ ...wanted, intents, checks, requestId })).receipt;
@@ -211,9 +225,7 @@ export class World {
   }
 
   async core(options: CoreOptions = {}): Promise<Core> {
-    const core = await startCore(this.root, this.redis.url, options);
-    this.cleanup.defer(() => core.close());
-    return core;
+    return this.cleanup.closing(await startCore(this.root, this.redis.url, options));
   }
 }
 

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { Redis as RedisClient } from "ioredis";
 import { type Cleanup, endWithParent } from "./cleanup.js";
 
 export interface RedisOptions {
@@ -45,6 +46,13 @@ export const REDIS_RIGHTS =
 const START_ATTEMPTS_MAX = 10;
 const START_MS_MAX = 60_000;
 const STOP_MS_MAX = 5_000;
+
+/** A connection to the server at `url` that ends with the test. */
+export function redisClient(cleanup: Cleanup, url: string): RedisClient {
+  const client = new RedisClient(url);
+  cleanup.defer(() => client.disconnect());
+  return client;
+}
 
 /** Starts a real redis-server on 127.0.0.1, and returns when it answers. */
 export async function startRedis(options: RedisOptions): Promise<Redis> {

@@ -5,7 +5,7 @@ import { Redis as RedisClient } from "ioredis";
 import type { Cleanup } from "./cleanup.js";
 import { RawClient } from "./raw.js";
 import { type Redis, startRedis } from "./redis.js";
-import { type Replica, startReplica } from "./replica.js";
+import { type Replica, type ReplicaOptions, startReplica } from "./replica.js";
 import { type Entry, snapshotTree, tempVolume } from "./volume.js";
 
 /** One replica on a real directory with a real Redis, and two ways to call it. */
@@ -20,13 +20,18 @@ export interface World {
   readonly raw: RawClient;
 }
 
-export async function startWorld(
+export async function startWorld(cleanup: Cleanup, env: Readonly<Record<string, string>> = {}): Promise<World> {
+  return await worldOn(cleanup, await tempVolume(cleanup), { env });
+}
+
+/** Starts a Redis and a replica for a volume that the test has made. */
+export async function worldOn(
   cleanup: Cleanup,
-  env: Readonly<Record<string, string>> = {},
-  directory?: string,
+  volume: string,
+  options: Omit<ReplicaOptions, "cleanup" | "volume" | "redis"> = {},
 ): Promise<World> {
-  const [volume, redis] = await Promise.all([directory ?? tempVolume(cleanup), startRedis({ cleanup })]);
-  const replica = await startReplica({ cleanup, volume, redis: [redis.url], env });
+  const redis = await startRedis({ cleanup });
+  const replica = await startReplica({ ...options, cleanup, volume, redis: [redis.url] });
   return { cleanup, volume, redis, replica, ...connect(cleanup, replica) };
 }
 

@@ -12,8 +12,7 @@ import { eventually } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 import { plant } from "./site.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const dir = await tempDir(cleanup);
 const { client, volume, replica } = await startWorld(cleanup);
 

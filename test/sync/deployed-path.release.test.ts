@@ -28,8 +28,7 @@ const CONTENT_RULES = [
 const denied = { reason: "PERMISSION_DENIED" };
 const data = Buffer.from("x");
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const [guarded, dir] = await Promise.all([Guarded.prepare(cleanup, RULES, { amy: [], ops: [] }), tempDir(cleanup)]);
 const { volume } = guarded;
 writeFileSync(`${dir}/rules.yaml`, JSON.stringify({ rules: CONTENT_RULES }));

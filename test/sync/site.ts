@@ -12,8 +12,7 @@ import { startWorld } from "../support/world.js";
 export type Line = Record<string, unknown>;
 
 export async function startSite() {
-  const cleanup = new Cleanup();
-  after(() => cleanup.end());
+  const cleanup = Cleanup.of({ after });
   const [world, dir] = await Promise.all([startWorld(cleanup), tempDir(cleanup)]);
   const run = (...args: string[]) => runHere(args, { SAFEFILE_ADDRESS: world.replica.address });
   /** The lines of a command that must succeed. */

@@ -2,21 +2,17 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { lstat, mkdir, readdir, readFile, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type AdoptFileRequestSchema, type AdoptFileResponse, FileOpsService, RevisionKind } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
 import { longDirectory } from "../support/long-directory.js";
 import { type Answer, ask } from "../support/raw.js";
-import { startWorld, stateOf, type World } from "../support/world.js";
+import { startWorld, stateOf } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 /** The path of a name in a directory of the volume, in bytes, because the name need not be valid text. */
 const at = (directory: string, name: Uint8Array): Buffer =>

@@ -15,10 +15,9 @@ import { devicesCanBeMade, setTraps } from "./bad-fixture.js";
 import { BAD_NAMES, badPlaces, INVISIBLE_NAMES, SWAPPED } from "./bad-paths.js";
 
 const withDevice = devicesCanBeMade(tmpdir());
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 let outside: string;
-after(() => cleanup.end());
 
 before(async () => {
   world = await startWorld(cleanup);

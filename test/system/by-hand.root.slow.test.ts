@@ -17,13 +17,12 @@ const TEAM = 2000;
 const SOMEBODY = 1234;
 const options = { skip: process.getuid?.() !== 0 && "giving files to other groups needs root" };
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 before(async () => {
   process.umask(0o022);
   world = await startWorld(cleanup);
 });
-after(() => cleanup.end());
 
 const bytes = Buffer.from("text");
 const at = (name: string) => path.join(world.volume, name);

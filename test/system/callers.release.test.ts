@@ -14,8 +14,7 @@ import { type Redis, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 const directory = mkdtempSync(path.join(tmpdir(), "safefile-callers-"));
 cleanup.defer(async () => rmSync(directory, { recursive: true, force: true }));
@@ -124,8 +123,7 @@ function callSteadily(options: Options): { end(): Promise<{ failures: string[]; 
 }
 
 test("files are read again while callers go on, and a wrong one is recorded", async () => {
-  const client = new SafefileClient({ address: SOCKET });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: SOCKET }));
   const incidents = async () => {
     const found: { message: string; isOver: boolean }[] = [];
     for await (const { kind, message, resolveTime } of client.incidents())

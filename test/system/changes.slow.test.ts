@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { chmod, chown, lstat, mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { type MutationResult, RevisionKind } from "#gen/common_pb.js";
 import { FileOpsService, type TransactionOperationSchema } from "#gen/file_ops_service_pb.js";
@@ -10,18 +10,14 @@ import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
 import { ownerToGive } from "../support/rights.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 import { ShortCalls } from "./short-calls.js";
 
 type Step = MessageInitShape<typeof TransactionOperationSchema>;
 
 const files = FileOpsService.method;
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const at = (name: string) => path.join(world.volume, name);
 const bytes = (text: string) => Buffer.from(text);

@@ -3,14 +3,15 @@ import { createHash, randomBytes } from "node:crypto";
 import { lstat, open, readdir, readFile, rm, truncate, utimes } from "node:fs/promises";
 import path from "node:path";
 import { after, before, type TestContext, test } from "node:test";
-import { FileOpsService, RecoveryService, RestoreState, RevisionKind, SafefileError } from "@safefile/client";
+import { FileOpsService, RecoveryService, RestoreState, RevisionKind, type SafefileError } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { until } from "../support/eventually.js";
+import { failure } from "../support/failure.js";
 import { type Answer, ask } from "../support/raw.js";
 import { startReplica } from "../support/replica.js";
 import { connect, startWorld, stateOf, type World } from "../support/world.js";
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 const startHere = (cleanup: Cleanup) =>
   // Keeps no records in memory, so that every query of the history reads the disk.
@@ -19,7 +20,6 @@ const startHere = (cleanup: Cleanup) =>
 before(async () => {
   world = await startHere(cleanup);
 });
-after(() => cleanup.end());
 
 const at = (name: string, { volume } = world) => path.join(volume, name);
 
@@ -49,15 +49,6 @@ async function flip(file: string, offset: number): Promise<void> {
     await handle.close();
   }
   await utimes(file, atime, mtime);
-}
-
-async function failure(call: Promise<unknown>): Promise<SafefileError> {
-  const error = await call.then(
-    () => assert.fail("the call went through"),
-    (reason: unknown) => reason,
-  );
-  assert.ok(error instanceof SafefileError, String(error));
-  return error;
 }
 
 function assertDataLoss(error: { code: unknown; reason: string | undefined; message: string }): void {

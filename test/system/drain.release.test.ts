@@ -11,14 +11,13 @@ import {
   type ListIncidentsResponse,
   type WatchEventsResponse,
 } from "@safefile/client";
-import { Redis as RedisClient } from "ioredis";
 import { LOCK_TABLE_SCRIPT } from "../../services/locks/leases/script.js";
 import { formatEntry } from "../../services/locks/leases/server.js";
 import type { LeaseId } from "../../services/model/operation.js";
 import { leaseRequest } from "../locks/leases/lease-request.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Answer, ask, type RawClient } from "../support/raw.js";
-import { startRedis } from "../support/redis.js";
+import { redisClient, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
@@ -39,8 +38,7 @@ async function start(t: Parameters<typeof Cleanup.of>[0], env: Readonly<Record<s
     await startReplica(options),
   );
   const [one, two] = replicas as [Replica, Replica];
-  const keys = new RedisClient(redis.url);
-  cleanup.defer(() => keys.disconnect());
+  const keys = redisClient(cleanup, redis.url);
   const first = connect(cleanup, one);
   return { cleanup, volume, keys, one, two, first, second: connect(cleanup, two) };
 }

@@ -19,13 +19,12 @@ import { ShortCalls } from "./short-calls.js";
 type Step = MessageInitShape<typeof TransactionOperationSchema>;
 
 const files = FileOpsService.method;
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 before(async () => {
   // Few calls are allowed at once, so that the tests soon notice one that never ends.
   world = await startWorld(cleanup, { SAFEFILE_OPERATIONS_MAX: "100", SAFEFILE_READS_MAX: "20" });
 });
-after(() => cleanup.end());
 
 const at = (name: string) => path.join(world.volume, name);
 const bytes = (text: string) => Buffer.from(text);

@@ -2,34 +2,22 @@ import assert from "node:assert/strict";
 import { createHash, randomBytes, randomUUID } from "node:crypto";
 import { chmod, lstat, readdir, readFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
-import { isReason, type MutationResult, RevisionKind, SafefileError, Stage } from "@safefile/client";
+import { after, test } from "node:test";
+import { isReason, type MutationResult, RevisionKind, Stage } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld, stateOf, type World } from "../support/world.js";
+import { failure } from "../support/failure.js";
+import { startWorld, stateOf } from "../support/world.js";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const STAGES = [Stage.VALIDATE, Stage.LOCK, Stage.BACKUP, Stage.EXECUTE, Stage.VERIFY, Stage.COMMIT];
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const at = (name: string) => path.join(world.volume, name);
 const sha256 = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest();
 const modeOf = async (name: string) => (await lstat(at(name))).mode & 0o7777;
-
-async function failure(call: Promise<unknown>): Promise<SafefileError> {
-  const error = await call.then(
-    () => assert.fail("the call went through"),
-    (reason: unknown) => reason,
-  );
-  assert.ok(error instanceof SafefileError, String(error));
-  return error;
-}
 
 async function kinds(name: string): Promise<string[]> {
   const found: string[] = [];

@@ -15,8 +15,7 @@ import { freePort, type Redis, startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 const authority = new Authority(cleanup);
 const { cert, key } = authority.issueForServer();

@@ -13,8 +13,7 @@ import { behindLock } from "../support/queue.js";
 import { startWorld } from "../support/world.js";
 import { writeRules } from "../write/content-rules/ruled.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const rules = await writeRules(await tempDir(cleanup), {
   "rules.yaml": { rules: [{ name: "text", paths: "text", format: "utf-8" }] },
 });

@@ -76,8 +76,7 @@ export class Guarded {
 
   /** The caller with this name. Without one, it sends no token. */
   as({ address }: Replica, name?: string): Caller {
-    const raw = new RawClient(address, name);
-    this.cleanup.defer(() => raw.close());
+    const raw = this.cleanup.closing(new RawClient(address, name));
     return new Caller(raw);
   }
 }

@@ -13,8 +13,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
 import { many, startHeld } from "./held.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { site, caller, sharing } = await startHeld(cleanup);
 const files = FileOpsService.method;
 const recovery = RecoveryService.method;

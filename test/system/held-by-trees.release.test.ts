@@ -18,11 +18,9 @@ import { ask } from "../support/raw.js";
 import { many, startHeld } from "./held.js";
 
 const FILES = Number(process.env.SAFEFILE_TEST_FILES ?? 100_000);
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { replica, caller, sharing } = await startHeld(cleanup);
-const client = new SafefileClient({ address: replica.address, token: "a" });
-cleanup.defer(() => client.close());
+const client = cleanup.closing(new SafefileClient({ address: replica.address, token: "a" }));
 const check = (name: string, work: () => Promise<unknown>) => test(name, { timeout: 1_800_000 }, sharing(work));
 
 async function send<M extends DescMethod>(method: M, ...requests: MessageInitShape<M["input"]>[]): Promise<void> {

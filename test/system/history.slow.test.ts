@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdir, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import {
   FileOpsService,
   FileType,
@@ -13,14 +13,10 @@ import {
 } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const at = (name: string) => path.join(world.volume, name);
 

@@ -6,9 +6,7 @@ import { Freezable, whyNoFreezing } from "../faults/frozen.js";
 import { Cleanup } from "../support/cleanup.js";
 import { until } from "../support/eventually.js";
 import { ask } from "../support/raw.js";
-import { startRedis } from "../support/redis.js";
-import { startReplica } from "../support/replica.js";
-import { connect } from "../support/world.js";
+import { worldOn } from "../support/world.js";
 import { admin, file, recovery } from "./bad-case.js";
 import { health } from "./health.js";
 
@@ -25,9 +23,7 @@ const SETTINGS = {
 
 async function start(cleanup: Cleanup) {
   const disk = Freezable.make(cleanup);
-  const redis = await startRedis({ cleanup });
-  const replica = await startReplica({ cleanup, volume: disk.root, redis: [redis.url], env: SETTINGS });
-  const { raw, client } = connect(cleanup, replica);
+  const { replica, raw, client } = await worldOn(cleanup, disk.root, { env: SETTINGS });
   return { disk, replica, raw, client };
 }
 

@@ -12,16 +12,15 @@ import {
   type SafefileClient,
   type WatchEventsResponse,
 } from "@safefile/client";
-import { Redis } from "ioredis";
 import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { Freezable, whyNoFreezing } from "../faults/frozen.js";
 import { Cleanup } from "../support/cleanup.js";
 import { until } from "../support/eventually.js";
 import { ask } from "../support/raw.js";
-import { startRedis } from "../support/redis.js";
+import { redisClient, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
-import { connect, flush, startWorld } from "../support/world.js";
+import { connect, flush, startWorld, worldOn } from "../support/world.js";
 import { admin, file, recovery } from "./bad-case.js";
 
 const FAST = { SAFEFILE_HEARTBEAT_MS: "100", SAFEFILE_WATCH_POLL_MS: "50", SAFEFILE_WATCH_HEARTBEAT_MS: "50" };
@@ -171,8 +170,7 @@ test("a replay after a power cut is an incident, and Redis learns of the changes
   await writeFile(own, (await readFile(own, "utf8")).replace(/"bootId":"[^"]*"/, `"bootId":"${OTHER_BOOT}"`));
   await rm(path.join(volume, "a.txt"));
   // Stands for a power cut before the change reached Redis.
-  const direct = new Redis(redis.url);
-  cleanup.defer(() => direct.disconnect());
+  const direct = redisClient(cleanup, redis.url);
   const [watermarks, ...others] = await direct.keys("*:watermarks");
   assert(watermarks && others.length === 0);
   const head = watermarks.replace("watermarks", `f:${pathHash("a.txt" as FilePath)}`);
@@ -188,9 +186,7 @@ test("I11: a full volume refuses changes at once, and is an incident that is rec
 }, async (t) => {
   const cleanup = Cleanup.of(t);
   const disk = Freezable.make(cleanup, "48M");
-  const redis = await startRedis({ cleanup });
-  const replica = await startReplica({ cleanup, volume: disk.root, redis: [redis.url], env: FAST });
-  const { client, raw } = connect(cleanup, replica);
+  const { client, raw } = await worldOn(cleanup, disk.root, { env: FAST });
   await client.write("a.txt", Buffer.from("a"));
   const filler = path.join(disk.root, "filler");
   assert.throws(() => execFileSync("dd", ["if=/dev/zero", `of=${filler}`, "bs=4096"], { stdio: "ignore" }));

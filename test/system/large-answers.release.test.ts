@@ -20,13 +20,12 @@ import { startWorld, type World } from "../support/world.js";
 
 /** The largest message that the client libraries of all languages accept by default. */
 const CLIENT_BYTES_MAX = 4 * 1024 * 1024;
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 before(async () => {
   // Other tests may keep the machine busy. The replica must not take a slow lock server for a dead one.
   world = await startWorld(cleanup, { SAFEFILE_REDIS_TIMEOUT_MS: "60000" });
 });
-after(() => cleanup.end());
 
 /** Makes a call whose answer must be small enough for any client. */
 async function answered<T>(method: DescMethod, request: object): Promise<T> {

@@ -19,8 +19,7 @@ const CONTENT_RULES = [
   { name: "releases", paths: "releases", digestRequired: true, linksAllowed: true },
 ];
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const guarded = await Guarded.prepare(cleanup, RULES, { user: [], admin: [] });
 const contentRulesFile = `${await tempDir(cleanup)}/rules.yaml`;
 await writeFile(contentRulesFile, JSON.stringify({ rules: CONTENT_RULES }));

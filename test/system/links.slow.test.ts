@@ -24,8 +24,7 @@ import { tempDir } from "../support/cli.js";
 import { hand, ownerToGive, rightsAt, setAcl } from "../support/rights.js";
 import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, volume } = await startWorld(cleanup);
 
 const OWNER = ownerToGive(12, 34);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { chown, mkdir, writeFile } from "node:fs/promises";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { fromBinary } from "@bufbuild/protobuf";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
@@ -10,15 +10,10 @@ import { Cleanup } from "../support/cleanup.js";
 import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const NOBODY = 65_534;
 

@@ -7,8 +7,7 @@ import { MAIN, NODE, safefile } from "../support/cli.js";
 import { eventually } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica } = await startWorld(cleanup);
 const { locks } = client;
 

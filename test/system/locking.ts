@@ -33,8 +33,7 @@ export class Cluster {
     const { cleanup, volume, servers } = this;
     const replica = await startReplica({ cleanup, volume, redis: servers.map(({ url }) => url), env });
     // Without retries, so that the tests see the first answer.
-    const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } }));
     this.replicas.push(replica);
     this.clients.push(client);
     return client;

@@ -12,8 +12,7 @@ const RULES = `
 permit (principal in Safefile::Group::"ops", action, resource);
 permit (principal, action, resource in Safefile::Path::"open");`;
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const guarded = await Guarded.prepare(cleanup, RULES, { amy: [], ops: ["ops"] });
 const { address } = await guarded.start();
 const [client, amy] = ["ops", "amy"].map((token) => new SafefileClient({ address, token })) as [

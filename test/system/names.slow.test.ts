@@ -1,17 +1,13 @@
 import assert from "node:assert/strict";
 import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { RevisionKind, SafefileError } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 /** The path of a name in a directory of the volume, in bytes. */
 const at = (directory: string, name: Buffer): Buffer =>

@@ -6,7 +6,7 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { test } from "node:test";
 import { FileOpsService } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile, tempDir } from "../support/cli.js";
+import { outputOf, tempDir } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { giveToOrdinaryUser, IS_ROOT } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
@@ -24,11 +24,7 @@ test("a replica that is not root", { skip: !IS_ROOT && "files of other users nee
   const replica = await startReplica({ cleanup, volume, redis: [redis.url], env });
   const { client } = connect(cleanup, replica);
   /** Runs a command that must end with `code`, and returns all that it has printed. */
-  const sf = async (line: string, code = 0): Promise<string> => {
-    const ran = await safefile(line.split(" "), { address: replica.address, cwd });
-    assert.equal(ran.code, code, `${line}: ${ran.stdout}${ran.stderr}`);
-    return ran.stdout + ran.stderr;
-  };
+  const sf = (line: string, code = 0) => outputOf(code, line, { address: replica.address, cwd });
   const make = (tree: string, line: string): void => {
     shell(volume, `mkdir ${tree}; cd ${tree}; ${line}`);
     giveToOrdinaryUser(`${volume}/${tree}`);

@@ -2,17 +2,13 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { chmod, link, lstat, mkdir, readFile, rename, rm, truncate, unlink, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { isReason, RevisionKind } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const at = (name: string) => path.join(world.volume, name);
 

@@ -13,8 +13,7 @@ import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { received, UploadStream } from "./upload-stream.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 const sha256 = (token: string): string => createHash("sha256").update(token).digest("hex");
 

@@ -21,8 +21,7 @@ forbid (principal, action, resource in Safefile::Path::"open/mixed/zebra") unles
 /** Only names that amy may not read hold this word. */
 const HIDDEN = "zebra";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 let guarded: Guarded;
 let replica: Replica;
 let amy: Caller;

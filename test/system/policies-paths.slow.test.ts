@@ -28,10 +28,9 @@ const SPELLINGS = [
 /** Their path only narrows an answer, which leaves out what the caller may not read. */
 const FILTERS = ["ListLocks", "WatchLocks", "ListSnapshots", "ListCaptureSchedules"];
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 const guarded = await Guarded.prepare(cleanup, RULES, { allowed: [], denied: [] });
 const replica = await guarded.start();
-after(() => cleanup.end());
 const allowed = guarded.as(replica, "allowed");
 const denied = guarded.as(replica, "denied");
 const unknown = guarded.as(replica, "unknown");

@@ -24,9 +24,7 @@ const cleanup = Cleanup.of({ after });
 const guarded = await Guarded.prepare(cleanup, RULES, { ops: [], worker: [], staff: [] });
 const replica = await guarded.start();
 function clientOf(token: string): SafefileClient {
-  const client = new SafefileClient({ address: replica.address, token });
-  cleanup.defer(() => client.close());
-  return client;
+  return cleanup.closing(new SafefileClient({ address: replica.address, token }));
 }
 const [ops, worker, staff] = [clientOf("ops"), clientOf("worker"), clientOf("staff")];
 const DENIED = { reason: "PERMISSION_DENIED" };

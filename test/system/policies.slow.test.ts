@@ -113,8 +113,7 @@ const NEVER = "dir/never.txt";
 const DEADLINE_MS = 1_000;
 const isWatch = (rpc: string): boolean => /^Watch(?!Restore)/.test(rpc);
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 let guarded: Guarded;
 let replica: Replica;
 let all: Caller;

@@ -10,8 +10,7 @@ import { jsonLines, safefile } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup, { SAFEFILE_AUDIT: "on" });
 const run = (...args: string[]) => safefile(args, { address: replica.address });
 

@@ -1,18 +1,14 @@
 import assert from "node:assert/strict";
 import { unlink, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import type { Revision } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { startReplica } from "../support/replica.js";
-import { connect, flush, startWorld, type World } from "../support/world.js";
+import { connect, flush, startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+let world = await startWorld(cleanup);
 
 const PATHS = [
   "a.txt",

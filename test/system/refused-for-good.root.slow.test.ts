@@ -20,9 +20,7 @@ const bytes = (text: string): Buffer => Buffer.from(text);
 async function serve(cleanup: Cleanup, volume: string, uid?: number): Promise<SafefileClient> {
   const redis = await startRedis({ cleanup });
   const replica = await startReplica({ cleanup, volume, redis: [redis.url], ...(uid === undefined ? {} : { uid }) });
-  const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
-  cleanup.defer(() => client.close());
-  return client;
+  return cleanup.closing(new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } }));
 }
 
 /** Every kind of change in the directory `closed`, and one in `open` beside it. */

@@ -1,20 +1,16 @@
 import assert from "node:assert/strict";
 import { chmod, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { RestoreAction, type RestoreOptions, RestoreState, RevisionKind, SafefileError } from "@safefile/client";
-import { Redis } from "ioredis";
 import { now } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld, type World } from "../support/world.js";
+import { redisClient } from "../support/redis.js";
+import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const at = (name: string) => path.join(world.volume, name);
 const write = (name: string, content: string) => world.client.write(name, Buffer.from(content));
@@ -171,8 +167,7 @@ test('with overwrite "never", a restore keeps a file that was made while the res
 test("a restore that failed for lack of an index starts again with the same request id", async () => {
   await write("again/a", "x");
   const options = { asOf: new Date(), tree: true, dryRun: true, requestId: "the-same" };
-  const redis = new Redis(world.redis.url);
-  cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(cleanup, world.redis.url);
   // With this key, the replica leaves the rebuild to another one.
   const rebuilder = String((await redis.keys("*}:ready"))[0]).replace(/ready$/, "rebuilder");
   await redis

@@ -1,19 +1,15 @@
 import assert from "node:assert/strict";
 import { appendFile, chmod, chown, lstat, mkdir, readdir, readFile, rename, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, RestoreAction, type RestoreOptions, RestoreState } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
-import { jsonLines, safefile } from "../support/cli.js";
-import { startWorld, type World } from "../support/world.js";
+import { exitsWith, jsonLines } from "../support/cli.js";
+import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const at = (name: string) => path.join(world.volume, name);
 const write = (name: string, content: string) => world.client.write(name, Buffer.from(content));
@@ -135,13 +131,11 @@ test("`restore` names the files that it left alone, with the reason, and has its
   const asOf = (await now()).toISOString();
   await appendFile(at("told/log"), " and more");
   const args = ["restore", "told", "--tree", "--as-of", asOf, "--delete-extra"];
-  const shown = await safefile(args, { address: world.replica.address });
-  assert.equal(shown.code, 7, shown.stderr);
+  const shown = await exitsWith(7, args, { address: world.replica.address });
   assert.match(shown.stdout, /^left alone told\/log$/m);
   assert.match(shown.stderr, /^safefile: told\/log: It was written by another program later/m);
   assert.match(shown.stderr, /1 file was left alone/);
-  const reported = await safefile(["--json", ...args], { address: world.replica.address });
-  assert.equal(reported.code, 7);
+  const reported = await exitsWith(7, ["--json", ...args], { address: world.replica.address });
   const lines = jsonLines(reported.stdout);
   const left = lines.find(({ action }) => action === "left");
   assert.equal(left?.path, "told/log");

@@ -1,18 +1,14 @@
 import assert from "node:assert/strict";
 import { lstat, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { RestoreAction, type RestoreOptions, type RestoreProgress, RestoreState, RevisionKind } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { snapshotTree } from "../support/volume.js";
-import { startWorld, stateOf, type World } from "../support/world.js";
+import { startWorld, stateOf } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const at = (name: string) => path.join(world.volume, name);
 const write = (name: string, content: string, mode?: number) =>

@@ -7,8 +7,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, safefile } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, volume, replica } = await startWorld(cleanup);
 const run = (...args: string[]) => safefile(args, { address: replica.address });
 const numbersOf = async (path: string) => (await allOf(client.revisions(path))).map(({ revision }) => Number(revision));

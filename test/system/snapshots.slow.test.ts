@@ -12,8 +12,7 @@ import { jsonLines } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
 import { Guarded } from "./guarded.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, replica, volume } = await startWorld(cleanup, { SAFEFILE_AUDIT: "on" });
 const run = (...args: string[]) => runHere(args, { SAFEFILE_ADDRESS: replica.address });
 const shell = (script: string): string => execFileSync("sh", ["-ec", script], { cwd: volume, encoding: "utf8" });

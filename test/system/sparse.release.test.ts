@@ -1,21 +1,17 @@
 import assert from "node:assert/strict";
 import { open, readdir, readFile, stat } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 
 const MIB = 1024 * 1024;
 const SIZE_BYTES = 48 * MIB + 123;
 /** Allows for the file system's own blocks beside the few that hold data. */
 const SPACE_BYTES_MAX = MIB;
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const at = (name: string) => path.join(world.volume, name);
 

@@ -6,7 +6,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
-import { connect } from "../support/world.js";
+import { connect, worldOn } from "../support/world.js";
 
 const FILES = 24;
 
@@ -73,9 +73,7 @@ test("a restore of a tree and writes below it never interleave, even through dif
 test("a tree of many files can move while others write to it, and no write is refused", async (t) => {
   const cleanup = Cleanup.of(t);
   const volume = await tempVolume(cleanup);
-  const redis = await startRedis({ cleanup });
-  const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: { operationsMax: 100 } });
-  const { client } = connect(cleanup, replica);
+  const { client } = await worldOn(cleanup, volume, { config: { operationsMax: 100 } });
   const writes = Array.from({ length: 60 }, (_, at) => ({ path: `many/${at}`, data: Buffer.from("x") }));
   for await (const { error } of client.writeMany(writes)) assert.equal(error, undefined);
   const stop = new AbortController();

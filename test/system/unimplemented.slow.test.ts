@@ -17,7 +17,7 @@ const implemented = new Set(
     .filter((line) => METHODS.some((method) => line === fullName(method))),
 );
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 const answers = new Map<string, Answer>();
 
@@ -32,7 +32,6 @@ before(async () => {
   }
   assert.deepEqual(await stateOf(world.volume), before);
 });
-after(() => cleanup.end());
 
 function fullName(method: DescMethod): string {
   return `${method.parent.typeName}.${method.name}`;

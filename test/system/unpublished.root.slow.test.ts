@@ -10,7 +10,7 @@ import { RebuildReport } from "../../services/mirror/rebuild/report.js";
 import { whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile, tempDir } from "../support/cli.js";
+import { outputOf, safefile, tempDir } from "../support/cli.js";
 import { ioError, startCore, type Tamper, toRemove, toWrite } from "../support/core.js";
 import { eventually } from "../support/eventually.js";
 import { giveToOrdinaryUser } from "../support/ordinary-user.js";
@@ -55,11 +55,7 @@ test("changes that cannot be published stop only themselves, and the commands of
   const start = () => startReplica({ cleanup, volume, redis: [redis.url], config });
   const one = await start();
   const two = await start();
-  const run = async (replica: Replica, code: number, ...words: string[]): Promise<string> => {
-    const { stdout, stderr, ...ended } = await safefile(words, replica);
-    assert.equal(ended.code, code, stdout + stderr);
-    return stdout + stderr;
-  };
+  const run = (replica: Replica, code: number, ...words: string[]) => outputOf(code, words, replica);
   const commands = await eventually(async () => {
     const health = await run(two, 0, "health");
     const found = [...health.matchAll(/To end that, run `(.*?)`/g)].map(([, command]) => command!);

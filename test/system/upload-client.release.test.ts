@@ -8,7 +8,7 @@ import { after, test } from "node:test";
 import { SafefileClient, type UploadOptions } from "@safefile/client";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile, tempDir } from "../support/cli.js";
+import { exitsWith, safefile, tempDir } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { keptFiles, received, uploadNames } from "./upload-stream.js";
 
@@ -63,8 +63,7 @@ for (const [what, source, sizeBytes] of [
   test(`an upload of ${what} continues after each of three broken connections`, { timeout }, async (t) => {
     const cleanup = Cleanup.of(t);
     const { address, counts } = await flaky(cleanup, cluster.running[0]!.replica.address, 5 * MIB, 3);
-    const client = new SafefileClient({ address, retry: { attemptsMax: 3, backoffMsMin: 10 } });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new SafefileClient({ address, retry: { attemptsMax: 3, backoffMsMin: 10 } }));
     const resumed: number[] = [];
     const onResumed = (offset: number) => void resumed.push(offset);
     const size = sizeBytes === undefined ? {} : { sizeBytes };
@@ -82,8 +81,7 @@ test("I7: an upload continues through another replica when the first one is kill
   const cleanup = Cleanup.of(t);
   const own = await Cluster.start(cleanup, 2, CONFIG);
   const addresses = own.running.map(({ replica }) => replica.address).join(",");
-  const client = new SafefileClient({ address: `ipv4:${addresses}`, retry: { backoffMsMin: 10 } });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: `ipv4:${addresses}`, retry: { backoffMsMin: 10 } }));
   const stoodAt: number[] = [];
   const { promise: killed, resolve: kill } = Promise.withResolvers<void>();
   async function* source() {
@@ -118,8 +116,7 @@ test("a repeated `put` continues where an earlier run was interrupted, and repor
   assert.match(first.stderr, says);
   assert.ok((await readFile(path.join(cluster.volume, "a.bin"))).equals(BYTES));
 
-  const client = new SafefileClient({ address: replica.address });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: replica.address }));
   const aborted = new AbortController();
   const sha256 = createHash("sha256").update(BYTES).digest();
   const source = () => createReadStream(path.join(dir, "large"));
@@ -133,19 +130,16 @@ test("a repeated `put` continues where an earlier run was interrupted, and repor
   assert.ok((await readFile(path.join(cluster.volume, "b.bin"))).equals(BYTES));
 
   const cut = await flaky(cleanup, replica.address, 10 * MIB, 1);
-  const json = await safefile(["--json", "put", "large", "c.bin"], { address: cut.address, cwd: dir });
-  assert.equal(json.code, 0, json.stderr);
+  const json = await exitsWith(0, ["--json", "put", "large", "c.bin"], { address: cut.address, cwd: dir });
   assert.ok(JSON.parse(json.stdout).resumedAtBytes > 0);
   const again = await flaky(cleanup, replica.address, 10 * MIB, 1);
-  const plain = await safefile(["put", "large", "d.bin"], { address: again.address, cwd: dir });
-  assert.equal(plain.code, 0, plain.stderr);
+  const plain = await exitsWith(0, ["put", "large", "d.bin"], { address: again.address, cwd: dir });
   assert.match(plain.stderr, says);
 });
 
 test("a digest on demand is computed only to resume and to repeat", { timeout }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const client = new SafefileClient({ address: cluster.running[0]!.replica.address });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: cluster.running[0]!.replica.address }));
   const one = BYTES.subarray(0, 2 * MIB);
   const other = BYTES.subarray(2 * MIB, 4 * MIB);
   let digests = 0;
@@ -179,8 +173,7 @@ test("`put` writes nothing of a file that changes while it is sent", { timeout }
     // Flow control keeps the command a few MiB ahead of the proxy at most, so it has not read the end yet.
     const change = () => writeFileSync(local, "other bytes", { flag: "r+" });
     const { address } = await flaky(cleanup, cluster.running[0]!.replica.address, 2 * MIB, cuts, change);
-    const { code, stderr } = await safefile(["put", "large", `${cuts}.bin`], { address, cwd });
-    assert.equal(code, 1, stderr);
+    const { stderr } = await exitsWith(1, ["put", "large", `${cuts}.bin`], { address, cwd });
     assert.match(stderr, /large changed while it was sent/);
     assert.ok(!existsSync(path.join(cluster.volume, `${cuts}.bin`)));
   }

@@ -3,20 +3,16 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import path from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { FileOpsService, type UploadHeaderSchema } from "#gen/file_ops_service_pb.js";
 import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
-import { startWorld, type World } from "../support/world.js";
+import { startWorld } from "../support/world.js";
 
-const cleanup = new Cleanup();
-let world: World;
-before(async () => {
-  world = await startWorld(cleanup);
-});
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
+const world = await startWorld(cleanup);
 
 const chunk = (text: string, offset = 0) => ({
   part: { case: "chunk" as const, value: { data: Buffer.from(text), offset: BigInt(offset) } },

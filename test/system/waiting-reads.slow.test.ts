@@ -10,8 +10,7 @@ import { ask } from "../support/raw.js";
 import { startWorld } from "../support/world.js";
 import { acquire, exclusive, reasonOf, release } from "./locking.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, raw, volume } = await startWorld(cleanup, { SAFEFILE_LOCK_WAIT_MS: "60000" });
 const options = { lockWait: { seconds: 60n } };
 const waits = () => until(async () => (await client.call(LockService.method.getWaitGraph, {})).edges.length > 0);

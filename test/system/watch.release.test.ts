@@ -4,10 +4,10 @@ import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RevisionKind, SafefileClient, SafefileError, type WatchFilesResponse } from "@safefile/client";
-import { Redis } from "ioredis";
 import { eachOf } from "../../services/model/async/each.js";
 import { Cluster, type Running } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
+import { redisClient } from "../support/redis.js";
 import { flush } from "../support/world.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
@@ -207,8 +207,7 @@ test("I7: a watch reports a change whose replica died before it could tell Redis
   await dying.client.write("grave.txt", bytes("1"));
   await watcher.until(() => watcher.changes.includes("grave.txt@1"));
   // Redis refuses new entries in the index, but still grants locks and answers lookups.
-  const redis = new Redis(cluster.redis.url);
-  cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(cleanup, cluster.redis.url);
   const [log = ""] = await redis.keys("safefile:*:changes");
   const [head = ""] = await redis.keys("safefile:*:f:*");
   await redis.rename(log, "kept");
@@ -291,8 +290,7 @@ test("a replica that shuts down ends its watches, and the client continues at an
   const [one, two] = cluster.running;
   assert(one && two);
   const address = `ipv4:${one.replica.address},${two.replica.address}`;
-  const both = new SafefileClient({ address });
-  cleanup.defer(() => both.close());
+  const both = cleanup.closing(new SafefileClient({ address }));
   const alone = await Seen.start(cleanup, one.client, "", { recursive: true });
   const moving = await Seen.start(cleanup, both, "", { recursive: true });
   await two.client.write("a", bytes("1"));

@@ -44,7 +44,7 @@ const bare = libraries
   }));
 const clients = [...libraries, ...bare].filter(({ missing }) => ALL_REQUIRED || !missing);
 
-const cleanup = new Cleanup();
+const cleanup = Cleanup.of({ after });
 let world: World;
 before(
   async () => {
@@ -55,7 +55,6 @@ before(
   },
   { timeout: BUILD_MS_MAX },
 );
-after(() => cleanup.end());
 
 interface Trial {
   /** The rate of each direction that gets transfers, in Mbit/s. */

@@ -12,8 +12,7 @@ import { startReplica } from "../support/replica.js";
 import { connect, flush, startWorld } from "../support/world.js";
 import { assertClean, manyIn, modeAt, plant, shown, undo, write } from "./fixture.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, volume, redis, replica } = await startWorld(cleanup);
 const other = connect(cleanup, await startReplica({ cleanup, volume, redis: [redis.url] })).client;
 

@@ -5,23 +5,18 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { all } from "../support/all.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { safefile, stdoutOf } from "../support/cli.js";
 import { tempVolume } from "../support/volume.js";
 import { startWorld } from "../support/world.js";
 import { assertClean, manyIn, plant, shown, write } from "./fixture.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const local = await tempVolume(cleanup);
 const rules = path.join(local, "rules.yaml");
 await writeFile(rules, 'rules: [{ name: json, paths: ["ruled/*.json"], format: json }]');
 const { client, volume, replica } = await startWorld(cleanup, { SAFEFILE_CONTENT_RULES_FILE: rules });
 
-async function run(...words: string[]): Promise<string> {
-  const { code, stdout, stderr } = await safefile(words, { address: replica.address });
-  assert.equal(code, 0, stderr);
-  return stdout;
-}
+const run = (...words: string[]) => stdoutOf(words, { address: replica.address });
 
 const WATCHING = { timeout: 60_000 };
 

@@ -13,8 +13,7 @@ forbid (principal, action == Safefile::Action::"delete", resource in Safefile::P
 test("I13: one path that the policies refuse, however deep in a directory, refuses the whole", async (t) => {
   const cleanup = Cleanup.of(t);
   const guarded = await Guarded.prepare(cleanup, RULES, { caller: [] });
-  const client = new SafefileClient({ address: (await guarded.start()).address, token: "caller" });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: (await guarded.start()).address, token: "caller" }));
   await plant(guarded.volume, { "t/mixed/closed": "secret", "t/kept": "1", "t/open/closed": "2" });
   const before = await shown(guarded.volume, "t");
   const refused: TreeStep[] = [

@@ -57,8 +57,7 @@ test("the setting volumeKind wins over the type of the file system", () => {
 test("a replica logs the kind of its volume, and the reason", async (t) => {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "auto", () => undefined);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, "auto", () => undefined));
   const replica = await startReplica({ cleanup, volume: root, redis: [(await startRedis({ cleanup })).url] });
   const line = replica
     .logs()

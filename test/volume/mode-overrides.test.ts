@@ -22,9 +22,7 @@ async function begin(t: TestContext, kind: "local" | "network" = "local") {
   cleanup.defer(() => void execFileSync("chmod", ["-R", "u+rwx", root]));
   mkdirSync(`${root}/closed`, 0o555);
   const open = async () => {
-    const volume = await PosixVolume.open(root, kind, () => undefined);
-    cleanup.defer(() => volume.close());
-    return volume;
+    return cleanup.closing(await PosixVolume.open(root, kind, () => undefined));
   };
   const modeOf = (path = "closed") => (statSync(`${root}/${path}`).mode & 0o7777).toString(8);
   return { root, one: await open(), other: await open(), modeOf };

@@ -12,8 +12,7 @@ export async function realEnvironment(
   kind: "local" | "network" = "local",
 ): Promise<Environment> {
   const root = await mkdtemp(nodePath.join(base, "contract-"));
-  const volume = await PosixVolume.open(root, kind, () => undefined);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, kind, () => undefined));
   const at = (path: string): string => nodePath.join(root, path);
   const outside: Outside = {
     write: (path, content) => writeFile(at(path), content),

@@ -9,8 +9,7 @@ import { tempVolume } from "../support/volume.js";
 test("I12: a survey finds what single looks find, follows no symlink, and takes no failure for an empty directory", async (t) => {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "local", assert.fail);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, "local", assert.fail));
   for (const name of ["d", ".safefile/list"]) mkdirSync(`${root}/${name}`);
   for (const name of ["old", "d/é😀", ".safefile/list/one"]) writeFileSync(`${root}/${name}`, name, { mode: 0o640 });
   utimesSync(`${root}/old`, new Date(0), new Date(-1_500));

@@ -3,7 +3,7 @@ import { statfs, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { command } from "../network/hosts.js";
 import { Cleanup } from "../support/cleanup.js";
-import { safefile } from "../support/cli.js";
+import { exitsWith, safefile } from "../support/cli.js";
 import { IS_ROOT } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
@@ -20,8 +20,7 @@ test("a file system that reports no size is not taken for a full one", {
   await writeFile(`${volume}/file`, "from outside");
   const { address } = await startReplica({ cleanup, volume, redis: [(await startRedis({ cleanup })).url] });
 
-  const capture = await safefile(["capture"], { address });
-  assert.equal(capture.code, 0, capture.stderr);
+  await exitsWith(0, ["capture"], { address });
   assert.equal((await safefile(["cat", "file", "--revision", "1"], { address })).stdout, "from outside");
   const { checks } = JSON.parse((await safefile(["doctor", volume, "--json"], { address })).stdout);
   assert.equal(checks.find(({ name }: { name: string }) => name === "space").result, "warn");

@@ -56,8 +56,7 @@ export async function startTeamsCluster(cleanup: Cleanup, volume: string): Promi
   };
   const start = () => startReplica({ cleanup, volume, redis: [redis.url], config });
   const reach = { addresses: [await start(), await start()].map(({ address }) => address), ca: authority.ca };
-  const admin = new SafefileClient({ ...reach, token: await token("admin") });
-  cleanup.defer(() => admin.close());
+  const admin = cleanup.closing(new SafefileClient({ ...reach, token: await token("admin") }));
   const files = Array.from({ length: DASHBOARD_FILES }, (_, at) => `lab/status/${at}`);
   await admin.changeTree(files.map((path) => ({ action: "write", path, data: randomBytes(1024) })));
   return { reach, admin, token };

@@ -6,7 +6,7 @@ import { until } from "../../../services/model/async/waiting.js";
 import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { safefile } from "../../support/cli.js";
+import { exitsWith, safefile } from "../../support/cli.js";
 import { giveToOrdinaryUser } from "../../support/ordinary-user.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
@@ -42,7 +42,6 @@ for (const on of ["ext4", "xfs"] as const)
     assert(incident, `no alarm opens: ${replica.logs().slice(-2_000)}`);
 
     disk.fill("blocks");
-    const { code, stderr } = await safefile(["close-incident", incident.incidentId], replica);
-    assert.equal(code, 0, stderr);
+    await exitsWith(0, ["close-incident", incident.incidentId], replica);
     assert.notEqual((await openAlarm())?.incidentId, incident.incidentId);
   });

@@ -7,9 +7,7 @@ import { collect } from "../../clients/fake-server.js";
 import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { startRedis } from "../../support/redis.js";
-import { startReplica } from "../../support/replica.js";
-import { connect } from "../../support/world.js";
+import { worldOn } from "../../support/world.js";
 import { plant } from "../engine/fixture.js";
 
 const FILES = 120;
@@ -20,8 +18,7 @@ test("an alarm opens on a full disk, and its damage leaves the space for the cur
   const cleanup = Cleanup.of(t);
   const disk = SmallDisk.make(cleanup, "ext4");
   const volume = disk.live;
-  const redis = await startRedis({ cleanup });
-  const { client } = connect(cleanup, await startReplica({ cleanup, volume, redis: [redis.url] }));
+  const { client } = await worldOn(cleanup, volume);
   const { bavail, bsize } = statfsSync(volume);
   const sizeBytes = Math.floor((0.25 * bavail * bsize) / FILES);
   const overwrite = () =>

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { served } from "../../clients/served.js";
-import { safefile } from "../../support/cli.js";
+import { outputOf, safefile } from "../../support/cli.js";
 import { settle } from "../engine/fixture.js";
 
 const FILL = "mkdir tree; for n in {1..12}; do yes report $n | head -100 > tree/$n; done";
@@ -14,11 +14,7 @@ for (const first of ["--rescue", "--delete-extra"])
   test(`I4: a rescue brings back all files after a restore with ${first} was undone`, async (t) => {
     const { replica, volume } = await served(t);
     const shell = (script: string) => `${execFileSync("bash", ["-ec", script], { cwd: volume })}`;
-    async function run(words: string, expected = 0): Promise<string> {
-      const { code, stdout, stderr } = await safefile(words.split(" "), { address: replica.address });
-      assert.equal(code, expected, `${words}: ${stdout}${stderr}`);
-      return stdout + stderr;
-    }
+    const run = (words: string, expected = 0) => outputOf(expected, words, { address: replica.address });
     shell(FILL);
     const good = shell("cksum tree/*");
     await settle(volume);

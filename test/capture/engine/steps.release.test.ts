@@ -5,7 +5,7 @@ import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Engine } from "../../../services/replica/wiring/engine.js";
 import { atEachStep, type Site, type Work } from "../../history/each-step.js";
 import { failure } from "../../sim/fake-disk.js";
-import { toWrite } from "../../support/core.js";
+import { toWrite, USUAL } from "../../support/core.js";
 import { capture, historyOf } from "./fixture.js";
 
 const FAILS = "the volume fails";
@@ -15,8 +15,7 @@ const OUTSIDE = { "d/hot": "outside", "d/hot-long": LONG, "d/cold": "outside", "
 const KNOWN = ["d/hot", "d/hot-long", "d/cold"];
 
 async function write({ submit }: Engine, path: string, text: string): Promise<void> {
-  const wanted = { identity: "", validateOnly: false, lockWaitMs: 60_000, priority: 0, labels: {}, traceId: "" };
-  await submit({ ...wanted, requestId: "", intents: [toWrite(path, text)], signal: new AbortController().signal });
+  await submit({ ...USUAL, intents: [toWrite(path, text)] });
 }
 
 async function textAt({ volume }: Engine, path: string): Promise<string | undefined> {

@@ -48,8 +48,7 @@ export class Subject {
     const mirror = hasMirror && { mirrorUrl: `file://${await tempVolume(cleanup)}`, mirrorMs: 3_600_000 };
     const victim = await Victim.start(volume, redis, { ...SETTINGS, ...mirror, ...settings }, "all");
     cleanup.defer(() => victim.end());
-    const raw = new RawClient(victim.replica.address);
-    cleanup.defer(() => raw.close());
+    const raw = cleanup.closing(new RawClient(victim.replica.address));
     return new Subject(cleanup, volume, victim, raw);
   }
 

@@ -14,8 +14,7 @@ import { tempVolume } from "../../support/volume.js";
 import { keptOf, textOf } from "../kept.js";
 import { batonFiles, batonOf, isCold, put, retire, Stop } from "./fixture.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const shared = await World.within(cleanup);
 const newWorld = async (): Promise<World> => shared.on(await tempVolume(cleanup));
 const config = { leaseKeepMs: 0, volumeLeaseMs: 0 };

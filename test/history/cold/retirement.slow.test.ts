@@ -12,8 +12,7 @@ import { tempVolume } from "../../support/volume.js";
 import { keptOf, textOf } from "../kept.js";
 import { batonFiles, batonOf, isCold, put, retire, Stop } from "./fixture.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const shared = await World.within(cleanup);
 const newWorld = async (): Promise<World> => shared.on(await tempVolume(cleanup));
 const NO_KEPT_LEASES = { leaseKeepMs: 0, volumeLeaseMs: 0 };

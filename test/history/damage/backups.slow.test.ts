@@ -8,12 +8,11 @@ import { moveOf } from "../../../services/api/file-ops/move-file.js";
 import { StoredHeads } from "../../../services/history/store/stored-heads.js";
 import { lastSoundMs } from "../../../services/integrity/verify/bookmark.js";
 import { Verifier } from "../../../services/integrity/verify/verifier.js";
-import type { Intent } from "../../../services/model/operation-request.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { HeadRepairs } from "../../../services/replica/head-repairs.js";
 import { ANYTHING } from "../../../services/trees/expansion.js";
 import { flip, NO_INCIDENTS, revisionOf, SMALL, stored } from "../../integrity/verify/store.js";
-import { type Core, ioError, toRemove, toWrite } from "../../support/core.js";
+import { type Core, ioError, toAppend, toRemove } from "../../support/core.js";
 import { listOf } from "../packs/fixture.js";
 import { fixtures } from "./fixture.js";
 
@@ -25,11 +24,6 @@ const { signal } = new AbortController();
 const LIMITS = { ...SMALL, verifyMs: 0, verifyBytesPerSecond: 0, incarnationDeadMs: 60_000 };
 
 const verifierOf = (core: Core) => new Verifier(core, LIMITS, NO_INCIDENTS, { verified() {}, warn: assert.fail });
-const toAppend = (path: string): Intent => ({
-  ...toWrite(path, ""),
-  kind: "APPEND",
-  source: { from: "append", bytes: LINE },
-});
 const toMove = (from: string) =>
   moveOf(from as FilePath, A, { precondition: ANYTHING, targetPrecondition: ANYTHING, overwrite: false });
 const seal = (core: Core) => core.journals.seal(core.incarnation.nextOperation());
@@ -64,7 +58,7 @@ const PLACES: Record<string, (core: Core, root: string) => Promise<void>> = {
   async "the base of an append and a move"(core, root) {
     const bytes = await written(core, 100_000, "old");
     await core.history.compact();
-    await core.changeAll([toAppend("old")]);
+    await core.changeAll([toAppend("old", LINE)]);
     damage(root, "history/packs/*", bytes);
     const { record } = await core.changeAll(toMove("old"));
     assert(
@@ -74,14 +68,14 @@ const PLACES: Record<string, (core: Core, root: string) => Promise<void>> = {
   },
   async "the base of a packed delta"(core, root) {
     const bytes = await written(core, 100_000);
-    await core.changeAll([toAppend(A)]);
+    await core.changeAll([toAppend(A, LINE)]);
     await core.history.compact();
     damage(root, "history/packs/*", bytes);
   },
   "a record of the open segment": async (core, root) => damage(root, "journal/*/*", await written(core, 1_000)),
   async "a record of the open segment in a chain of deltas"(core, root) {
     await written(core, 5_000);
-    await core.changeAll([toAppend(A)]);
+    await core.changeAll([toAppend(A, LINE)]);
     damage(root, "journal/*/*", LINE);
   },
   async "a cached record of a closed segment"(core, root) {
@@ -91,9 +85,9 @@ const PLACES: Record<string, (core: Core, root: string) => Promise<void>> = {
   },
   async "a record in a chain of deltas"(core, root) {
     await written(core, 5_000);
-    await core.changeAll([toAppend(A)]);
+    await core.changeAll([toAppend(A, LINE)]);
     await seal(core);
-    await core.changeAll([toAppend(A)]);
+    await core.changeAll([toAppend(A, LINE)]);
     damage(root, "journal/*/*", LINE);
   },
   async "the cached records of a pack that was cut off"(core, root) {

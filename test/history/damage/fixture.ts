@@ -15,12 +15,11 @@ export const CONFIG = { ...SMALL, ...INLINE };
 
 /** Call this once in a file. Its fixtures share one Redis. */
 export function fixtures() {
-  const shared = new Cleanup();
+  const shared = Cleanup.of({ after });
   let redis: World["redis"];
   before(async () => {
     redis = await startRedis({ cleanup: shared });
   });
-  after(() => shared.end());
   return async (t: TestContext, options: CoreOptions = {}) => {
     const cleanup = Cleanup.of(t);
     const world = new World(cleanup, await tempVolume(cleanup), redis);

@@ -10,7 +10,7 @@ import { test } from "node:test";
 import type { SafefileClient } from "@safefile/client";
 import { findingsOf, Origin } from "../../mirror/rebuild/origin.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { safefile } from "../../support/cli.js";
+import { outputOf } from "../../support/cli.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { connect } from "../../support/world.js";
@@ -67,10 +67,7 @@ test("ten edits of a large file, and a rename and a copy of a directory, add und
   const config = { mirrorUrl: origin.url, mirrorMs: 86_400_000, compactBytesPerSecond: 0 };
   const replica = await startReplica({ cleanup, volume: root, redis: [(await startRedis({ cleanup })).url], config });
   const { client } = connect(cleanup, replica);
-  const run = async (words: string): Promise<void> => {
-    const { code, stdout, stderr } = await safefile(words.split(" "), { address: replica.address });
-    assert.equal(code, 0, stdout + stderr);
-  };
+  const run = (words: string) => outputOf(0, words, { address: replica.address });
   const storeBytes = () => bytesBelow(`${root}/.safefile/history`, `${root}/.safefile/objects`);
   /** Captures after each change. The store counts as it is right after a capture. */
   const assertCheap = async (what: string, sizeBytes: number, changes: readonly (() => unknown)[]): Promise<void> => {

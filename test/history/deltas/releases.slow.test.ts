@@ -8,7 +8,7 @@ import type { LargeChange } from "../../../services/model/large-change.js";
 import { plant } from "../../capture/engine/fixture.js";
 import { served } from "../../clients/served.js";
 import { tempDir } from "../../support/cli.js";
-import { type Core, toWrite, World } from "../../support/core.js";
+import { type Core, toWrite, USUAL, World } from "../../support/core.js";
 import { filesWith, forgetAtOnce, numbersOf, purge } from "../forget/fixture.js";
 import { prune } from "../kept.js";
 import { noise } from "../packs/fixture.js";
@@ -27,8 +27,7 @@ async function site(t: TestContext) {
 }
 
 function commit({ submit }: Core, large: LargeChange) {
-  const usual = { identity: "", validateOnly: false, lockWaitMs: 5000, priority: 0, labels: {}, traceId: "" };
-  return submit({ ...usual, requestId: "", intents: [], large, signal: new AbortController().signal });
+  return submit({ ...USUAL, intents: [], large });
 }
 
 function publish(core: Core, path: string, bytes: Buffer, base?: string, more: Partial<LargeChange> = {}) {

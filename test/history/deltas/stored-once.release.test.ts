@@ -10,7 +10,7 @@ import { type TestContext, test } from "node:test";
 import { Layouts } from "../../../services/history/store/layouts.js";
 import { bytesOf, capture, plant } from "../../capture/engine/fixture.js";
 import { findingsOf, flip, stored } from "../../integrity/verify/store.js";
-import { type Core, type CoreOptions, type Tamper, toWrite, World } from "../../support/core.js";
+import { type Core, type CoreOptions, type Tamper, toWrite, USUAL, World } from "../../support/core.js";
 import { beside, filesWith, forgetAtOnce, numbersOf, purge } from "../forget/fixture.js";
 import { pack, policy, prune } from "../kept.js";
 import { noise } from "../packs/fixture.js";
@@ -40,10 +40,9 @@ const assertHolds = async (core: Core, path: string, revision: number, bytes: Bu
   assert(bytes.equals(await readOf(core, await contentOf(core, path, revision))), `revision ${revision} of ${path}`);
 
 async function writeTree({ submit }: Core, path: string, bytes: Buffer): Promise<void> {
-  const usual = { identity: "", validateOnly: false, lockWaitMs: 5000, priority: 0, labels: {}, traceId: "" };
   const source = { from: "sent", offset: 0, sizeBytes: bytes.length, sha256: hash("sha256", bytes, "buffer") } as const;
   const large = { intents: [{ ...toWrite(path, ""), source }], read: () => Readable.from([bytes]) };
-  await submit({ ...usual, requestId: "", intents: [], large, signal: new AbortController().signal });
+  await submit({ ...USUAL, intents: [], large });
 }
 
 test("a capture stores the changes of a large file and makes no copy, also while its path is hot", async (t) => {

@@ -27,8 +27,7 @@ async function start(t: TestContext, config = CONFIG) {
   const world = await World.start(t);
   const openIndex = (id: string, onError: (error: Error) => void) => new Index(world.redis.url, id, CONFIG, onError);
   const open = async (root: string, tamper: Tamper = {}, kind: VolumeKind = "local") => {
-    const volume = await PosixVolume.open(root, kind, assert.ifError);
-    world.cleanup.defer(() => volume.close());
+    const volume = world.cleanup.closing(await PosixVolume.open(root, kind, assert.ifError));
     return await KeySpace.open(tampered(volume, tamper), config, [openIndex]);
   };
   /** Begins a replica's work as `Replica` does. */

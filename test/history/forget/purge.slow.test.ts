@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import type { Purged } from "../../../services/history/purge/purge.js";
-import { type Core, ioError, type Tamper, toWrite, World } from "../../support/core.js";
+import { type Core, ioError, type Tamper, toWrite, USUAL, World } from "../../support/core.js";
 import { put } from "../cold/fixture.js";
 import { at, contentOf, Edits, readOf } from "../deltas/edits.js";
 import { assertHeads, keptOf, read, upTo } from "../kept.js";
@@ -210,8 +210,7 @@ test("a receipt that still answers retries loses a forgotten name when it expire
   const world = await World.start(t);
   const core = await world.core(FAST);
   const intents = ["diagnosis", "other"].map((name) => toWrite(name, large(name)));
-  const options = { identity: "", validateOnly: false, lockWaitMs: 60_000, priority: 0, labels: {}, traceId: "" };
-  await core.submit({ ...options, intents, requestId: "both", signal: t.signal });
+  await core.submit({ ...USUAL, intents, requestId: "both", signal: t.signal });
   await core.remove("diagnosis");
   assert.deepEqual(
     (await purge(core, "diagnosis")).keptNames.map(({ place }) => place),

@@ -6,10 +6,9 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { PackKeyError } from "../../../services/history/store/locked-packs.js";
-import type { Intent } from "../../../services/model/operation-request.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { findingsOf, revisionOf, stored } from "../../integrity/verify/store.js";
-import { toWrite, World } from "../../support/core.js";
+import { toAppend, World } from "../../support/core.js";
 import { Edits } from "../deltas/edits.js";
 import { beside, filesWith, purge } from "../forget/fixture.js";
 import { assertTidy, pack, policy, prune } from "../kept.js";
@@ -21,11 +20,6 @@ const SCRIPT = fileURLToPath(new URL("../../../../scripts/read-pack.ts", import.
 const [OLD_KEY, NEW_KEY] = ["ab".repeat(32), "cd".repeat(32)] as const;
 
 const packsOf = (root: string): string[] => stored(root, "history/packs/*[0-9]");
-const toAppend = (path: string, bytes: Buffer): Intent => ({
-  ...toWrite(path, ""),
-  kind: "APPEND",
-  source: { from: "append", bytes },
-});
 
 for (const key of [undefined, OLD_KEY])
   test(`${key ? "encrypted" : "plain"}: the file that a write makes outlasts packing, merges and its neighbour's purge`, async (t) => {

@@ -28,8 +28,7 @@ const nextOperation = (): OperationId => operationId(incarnation, ++sequence);
 export async function packFixture(t: Pick<TestContext, "after">): Promise<{ volume: PosixVolume; directory: string }> {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "local", () => undefined);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, "local", () => undefined));
   const directory = `${root}/.safefile/${PACKS_DIRECTORY}`;
   mkdirSync(directory, { recursive: true });
   return { volume, directory };

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { type Cleanup, endWithParent } from "../../support/cleanup.js";
-import { safefile } from "../../support/cli.js";
+import { outputOf } from "../../support/cli.js";
 import { eventually } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { type ReplicaOptions, startReplica } from "../../support/replica.js";
@@ -37,11 +37,7 @@ export async function siteOf(cleanup: Cleanup, given: { volume?: string; history
   const start = async (options: Partial<ReplicaOptions> = {}) => {
     const config = { ...QUICK, historyRoot, ...options.config };
     const replica = await startReplica({ cleanup, volume, redis, ...options, config });
-    const run = async (line: string, code = 0): Promise<string> => {
-      const ran = await safefile(line.split(" "), { address: replica.address });
-      assert.equal(ran.code, code, `${line}: ${ran.stdout}${ran.stderr}`);
-      return ran.stdout + ran.stderr;
-    };
+    const run = (line: string, code = 0) => outputOf(code, line, { address: replica.address });
     return { replica, run, ...connect(cleanup, replica) };
   };
   const move = (...flags: string[]) => server("move-history", volume, "--history", historyRoot, ...flags);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { globsOf } from "../../../services/read/query/snapshot-scope.js";
 import type { Engine } from "../../../services/replica/wiring/engine.js";
-import { toRemove, toWrite } from "../../support/core.js";
+import { toRemove, toWrite, USUAL } from "../../support/core.js";
 import { atEachStep, type Work } from "../each-step.js";
 import { numbersOf, purge } from "../forget/fixture.js";
 import { assertTidy, textOf } from "../kept.js";
@@ -13,10 +13,8 @@ const OTHERS = ["one.more", "two/a"];
 const STRIDE = 17;
 
 async function change(engine: Engine, intents: ReturnType<typeof toWrite>[]): Promise<void> {
-  const options = { identity: "", validateOnly: false, lockWaitMs: 60_000, priority: 0, labels: {}, traceId: "" };
-  const { signal } = new AbortController();
-  await engine.submit({ ...options, intents, requestId: "", signal });
-  await engine.announcer.drained(signal);
+  await engine.submit({ ...USUAL, intents });
+  await engine.announcer.drained(USUAL.signal);
 }
 
 const erase = (engine: Engine) => purge(engine, "one", { isRecursive: true, permitEdit: () => undefined });

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { Redis } from "ioredis";
 import type { Config } from "../../../services/config/config.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { ManagedPaths } from "../../../services/past/managed-paths.js";
@@ -13,6 +12,7 @@ import { beside, forgetAtOnce } from "../../history/forget/fixture.js";
 import { policy, prune, upTo } from "../../history/kept.js";
 import { type Core, type CoreOptions, toWrite, World } from "../../support/core.js";
 import { until } from "../../support/eventually.js";
+import { redisClient } from "../../support/redis.js";
 
 const A = "a" as FilePath;
 
@@ -22,8 +22,7 @@ async function start(t: TestContext, more: Partial<Config> = {}, options: CoreOp
   const config = { indexBytesMax: 0, indexGatherMs: 0, notIndexedMax: 5, recordsCachedBytesMax: 1, ...more };
   const one = await world.core({ ...options, config });
   const other = await world.core({ config });
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   const key = (name: string): string => `safefile:{${one.volumeId}}:${name}`;
   return { world, one, other, redis, key, inRedis: () => redis.zrange(key("paths"), "0", "-1") };
 }

@@ -10,8 +10,7 @@ test("the first read of a watch waits for its connection, and reports no failure
   const { url } = await startRedis({ cleanup });
   const failures: Error[] = [];
   const limits = { ...loadConfig({}), commandTimeoutMs: 10_000 };
-  const index = new Index(url, "volume", limits, (error) => failures.push(error));
-  cleanup.defer(() => index.close());
+  const index = cleanup.closing(new Index(url, "volume", limits, (error) => failures.push(error)));
   const tail = index.followChanges(0);
   cleanup.defer(() => tail.close());
   assert.equal(await tail.end(), undefined, "there is no index yet");

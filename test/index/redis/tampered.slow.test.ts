@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { Redis } from "ioredis";
 import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { type Core, refusal, World } from "../../support/core.js";
+import { redisClient } from "../../support/redis.js";
 
 const REVISIONS = 4;
 const f = "f" as FilePath;
@@ -34,8 +34,7 @@ test("I8: with wrong heads and revisions in Redis no wrong content is served and
   for (let n = 1; n <= REVISIONS; n++) operations.push((await core.write("f", `f${n}`)).operation);
   const other = (await core.write("g", "g1")).operation;
   await core.announced();
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   const key = `safefile:{${core.volumeId}}:f:${pathHash(f)}`;
   const entry = async (revision: number): Promise<Buffer> => {
     const packed = await redis.hgetBuffer(key, String(revision));

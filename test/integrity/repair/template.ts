@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import type { MutationResult, SafefileClient } from "@safefile/client";
-import { Redis as RedisClient } from "ioredis";
+import type { Redis as RedisClient } from "ioredis";
 import { contentPackOf, PACKED_BYTES_MAX } from "../../../services/history/packs/content-pack.js";
 import { refOf } from "../../../services/history/packs/pack-file.js";
 import { Packs } from "../../../services/history/packs/packs.js";
@@ -13,7 +13,7 @@ import { PosixVolume } from "../../../services/volume/posix.js";
 import { listOf, noise } from "../../history/packs/fixture.js";
 import type { Cleanup } from "../../support/cleanup.js";
 import { until } from "../../support/eventually.js";
-import { startRedis } from "../../support/redis.js";
+import { redisClient, startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 import { stored } from "../verify/store.js";
@@ -62,8 +62,7 @@ export class Template {
   static async make(cleanup: Cleanup): Promise<Template> {
     const directory = () => tempVolume(cleanup);
     const { url } = await startRedis({ cleanup });
-    const redis = new RedisClient(url);
-    cleanup.defer(() => redis.disconnect());
+    const redis = redisClient(cleanup, url);
     const backups = [await directory(), await directory()] as const;
     const template = new Template(new Site(await directory(), url), redis, await directory(), backups);
     await template.fill(cleanup, url);

@@ -12,9 +12,8 @@ import { tempVolume } from "../../support/volume.js";
 import { failReads, failReadsWhere, forgetBadSectors, makeUnreadable, unreadableIn } from "../bad-sectors.js";
 import { findingsOf, flip, NO_INCIDENTS, revisionOf, SMALL, stored } from "./store.js";
 
-const shared = new Cleanup();
+const shared = Cleanup.of({ after });
 const redis = await startRedis({ cleanup: shared });
-after(() => shared.end());
 afterEach(forgetBadSectors);
 
 const bytesOf = (name: string): Buffer => noise(name, name === "object" ? 100_000 : 20_000);

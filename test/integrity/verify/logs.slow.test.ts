@@ -11,9 +11,8 @@ import { startRedis } from "../../support/redis.js";
 import { tempVolume } from "../../support/volume.js";
 import { findingsOf, flip, revisionOf, stored } from "./store.js";
 
-const shared = new Cleanup();
+const shared = Cleanup.of({ after });
 const redis = await startRedis({ cleanup: shared });
-after(() => shared.end());
 
 const FIRST = noise("first", 1_000_000);
 const LINES = 48;

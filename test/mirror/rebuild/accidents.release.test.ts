@@ -11,7 +11,7 @@ import type { SafefileClient } from "@safefile/client";
 import { packed } from "../../history/root/site.js";
 import { startReceiver } from "../../monitoring/telemetry/receiver.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { safefile } from "../../support/cli.js";
+import { stdoutOf } from "../../support/cli.js";
 import { eventually } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
@@ -104,11 +104,7 @@ for (const [column, source] of Object.entries(SOURCES))
       const idOf = (): string => JSON.parse(fs.readFileSync(`${volume}/.safefile/format`, "utf8")).volumeId;
       let replica = await start();
       let { client } = connect(cleanup, replica);
-      const cli = async (...words: string[]): Promise<string> => {
-        const { code, stdout, stderr } = await safefile(words, { address: replica.address });
-        assert.equal(code, 0, stdout + stderr);
-        return stdout;
-      };
+      const cli = (...words: string[]) => stdoutOf(words, { address: replica.address });
       const captured = () => eventually(async () => assert.match(await cli("--json", "schedules"), /succeeded/i));
       await client.write("share/a", Buffer.from("one"));
       await source.settle(client, outside);

@@ -12,8 +12,7 @@ import { FakeS3 } from "../fake-s3.js";
 import { findingsOf, mirrored, Origin } from "./origin.js";
 import { liveTreeOf } from "./trees.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 let origin: Origin;
 let whole: Record<string, string>;

@@ -18,8 +18,7 @@ import { liveTreeOf, onlyWhere } from "./trees.js";
 const FILES = 600;
 const text = (words: string): Buffer => Buffer.from(words);
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 let origin: Origin;
 let outside: string;

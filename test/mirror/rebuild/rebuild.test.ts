@@ -27,8 +27,7 @@ const ACL: AclEntry[] = [
 ];
 const text = (words: string): Buffer => Buffer.from(words);
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 let origin: Origin;
 type Tree = Awaited<ReturnType<typeof liveTreeOf>>;

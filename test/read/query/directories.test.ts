@@ -12,8 +12,7 @@ import { tempVolume } from "../../support/volume.js";
 async function site(t: TestContext, directory: string, ageMs: number, kind: "local" | "network" = "local") {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const real = await PosixVolume.open(root, kind, assert.fail);
-  cleanup.defer(() => real.close());
+  const real = cleanup.closing(await PosixVolume.open(root, kind, assert.fail));
   const at = `${root}/${directory}`;
   mkdirSync(at, { recursive: true });
   writeFileSync(`${at}/0`, "");

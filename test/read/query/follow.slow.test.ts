@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { SafefileClient } from "@safefile/client";
-import { Redis } from "ioredis";
 import { FileOpsService, type ReadFilesResponse } from "#gen/file_ops_service_pb.js";
 import { clientOf, eventsOf } from "../../monitoring/audit/events.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { eventually, until } from "../../support/eventually.js";
 import { ask } from "../../support/raw.js";
+import { redisClient } from "../../support/redis.js";
 import { Guarded } from "../../system/guarded.js";
 
 const OPS = 'permit (principal == Safefile::Identity::"token:ops", action, resource);';
@@ -22,8 +22,7 @@ const cleanup = Cleanup.of({ after });
 const guarded = await Guarded.prepare(cleanup, [OPS, AMY, EVE].join("\n"), { ops: [], amy: [], eve: [] });
 const replica = await guarded.start({ watchHeartbeatMs: 200, auditReads: true, readsMax: READS_MAX });
 const ops = clientOf(cleanup, replica, "ops");
-const redis = new Redis(guarded.redis.url);
-cleanup.defer(() => redis.disconnect());
+const redis = redisClient(cleanup, guarded.redis.url);
 const callers = Object.fromEntries(["ops", "amy", "eve"].map((name) => [name, guarded.as(replica, name).raw]));
 
 /** A call that collects its messages, and the files of its states. */

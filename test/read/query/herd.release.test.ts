@@ -22,8 +22,7 @@ test("followers start together at a replica that is killed, and another program'
   const start = () => startReplica({ cleanup, volume, redis: [redis.url] });
   const [first, second, third] = [await start(), await start(), await start()];
   // The program is at the replica to which all followers go next. It repeats no call.
-  const program = new SafefileClient({ address: second.address, retry: { attemptsMax: 1 } });
-  cleanup.defer(() => program.close());
+  const program = cleanup.closing(new SafefileClient({ address: second.address, retry: { attemptsMax: 1 } }));
   const file = (at: number) => ({ action: "write", path: `conf/${at}`, data: randomBytes(1024) }) as const;
   await program.changeTree(Array.from({ length: FILES }, (_, at) => file(at)));
   const held = await program.locks.hold("leader", { ttlMs: 5_000 });

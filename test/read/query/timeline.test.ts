@@ -5,6 +5,7 @@ import type { FilePath } from "../../../services/model/paths/path.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { timeAfter } from "../../../services/storage/protocol/clock.js";
 import type { Head } from "../../../services/storage/protocol/heads.js";
+import { randomFrom } from "../../storage/protocol/scheduler.js";
 import { seeds } from "../../support/seed.js";
 
 const PATH = "f" as FilePath;
@@ -12,17 +13,6 @@ const START_MS = Date.UTC(2026, 0, 1);
 const HOUR_MS = 3_600_000;
 const HISTORIES = 2_000;
 const REPLICAS = ["01ARZ3NDEKTSV4RRFFQ69G5FA1", "01ARZ3NDEKTSV4RRFFQ69G5FA2", "01ARZ3NDEKTSV4RRFFQ69G5FA3"];
-
-/** Random numbers from 0 to 1, the same for the same seed (mulberry32). */
-function rng(seed: number): () => number {
-  let state = seed;
-  return () => {
-    state = (state + 0x6d2b79f5) | 0;
-    let mixed = Math.imul(state ^ (state >>> 15), 1 | state);
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
-  };
-}
 
 interface Made {
   readonly trueMs: number;
@@ -70,7 +60,7 @@ function history(random: () => number): Made[] {
 
 test("at any time, a path holds the revision of that time, or, where a clock was wrong, the last one dated by a right clock", async () => {
   for (const seed of seeds(HISTORIES)) {
-    const random = rng(seed);
+    const random = randomFrom(seed);
     const made = history(random);
     const endMs = (made.at(-1)?.trueMs ?? 0) + HOUR_MS;
     const timeline = timelineOf(made);
@@ -138,7 +128,7 @@ function oldVolume(random: () => number) {
 
 test("a revision that an earlier version dated in the future counts as old as its replica's journal, and never as older than it is", async () => {
   for (const seed of seeds(HISTORIES)) {
-    const random = rng(seed);
+    const random = randomFrom(seed);
     const { made, volume, endMs } = oldVolume(random);
     // The present version continues with right dates.
     const since = [1, 2, 3].map((hours) => ({ trueMs: endMs + hours * HOUR_MS, timeMs: endMs + hours * HOUR_MS }));

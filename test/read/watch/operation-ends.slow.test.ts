@@ -19,11 +19,7 @@ test("a caller that may only read", { timeout: 120_000 }, async (t) => {
   const cleanup = Cleanup.of(t);
   const site = await Guarded.prepare(cleanup, RULES, { ops: ["ops"], web: ["web"] });
   const replica = await site.start({ watchBufferMax: 10 });
-  const clientOf = (token: string) => {
-    const client = new SafefileClient({ address: replica.address, token });
-    cleanup.defer(() => client.close());
-    return client;
-  };
+  const clientOf = (token: string) => cleanup.closing(new SafefileClient({ address: replica.address, token }));
   const [ops, web, caller] = [clientOf("ops"), clientOf("web"), site.as(replica, "web")];
   /** The next `count` changes. A name has "-" before it if the file is gone, and "." after it if it ends its operation. */
   const heard = async (tree: string, count: number, change?: () => Promise<unknown>, resumeToken = "") => {

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { MAIN, NODE, safefile } from "../../support/cli.js";
+import { MAIN, NODE, outputOf } from "../../support/cli.js";
 import { ORDINARY_USER } from "../../support/ordinary-user.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
@@ -20,11 +20,7 @@ test("a replica that is not root", { skip: whyNoDisk("xfs") }, async (t) => {
   const replica = await startReplica({ cleanup, volume, redis: [(await startRedis({ cleanup })).url] });
   const shell = (script: string, user = ORDINARY_USER) =>
     execFileSync("sh", ["-ec", script], { cwd: volume, ...user }).toString();
-  const run = async (words: string, expected = 0) => {
-    const { code, stdout, stderr } = await safefile(words.split(" "), replica);
-    assert.equal(code, expected, `${words}\n${stdout}${stderr}`);
-    return stdout + stderr;
-  };
+  const run = (words: string, expected = 0) => outputOf(expected, words, replica);
   const comesBack = async (top: string, ...accidents: string[]) => {
     const good = await treeOf(`${volume}/${top}`);
     await run(`snapshot create ${top} ${top}`);

@@ -10,8 +10,7 @@ import { tempDir } from "../../support/cli.js";
 import { startWorld } from "../../support/world.js";
 import { tar } from "./archives.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, volume } = await startWorld(cleanup);
 
 /** More than the connection buffers, so that an export waits in this file for its reader. */

@@ -11,8 +11,7 @@ import { safefile, tempDir } from "../../support/cli.js";
 import { startWorld } from "../../support/world.js";
 import { factsOf, imported, tar } from "./archives.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, volume, replica } = await startWorld(cleanup);
 const cwd = await tempDir(cleanup);
 const run = (...args: string[]) => safefile(args, { address: replica.address, cwd });

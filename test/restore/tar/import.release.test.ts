@@ -23,8 +23,7 @@ import { archiveOf, ended, factsOf, imported, paxRecord, tar } from "./archives.
 
 const FILES = Number(process.env.SAFEFILE_TEST_IMPORT_FILES ?? 600);
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 const { client, raw, volume, replica } = await startWorld(cleanup, { SAFEFILE_UPLOAD_BYTES_MAX: "4000000" });
 const spoolsIn = (root: string): string[] => readdirSync(`${root}/.safefile/imports`);
 

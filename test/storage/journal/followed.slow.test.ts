@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { open } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { type IncarnationId, operationId } from "../../../services/model/operation.js";
-import type { OperationRecord } from "../../../services/model/record.js";
+import { operationId } from "../../../services/model/operation.js";
 import { Journals } from "../../../services/storage/journal/journals.js";
 import { Table } from "../../../services/storage/journal/table.js";
 import { type Appended, JournalWriter } from "../../../services/storage/journal/writer.js";
@@ -11,7 +10,7 @@ import { openFormat } from "../../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempVolume } from "../../support/volume.js";
-import { newIncarnation } from "./begun.js";
+import { newIncarnation, recordOf } from "./begun.js";
 
 const LIMITS = {
   segmentBytesMax: 1024 * 1024,
@@ -24,27 +23,14 @@ const FIRST = 2;
 const LAST = 351;
 const never = (error: unknown): never => assert.fail(String(error));
 
-const recordOf = (incarnation: IncarnationId, sequence: number): OperationRecord => ({
-  operation: operationId(incarnation, sequence),
-  requestId: `r${sequence}`,
-  identity: "",
-  requestSha256: new Uint8Array(10_000),
-  timeMs: sequence,
-  changes: [],
-  labels: {},
-  traceId: "",
-});
-
 async function written(t: TestContext) {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "local", never);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, "local", never));
   await openFormat(volume);
   const journalsOf = async () => {
     const incarnation = await newIncarnation(volume);
-    const writer = await JournalWriter.open(volume, incarnation, LIMITS, never);
-    cleanup.defer(() => writer.close());
+    const writer = cleanup.closing(await JournalWriter.open(volume, incarnation, LIMITS, never));
     return new Journals(volume, incarnation, writer, { ...LIMITS, recordsCachedBytesMax: 1 });
   };
   const theirs = await journalsOf();

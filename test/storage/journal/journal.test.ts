@@ -25,8 +25,7 @@ const never = (error: unknown): never => assert.fail(String(error));
 
 async function volumeFor(cleanup: Cleanup): Promise<{ volume: PosixVolume; root: string }> {
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "local", never);
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, "local", never));
   await openFormat(volume);
   return { volume, root };
 }

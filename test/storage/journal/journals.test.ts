@@ -35,8 +35,7 @@ const recordOf = (incarnation: IncarnationId, sequence: number, sizeBytes = 10):
 async function start(t: TestContext, packed = NOTHING_PACKED) {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const real = await PosixVolume.open(root, "local", assert.fail);
-  cleanup.defer(() => real.close());
+  const real = cleanup.closing(await PosixVolume.open(root, "local", assert.fail));
   await openFormat(real);
   const reads = { count: 0, failure: undefined as Error | undefined };
   const counting = tampered(real, {

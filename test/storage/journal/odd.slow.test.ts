@@ -5,7 +5,6 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { ulid } from "ulid";
 import { type IncarnationId, incarnationBytes, operationId } from "../../../services/model/operation.js";
-import type { OperationRecord } from "../../../services/model/record.js";
 import { decodeFrame, encodeFrameHeader, FrameType } from "../../../services/storage/journal/frame.js";
 import { Journals } from "../../../services/storage/journal/journals.js";
 import { JournalCorruptError, JournalReader } from "../../../services/storage/journal/reader.js";
@@ -16,7 +15,7 @@ import type { Volume } from "../../../services/volume/volume.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { ioError, type Tamper, tampered } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
-import { newIncarnation } from "./begun.js";
+import { newIncarnation, recordOf } from "./begun.js";
 
 const LIMITS = {
   segmentBytesMax: 256 * 1024,
@@ -25,22 +24,10 @@ const LIMITS = {
   recordBytesMax: 200 * 1024,
 };
 
-const recordOf = (incarnation: IncarnationId, sequence: number, sizeBytes = 10_000): OperationRecord => ({
-  operation: operationId(incarnation, sequence),
-  requestId: `r${sequence}`,
-  identity: "",
-  requestSha256: new Uint8Array(sizeBytes),
-  timeMs: sequence,
-  changes: [],
-  labels: {},
-  traceId: "",
-});
-
 async function start(t: TestContext, tamper: Tamper = {}) {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const real = await PosixVolume.open(root, "local", assert.fail);
-  cleanup.defer(() => real.close());
+  const real = cleanup.closing(await PosixVolume.open(root, "local", assert.fail));
   await openFormat(real);
   const journalOf = async (volume: Volume) => {
     const incarnation = await newIncarnation(real);

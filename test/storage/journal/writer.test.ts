@@ -16,8 +16,7 @@ const LIMITS = { segmentBytesMax: 64 * 1024, growBytes: 16 * 1024, reserveBytes:
 /** A journal on a volume whose calls can be changed, with the errors for which its replica would exit. */
 async function open(t: TestContext, tamper: Tamper = {}) {
   const cleanup = Cleanup.of(t);
-  const real = await PosixVolume.open(await tempVolume(cleanup), "local", assert.fail);
-  cleanup.defer(() => real.close());
+  const real = cleanup.closing(await PosixVolume.open(await tempVolume(cleanup), "local", assert.fail));
   await openFormat(real);
   const incarnation = await newIncarnation(real);
   const left: unknown[] = [];

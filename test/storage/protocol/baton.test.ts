@@ -78,8 +78,7 @@ function counting(volume: Volume): { volume: Volume; listed: () => number } {
 for (const kind of ["local", "network"] as const)
   test(`on a ${kind} volume, the baton is found even after another replica has moved it`, async (t) => {
     const cleanup = Cleanup.of(t);
-    const real = await PosixVolume.open(await tempVolume(cleanup), kind, assert.fail as () => never);
-    cleanup.defer(() => real.close());
+    const real = cleanup.closing(await PosixVolume.open(await tempVolume(cleanup), kind, assert.fail as () => never));
     await openFormat(real);
     const { volume, listed } = counting(real);
     const reader = new Batons(volume, NOTHING_RETIRED, 10);

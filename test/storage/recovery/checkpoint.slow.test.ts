@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { copyFile, readdir, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { Redis } from "ioredis";
 import type { OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { OpenOperations } from "../../../services/storage/journal/open-operations.js";
 import type { Handle, Name } from "../../../services/volume/volume.js";
 import { type Core, type CoreOptions, ioError, type Tamper, World } from "../../support/core.js";
+import { redisClient } from "../../support/redis.js";
 import { ForgetfulDisk } from "./copy.js";
 
 const OTHER = "01ARZ3NDEKTSV4RRFFQ69G5FA1.7" as OperationId;
@@ -316,8 +316,7 @@ for (const indexed of ["the index knows", "the index does not know"] as const)
     const survivor = await world.core({ tamper: counting });
     assert.equal(bytes, 0);
     const sequence = indexed === "the index knows" ? 20 : 19;
-    const redis = new Redis(world.redis.url);
-    world.cleanup.defer(() => redis.disconnect());
+    const redis = redisClient(world.cleanup, world.redis.url);
     await redis.hset(`safefile:{${core.volumeId}}:watermarks`, core.incarnation.id, sequence);
     await survivor.survivor.end(core.incarnation.id);
     assert.equal(bytes > 0, sequence < 20);

@@ -22,8 +22,7 @@ test("I14: during a replay, health checks are answered and all other calls are r
   const port = await freePort();
   const env = { SAFEFILE_LISTEN: `127.0.0.1:${port}`, SAFEFILE_CHECKPOINT_MS: "3600000" };
   const first = await startReplica({ cleanup, volume, redis: [redis.url], env });
-  const client = new SafefileClient({ address: first.address });
-  cleanup.defer(() => client.close());
+  const client = cleanup.closing(new SafefileClient({ address: first.address }));
   await Promise.all(Array.from({ length: FILES }, (_, n) => client.write(`d/${n}`, Buffer.from(`content ${n}`))));
   await first.kill();
   await pretendReboot(volume);

@@ -2,13 +2,12 @@ import assert from "node:assert/strict";
 import { cp, readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { Redis } from "ioredis";
 import type { OperationId } from "../../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { MissingRecordError } from "../../../services/storage/protocol/heads.js";
 import { batonAt } from "../../support/batons.js";
 import { World } from "../../support/core.js";
-import { startRedis } from "../../support/redis.js";
+import { redisClient, startRedis } from "../../support/redis.js";
 import { flush } from "../../support/world.js";
 
 const F = "f" as FilePath;
@@ -108,8 +107,7 @@ test("I8: after Redis is restored from an older state, a replica indexes its own
   await startRedis({ cleanup, appendonly: true, dir: redis.dir, port: redis.port });
   await core.index.connected();
   assert.equal(await core.index.indexedRevision("f0" as FilePath), 1, "it went back");
-  const client = new Redis(redis.url);
-  cleanup.defer(() => client.disconnect());
+  const client = redisClient(cleanup, redis.url);
   const ready = `safefile:{${core.volumeId}}:ready`;
   const built = (await client.getdel(ready)) ?? "";
   assert.equal(await core.resender.poll(), 0, "what is missing is rebuilt, not repaired");
@@ -125,8 +123,7 @@ test("a requested rebuild joins one that has just begun", async (t) => {
   const core = await world.core();
   await core.write("f", "x");
   await core.announced();
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   await redis.flushall();
   const claim = core.index.claimRebuild.bind(core.index);
   const claims: boolean[] = [];

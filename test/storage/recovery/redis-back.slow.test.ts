@@ -31,8 +31,7 @@ async function start(cleanup: Cleanup): Promise<Setting> {
   const add = async (): Promise<SafefileClient> => {
     const config = { heartbeatMs: 250, incarnationDeadMs: 20_000, leaseMs: 1_000, logLevel: "info" };
     const replica = await startReplica({ cleanup, volume, redis: [redis.current.url], config });
-    const client = new SafefileClient({ address: replica.address });
-    cleanup.defer(() => client.close());
+    const client = cleanup.closing(new SafefileClient({ address: replica.address }));
     replicas.push(replica);
     clients.push(client);
     return client;

@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { safefile } from "../../support/cli.js";
+import { exitsWith, safefile } from "../../support/cli.js";
 import { refusal, toRemove } from "../../support/core.js";
 import { eventually } from "../../support/eventually.js";
 import { giveToOrdinaryUser, IS_ROOT } from "../../support/ordinary-user.js";
@@ -72,8 +72,7 @@ test("health names a path that the replay could not bring back, until it is chan
     return /"foreign\/file" is not as acknowledged.*?run `(.*?)`/.exec(said)?.[1] ?? assert.fail(said);
   });
   shell(command);
-  const { code, stderr } = await safefile(["rollback", "foreign/file", "2"], replica);
-  assert.equal(code, 0, stderr);
+  await exitsWith(0, ["rollback", "foreign/file", "2"], replica);
   assert.equal(readFileSync(`${volume}/foreign/file`, "utf8"), "two");
   await eventually(async () => assert.match(await health(), /is serving\n$/));
 });

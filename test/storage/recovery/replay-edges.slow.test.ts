@@ -4,22 +4,14 @@ import { execFileSync } from "node:child_process";
 import { mkdir, open, readdir, readFile, rename, rm, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { Redis } from "ioredis";
-import type { Intent } from "../../../services/model/operation-request.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { isFinished } from "../../../services/storage/protocol/batons.js";
 import { NotPlainError } from "../../../services/volume/volume.js";
-import { type Core, ioError, refusal, toRemove, toWrite } from "../../support/core.js";
+import { type Core, ioError, refusal, toMake, toRemove, toWrite } from "../../support/core.js";
 import { endLeases } from "../../support/leases.js";
+import { redisClient } from "../../support/redis.js";
 import { beforeCut, typeAt } from "./after-cut.js";
 
-const toMake = (at: string, mode?: number): Intent => ({
-  path: at as FilePath,
-  kind: "MAKE_DIRECTORY",
-  mode,
-  source: undefined,
-  precondition: { etag: undefined, ifRevision: undefined },
-});
 const read = (root: string, file: string): Promise<string> => readFile(path.join(root, file), "utf8");
 const isPublish = (source: string, target: string): boolean =>
   source.includes("/staging/") && !/\/(fenced|committed|checkpoints)\//.test(target);
@@ -184,8 +176,7 @@ test("I3: a stopped operation stays out after a power cut, and the replay writes
   const late = core.write("f", "stopped");
   late.catch(() => undefined);
   await held.promise;
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   assert((await endLeases(redis)) > 0);
   const rival = await world.core();
   await rival.write("f", "two");

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { mkdir, readFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import type { Intent } from "../../../services/model/operation-request.js";
-import type { FilePath } from "../../../services/model/paths/path.js";
+import { toMake } from "../../support/core.js";
 import { type AclEntry, hand, rightsAt, setAcl } from "../../support/rights.js";
 import { beforeCut } from "./after-cut.js";
 
@@ -15,14 +14,6 @@ const ENTRIES: readonly AclEntry[] = [
   ["mask", 7],
   ["others", 0],
 ];
-
-const toMake = (at: string): Intent => ({
-  path: at as FilePath,
-  kind: "MAKE_DIRECTORY",
-  mode: undefined,
-  source: undefined,
-  precondition: { etag: undefined, ifRevision: undefined },
-});
 
 test("I1: files and directories lost in a power cut come back with their group and their ACLs", {
   skip: process.getuid?.() !== 0 && "giving files to other groups needs root",

@@ -3,11 +3,12 @@ import { readdir } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Redis } from "ioredis";
+import type { Redis } from "ioredis";
 import { IndexUnavailableError } from "../../../services/errors/index.js";
 import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import type { Name } from "../../../services/volume/volume.js";
 import { type Core, type Tamper, World } from "../../support/core.js";
+import { redisClient } from "../../support/redis.js";
 
 const F = "f" as FilePath;
 const SEGMENT_BYTES = 64 * 1024;
@@ -15,8 +16,7 @@ const SEGMENT_BYTES = 64 * 1024;
 /** A world, and a connection to its Redis that bypasses the replicas. */
 async function start(t: TestContext): Promise<{ world: World; redis: Redis }> {
   const world = await World.start(t);
-  const redis = new Redis(world.redis.url);
-  world.cleanup.defer(() => redis.disconnect());
+  const redis = redisClient(world.cleanup, world.redis.url);
   return { world, redis };
 }
 

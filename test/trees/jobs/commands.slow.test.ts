@@ -6,7 +6,7 @@ import { after, before, test } from "node:test";
 import { isReason, type SafefileClient, TreeJobState } from "@safefile/client";
 import { collect } from "../../clients/fake-server.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { jsonLines, safefile } from "../../support/cli.js";
+import { jsonLines, outputOf } from "../../support/cli.js";
 import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { type Replica, startReplica } from "../../support/replica.js";
@@ -14,19 +14,14 @@ import { tempVolume } from "../../support/volume.js";
 import { connect } from "../../support/world.js";
 import { modeAt, shown } from "../fixture.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 let volume: string;
 let replica: Replica;
 let client: SafefileClient;
 let tree: Record<string, string>;
 
 const shell = (script: string) => execFileSync("bash", ["-ec", script], { cwd: volume });
-async function run(code: number, ...args: string[]): Promise<string> {
-  const { stdout, stderr, ...ended } = await safefile(args, { address: replica.address });
-  assert.equal(ended.code, code, `${args.join(" ")}\n${stdout}${stderr}`);
-  return stdout + stderr;
-}
+const run = (code: number, ...args: string[]) => outputOf(code, args, { address: replica.address });
 
 before(async () => {
   volume = await tempVolume(cleanup);

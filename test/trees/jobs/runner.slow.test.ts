@@ -104,11 +104,8 @@ test("a job keeps to the rights of its caller, and goes on by merge after a canc
   const cleanup = Cleanup.of(t);
   const site = await Guarded.prepare(cleanup, RULES, { root: ["admins"], amy: ["team"] });
   const start = () => site.start({ heartbeatMs: 200, leaseMs: 4_000, treeBatchEntriesMax: 3 });
-  const as = (token: string, { address }: Replica) => {
-    const client = new SafefileClient({ address, token, deadlineMs: 120_000 });
-    cleanup.defer(() => client.close());
-    return client;
-  };
+  const as = (token: string, { address }: Replica) =>
+    cleanup.closing(new SafefileClient({ address, token, deadlineMs: 120_000 }));
   // No batch gets to the end of a file of this size.
   shell(site.volume, "mkdir -p top/a top/kept; cd top/a; for n in {1..9}; do echo $n > $n; done; truncate -s 1T 7");
   const shrink = (name: string) => shell(site.volume, `echo ${name} > top/a/${name}`);

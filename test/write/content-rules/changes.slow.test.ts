@@ -16,8 +16,7 @@ import { Caller } from "../../system/guarded.js";
 import { type Header, received, UploadStream, uploadNames } from "../../system/upload-stream.js";
 import { PNG, writeRules } from "./ruled.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 const bytes = (text: string) => Buffer.from(text);
 const digest = (data: Uint8Array) => hash("sha256", data, "buffer");

@@ -9,8 +9,7 @@ import { Cleanup } from "../../support/cleanup.js";
 import { fc } from "../../support/properties.js";
 import { openRules, PNG } from "./ruled.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 const FILES = {
   "rules.yaml": {

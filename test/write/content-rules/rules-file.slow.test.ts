@@ -7,8 +7,7 @@ import { codeOf } from "../../install/machine.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { openRules, type RuleFiles } from "./ruled.js";
 
-const cleanup = new Cleanup();
-after(() => cleanup.end());
+const cleanup = Cleanup.of({ after });
 
 const rule = (...lines: string[]) => ({ "rules.yaml": `rules:\n  - ${["name: a", ...lines].join("\n    ")}\n` });
 const at = (glob: string) => rule(`paths: ${glob}`, "format: json");

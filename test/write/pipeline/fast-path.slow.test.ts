@@ -6,13 +6,7 @@ import { test } from "node:test";
 import type { Intent } from "../../../services/model/operation-request.js";
 import { fastPathCounts } from "../../../services/storage/protocol/fast-path/counts.js";
 import { retire } from "../../history/cold/fixture.js";
-import { refusal, toRemove, toWrite, World } from "../../support/core.js";
-
-const toAppend = (name: string, text: string): Intent => ({
-  ...toWrite(name, ""),
-  kind: "APPEND",
-  source: { from: "append", bytes: Buffer.from(text) },
-});
+import { refusal, toAppend, toRemove, toWrite, World } from "../../support/core.js";
 
 /** The live files and directories that this process has open. */
 const openBelow = (directory: string): string[] =>

@@ -3,20 +3,11 @@ import { test } from "node:test";
 import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { leaseRequest } from "../../locks/leases/lease-request.js";
 import { heldRedis } from "../../regress/held-redis.js";
-import { toWrite, World } from "../../support/core.js";
+import { toWrite, USUAL, World } from "../../support/core.js";
 
 const f = "f" as FilePath;
 const NONE_KEPT = { leaseKeepMs: 0 };
-const WANTED = {
-  requestId: "",
-  identity: "",
-  validateOnly: false,
-  lockWaitMs: 5000,
-  priority: 0,
-  labels: {},
-  traceId: "",
-  signal: new AbortController().signal,
-};
+const WANTED = { ...USUAL, lockWaitMs: 5000 };
 
 /** A core that asks the index while its lease is delayed: the lock server answers only after `meanwhile` has run. */
 async function held(world: World, meanwhile: () => Promise<unknown>) {

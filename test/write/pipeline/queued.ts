@@ -6,17 +6,13 @@ import type { Intent } from "../../../services/model/operation-request.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Receipt } from "../../../services/model/receipt.js";
 import type { Submission } from "../../../services/write/pipeline/submission.js";
-import { type Core, toWrite } from "../../support/core.js";
+import { type Core, toAppend as toAppendTo, USUAL } from "../../support/core.js";
 
 export const LOG = "log" as FilePath;
 const NEVER = new AbortController().signal;
 const OWNER = { party: "", name: "", operation: "", traceId: "", spanId: "", isClientLock: false, priority: 0 };
 
-export const toAppend = (tail: string): Intent => ({
-  ...toWrite(LOG, ""),
-  kind: "APPEND",
-  source: { from: "append", bytes: Buffer.from(tail) },
-});
+export const toAppend = (tail: string): Intent => toAppendTo(LOG, tail);
 
 export type Spec = Intent | (Partial<Submission> & Pick<Submission, "intents">);
 
@@ -28,11 +24,10 @@ export async function queued(
 ): Promise<Promise<Receipt>[]> {
   const request = { targets: [pathTarget(LOG)], path: LOG, waitMs: 60_000, signal: NEVER, owner: OWNER };
   const lease = await core.leases.acquire(request);
-  const usual = { requestId: "", identity: "", validateOnly: false, priority: 0, labels: {}, traceId: "" };
   const receipts: Promise<Receipt>[] = [];
   for (const spec of specs) {
     const own = "intents" in spec ? spec : { intents: [spec] };
-    const receipt = core.submit({ ...usual, lockWaitMs: 60_000, signal: NEVER, ...own }).then((done) => done.receipt);
+    const receipt = core.submit({ ...USUAL, ...own }).then((done) => done.receipt);
     receipt.catch(() => undefined);
     receipts.push(receipt);
     while (core.leases.counts.waiting < receipts.length) await turn();

@@ -6,11 +6,9 @@ import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
 import { listOf } from "../../history/packs/fixture.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { safefile } from "../../support/cli.js";
+import { exitsWith, safefile } from "../../support/cli.js";
 import { until } from "../../support/eventually.js";
-import { startRedis } from "../../support/redis.js";
-import { startReplica } from "../../support/replica.js";
-import { connect } from "../../support/world.js";
+import { worldOn } from "../../support/world.js";
 
 test("a quota that only the file server knows fails the command, and is an incident until it is removed", {
   skip: whyNoDisk("xfs"),
@@ -19,14 +17,11 @@ test("a quota that only the file server knows fails the command, and is an incid
   const volume = SmallDisk.make(cleanup, "xfs").live;
   mkdirSync(`${volume}/team`);
   const xfs = (command: string) => execFileSync("xfs_io", ["-c", command, `${volume}/team`]);
-  const redis = await startRedis({ cleanup });
   // On a network volume the replica cannot read the projects of the server's file system.
-  const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: { volumeKind: "network" } });
-  const { client } = connect(cleanup, replica);
+  const { replica, client } = await worldOn(cleanup, volume, { config: { volumeKind: "network" } });
   await client.write("a", Buffer.from("only copy"));
   for (const command of ["chproj 42", "chattr +P"]) xfs(command);
-  const moved = await safefile(["mv", "a", "team/a"], replica);
-  assert.equal(moved.code, 1);
+  const moved = await exitsWith(1, ["mv", "a", "team/a"], replica);
   assert.match(moved.stderr, /committed and in the history, but not visible at "team\/a".*EXDEV/);
   assert.equal(readFileSync(`${volume}/a`, "utf8"), "only copy");
   const open = async () => (await listOf(client.incidents({ unresolvedOnly: true }))).map(({ path }) => path);

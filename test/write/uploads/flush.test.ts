@@ -23,8 +23,7 @@ const PIECE = randomBytes(60_000);
 async function start(t: TestContext) {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const real = await PosixVolume.open(root, "local", (error) => assert.fail(String(error.cause)));
-  cleanup.defer(() => real.close());
+  const real = cleanup.closing(await PosixVolume.open(root, "local", (error) => assert.fail(String(error.cause))));
   await openFormat(real);
   const flushes: PromiseWithResolvers<void>[] = [];
   const holding = (handle: Handle): Handle =>

@@ -68,8 +68,7 @@ async function commit(volume: Volume, upload: KeptUpload, as: string): Promise<v
 async function start(t: TestContext) {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "local", (error) => assert.fail(String(error.cause)));
-  cleanup.defer(() => volume.close());
+  const volume = cleanup.closing(await PosixVolume.open(root, "local", (error) => assert.fail(String(error.cause))));
   await openFormat(volume);
   const names = async () => (await readdir(path.join(root, ".safefile/uploads"))).sort();
   const committed = async (as: string) => readFile(path.join(root, `.safefile/found-${as}`));
