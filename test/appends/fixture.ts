@@ -12,7 +12,7 @@ export const inPlace = (line: string): Intent => ({ ...toAppend(line), inPlace: 
 export const append = (core: Core, line: string, requestId = "") => core.changeAll([inPlace(line)], requestId);
 
 /** Changes a path as a replica does after the lease of another one has run out. */
-export function changeUnleased(core: Core, intent: Intent) {
+function changeUnleased(core: Core, intent: Intent) {
   const standing = { lost: USUAL.signal, assertHeld: () => undefined };
   return core.submit({ ...USUAL, lockWaitMs: 0, intents: [intent], standing });
 }

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import { test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { exitsWith } from "../support/cli.js";
+import { safefile } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -28,7 +28,8 @@ test("I11/I20: a large transaction that does not fit leaves the room free, and o
   await assert.rejects(client.changeTree([write("huge", randomBytes(65 * MIB))]), { reason: "VOLUME_FULL" });
   // It fits twice, but not three times.
   await plant(local, Object.fromEntries(Array.from({ length: 9 }, (_, at) => [at, randomBytes(2 * MIB)])));
-  const put = await exitsWith(0, ["put", "-r", local, "put"], { address: replica.address });
+  const put = await safefile(["put", "-r", local, "put"], { address: replica.address });
+  assert.equal(put.code, 0, put.stderr);
   assert.match(put.stderr, /each file is written by itself/);
   assert.deepEqual(await shown(volume, "put"), await shown(local, ""));
 

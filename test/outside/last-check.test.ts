@@ -6,8 +6,7 @@ import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { fastPathOf } from "../../services/storage/protocol/fast-path/fast-path.js";
 import { etagOf } from "../../services/storage/protocol/heads.js";
-import { changeUnleased } from "../appends/fixture.js";
-import { refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
+import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 import { submit, writing } from "../trees/scenario.js";
 import { revisionsOf, toChmod, watchKept } from "./programs.js";
 
@@ -100,6 +99,21 @@ test("I4: the volume's thread hands over a replaced file that was written after 
   const bytes = Buffer.alloc(20);
   assert.equal(bytes.toString("utf8", 0, await held?.read(bytes, 0)), "old theirs");
 });
+
+/** Changes a path as a replica does after the lease of another one has run out. */
+function changeUnleased(core: Core, intent: Intent) {
+  const { signal } = new AbortController();
+  const usual = {
+    requestId: "",
+    identity: "",
+    validateOnly: false,
+    lockWaitMs: 0,
+    priority: 0,
+    labels: {},
+    traceId: "",
+  };
+  return core.submit({ ...usual, signal, intents: [intent], standing: { lost: signal, assertHeld: () => undefined } });
+}
 
 const toChmodDirectory = (path: string, mode: number): Intent => ({
   ...toRemove(path),
