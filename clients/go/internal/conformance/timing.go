@@ -15,11 +15,7 @@ type timingArgs struct {
 }
 
 // timing is the verb time.
-func timing(c *call) (any, error) {
-	var args timingArgs
-	if err := c.decode(&args); err != nil {
-		return nil, err
-	}
+func timing(c *call, args timingArgs) (any, error) {
 	ms, received := []float64{}, int64(0)
 	for at := range args.Times {
 		var data []byte
