@@ -1,4 +1,4 @@
-/** A real nginx with the settings of docs/production.md, between the clients and two replicas. */
+/** A real nginx with the settings of docs/reference/proxies.md, between the clients and two replicas. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";

@@ -10,7 +10,7 @@ import { type Cleanup, endWithParent } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { freePort } from "../support/redis.js";
 
-const PAGE = "docs/production.md";
+const PAGE = "docs/reference/proxies.md";
 const POLL_MS = 20;
 
 const NGINX = ["nginx", "/usr/sbin/nginx"].find((program) => spawnSync(program, ["-v"]).status === 0);
