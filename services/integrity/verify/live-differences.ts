@@ -17,6 +17,12 @@ const PROBED_BYTES_MAX = 4 * 1024 * 1024;
 /** No file counts as young and is read twice: a torn read only fails to match. */
 const SETTLED_NS = 2n ** 127n;
 
+/** By the scanner's error code, why a sound file cannot be read. */
+const OBSTACLES: Readonly<Record<string, string>> = {
+  EACCES: "The service may not read the live file",
+  ERANGE: "The live file has more than 64 KiB of extended attributes",
+};
+
 /** What a revision has left at its path. Without a type that has a content, it has left no file and no link. */
 export interface ExpectedFile extends Digested, Pick<Stat, "inode" | "mtimeNs"> {
   readonly path: FilePath;
@@ -71,11 +77,8 @@ function differenceOf(file: ExpectedFile, probed: ProbeResult, stat: Stat | unde
   const code = probed.is === "unreadable" ? probed.code : undefined;
   // The stat of an entry decides, unless it has the expected type and size.
   const mayMatch = !stat || (stat.type === file.type && stat.sizeBytes === file.sizeBytes && hasContent(file.type));
-  // The scanner answers ERANGE for a file with too many extended attributes.
-  if ((code === "EACCES" || code === "ERANGE") && mayMatch)
-    return hasContent(file.type)
-      ? differs("The service may not read the live file, so it was not compared.")
-      : undefined;
+  const obstacle = code && OBSTACLES[code];
+  if (obstacle && mayMatch) return hasContent(file.type) ? differs(`${obstacle}, so it was not compared.`) : undefined;
   if (code && mayMatch) {
     const error = Object.assign(new Error(`${code}: the live file ${file.path} cannot be read`), { code });
     if (!isUnreadable(error)) throw error;

@@ -5,10 +5,11 @@ import { test } from "node:test";
 import { Verification } from "../../../services/integrity/verify/verification.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { PROBE_BYTES_MAX } from "../../../services/volume/scan/scanner.js";
+import type { Volume } from "../../../services/volume/volume.js";
 import { capture, plant } from "../../capture/engine/fixture.js";
 import { isCold, retire } from "../../history/cold/fixture.js";
 import { listOf, noise } from "../../history/packs/fixture.js";
-import { toLink, toWrite, World } from "../../support/core.js";
+import { ioError, toLink, toWrite, World } from "../../support/core.js";
 import { findingsOf, flip, SMALL, stored } from "./store.js";
 
 test("a verification looks up a head by itself only to confirm a difference", async (t) => {
@@ -123,4 +124,14 @@ test("a stored content is read once, however many revisions share it", async (t)
     await core.history.compact();
     await assertReadOnce("packed");
   }
+});
+
+test("a live file with too many extended attributes is reported as such", async (t) => {
+  const core = await (await World.start(t)).core({ isUnwrapped: true });
+  await core.write("large", noise("large", PROBE_BYTES_MAX + 1));
+  // ext4 holds far fewer attributes, so the volume's answer is made up.
+  t.mock.method(core.volume as Required<Volume>, "isBare", async () => false);
+  t.mock.method(core.volume, "extended", () => Promise.reject(ioError("ERANGE")));
+  const [finding] = await findingsOf(core);
+  assert.match(finding?.message ?? "", /more than 64 KiB of extended attributes, so it was not compared/);
 });
