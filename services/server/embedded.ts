@@ -11,6 +11,7 @@ import { Reserve } from "../volume/reserve/reserve.js";
 import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import { unreadableFileOf } from "../volume/unreadable.js";
 import { codeOf, succeeded, VolumeRefusedError } from "../volume/volume.js";
+import { MountGuard } from "./mount-guard.js";
 import { checkListen } from "./port.js";
 import { findRedis } from "./redis-program.js";
 import { RunFile } from "./run-file.js";
@@ -48,6 +49,9 @@ export async function serveEmbedded(
   // directory untouched. For a volume that was served before, check only after `takeVolume`. A killed server may have
   // left its replica running on the port, and `takeVolume` terminates that replica.
   if (!existsSync(state)) await checkAddresses();
+  // A development cluster often has a new directory at each start, and each would leave a note.
+  const mountGuard = dev ? undefined : await MountGuard.of(volume, process.env);
+  await mountGuard?.assertMounted();
   const runFile = await takeVolume(config, volume, state, notices).catch((error: Error) => {
     if (error instanceof UnfinishedRebuildError) throw new StartError(`${error.message}.`);
     if (error instanceof FormatDamagedError)
@@ -63,6 +67,7 @@ export async function serveEmbedded(
         "make the volume writable, or name another Redis with --redis.",
     );
   });
+  await mountGuard?.record();
   await checkAddresses();
   await supervise({ config, volume, state, runFile, redisProgram, dev, notices, invitation });
 }
