@@ -51,7 +51,11 @@ export async function openAccess(
   const identities =
     identityFile === undefined
       ? undefined
-      : await files.open("identityFile", (read) => Identities.read(identityFile, read, servers));
+      : await files.open(
+          "identityFile",
+          (read) => Identities.read(identityFile, read, servers),
+          (read, lastValid) => lastValid.confirmedBy(identityFile, read, servers),
+        );
   const isNaming = tlsClientCaFile !== undefined || identities !== undefined || front === "xfcc";
   const authorities = tls?.value.ca && new ClientAuthorities(tls.value.ca);
   if (tls && authorities) tls.renewed.subscribe(({ ca }) => ca && authorities.replace(ca));

@@ -1,4 +1,4 @@
-import { parse, YAMLParseError } from "yaml";
+import { isNode, isSeq, parse, parseDocument, YAMLParseError } from "yaml";
 import { z } from "zod";
 import { NamedFileError } from "../config/named-files.js";
 import { falseBlankAdvice } from "../config/text.js";
@@ -12,8 +12,7 @@ const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256
 const text = z.string("must be a text").min(1, "must not be empty");
 
 /**
- * The schema of a list that also accepts null as empty. In YAML, removing the last item of a list leaves null. If that
- * made the file invalid, the replica would keep using the previous version, including the removed item.
+ * The schema of a list that also accepts null as empty. In YAML, removing the last item of a list leaves null.
  */
 const listOf = <Item extends z.ZodType>(item: Item) => z.preprocess((value) => value ?? [], z.array(item));
 
@@ -89,6 +88,37 @@ const schema = z
     if (isRepeated(groups.map((each) => each.name))) refuse("groups", "name");
   });
 export type IdentityFile = z.infer<typeof schema>;
+
+/** A group whose other members still count if one of them is misspelled. */
+const looseGroup = z.object({ name, identities: listOf(z.coerce.string()) });
+
+/** The entries of an invalid file that have no mistake themselves. */
+export function soundEntriesIn(bytes: Buffer): IdentityFile {
+  const document = parseDocument(String(bytes));
+  const entriesOf = <Entry>(key: keyof IdentityFile, entry: z.ZodType<Entry>): Entry[] => {
+    const list = document.get(key);
+    if (!isSeq(list)) return [];
+    const items = list.items.filter(isNode);
+    return items.flatMap((item, at) => {
+      // The parser drops a line that it cannot place, and that line may have been meant to restrict the entry.
+      const [from, to] = [item.range![0], items[at + 1]?.range?.[0] ?? list.range![2]];
+      if (document.errors.some(({ pos }) => pos[0] >= from && pos[0] < to)) return [];
+      try {
+        const parsed = entry.safeParse(item.toJS(document));
+        return parsed.success ? [parsed.data] : [];
+      } catch (error) {
+        // An alias has no anchor.
+        if (!(error instanceof ReferenceError)) throw error;
+        return [];
+      }
+    });
+  };
+  return {
+    issuers: entriesOf("issuers", issuer),
+    tokens: entriesOf("tokens", token),
+    groups: entriesOf("groups", looseGroup),
+  };
+}
 
 /** Parses the content of `identityFile`. Throws NamedFileError with all problems. */
 export function parseIdentityFile(file: string, bytes: Buffer): IdentityFile {

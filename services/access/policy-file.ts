@@ -1,4 +1,4 @@
-import { NamedFileError, type NamedFiles } from "../config/named-files.js";
+import { NamedFileError, type NamedFiles, unlessUnusable } from "../config/named-files.js";
 import type { Rules } from "./policy-rules.js";
 import type { Policies } from "./policy-set.js";
 
@@ -16,8 +16,15 @@ export async function openPolicies(settings: PolicySettings, files: NamedFiles):
   if (policyFile === undefined) return undefined;
   // Import lazily, so that a replica without policies does not load the Cedar policy engine.
   const { Policies } = await import("./policy-set.js");
-  const rules = await files.open("policyFile", async (read) =>
-    rulesOf(policyFile, await read("policyFile", policyFile), volumeName),
+  const { confirmedRules } = await import("./confirmed-rules.js");
+  const rules = await files.open(
+    "policyFile",
+    async (read) => rulesOf(policyFile, await read("policyFile", policyFile), volumeName),
+    async (read, lastValid) => {
+      const bytes = await read("policyFile", policyFile).catch(unlessUnusable);
+      // An empty file is still being written, as by a shell's `>`.
+      return bytes?.length === 0 ? lastValid : confirmedRules(lastValid, String(bytes ?? ""), volumeName);
+    },
   );
   const policies = new Policies(rules.value);
   rules.renewed.subscribe((renewed) => policies.replace(renewed));

@@ -16,7 +16,7 @@ export const accessSettings = {
       "Where the gRPC server listens: one address or a list, as `host:port` or `unix:/run/safefile/api.sock`. Port 0 takes any free port. On loopback, a caller without credentials must be the replica's own user or root. An address that other hosts can reach also needs `tlsCertFile`, `policyFile`, and `tlsClientCaFile` or `identityFile`; or a `front`.",
     ),
   tlsCertFile: file(
-    "The server's certificate in PEM, followed by those between it and its authority. With it, every address but Unix sockets speaks TLS. The files of TLS, identities and policies are read again within 10 s of a change; while one cannot be used, the replica keeps what it had.",
+    "The server's certificate in PEM, followed by those between it and its authority. With it, every address but Unix sockets speaks TLS. The files of TLS, identities and policies are read again within 10 s of a change, and [a mistake in one](security.md#replace-and-revoke-credentials) opens an incident.",
   ),
   tlsKeyFile: file("The private key of `tlsCertFile` in PEM, without a passphrase."),
   tlsClientCaFile: file(
@@ -32,7 +32,7 @@ export const accessSettings = {
     .enum(["none", "trusted", "xfcc"])
     .default("none")
     .describe(
-      "What stands in front of the server. `trusted`: something that lets in only callers it has authenticated, so the replica admits whoever reaches it. `xfcc`: it also names each caller in the header `x-forwarded-client-cert`, as Envoy and Istio do.",
+      "What stands in front of the server. `trusted`: something that lets in only callers it has authenticated, so the replica admits whoever reaches it. `xfcc`: it also names each caller in the header `x-forwarded-client-cert`, as Envoy and Istio do. Outside a pod of Kubernetes, that proxy must call at a Unix socket, or run as the replica's user or root.",
     ),
   healthListen: address
     .optional()

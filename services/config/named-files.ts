@@ -6,6 +6,8 @@ import { TextError, textOf } from "./text.js";
 
 /** How long changed files must be stable before they are used, since a writer may not have finished. */
 const SETTLE_MS = 100;
+/** Errors of a read that say nothing about the file. */
+const PASSING = ["EMFILE", "ENFILE", "ENOMEM", "EAGAIN", "EIO", "ESTALE"];
 
 /** A file that a setting names cannot be used. The message says which setting, and why. */
 export class NamedFileError extends Error {
@@ -16,6 +18,11 @@ export class NamedFileError extends Error {
   ) {
     super(`${setting}: ${problem}`, { cause });
   }
+}
+
+/** A `catch` handler that takes a file that cannot be used for none. */
+export function unlessUnusable(error: unknown): undefined {
+  if (!(error instanceof NamedFileError)) throw error;
 }
 
 /**
@@ -59,6 +66,9 @@ async function readBytes(setting: string, file: string): Promise<Buffer> {
  */
 export type Make<T> = (read: ReadNamed, inUse: T | undefined) => Promise<T>;
 
+/** Builds the value that counts while the files are invalid. `lastValid` is what `Make` has built last. */
+export type Fallback<T> = (read: ReadNamed, lastValid: T) => Promise<T>;
+
 interface Seen {
   readonly setting: string;
   readonly bytes: Buffer;
@@ -68,33 +78,56 @@ interface Seen {
 export class Reloaded<T> {
   readonly renewed = new Emitter<[value: T]>();
 
+  /** The result of `fallback`, while the files are invalid. */
+  private interim: T | undefined;
+
   private constructor(
     private readonly make: Make<T>,
+    private readonly fallback: Fallback<T> | undefined,
     private current: T,
     private seen: ReadonlyMap<string, Seen>,
   ) {}
 
   /** Builds the first value. Errors of `make` are passed on. */
-  static async of<T>(make: Make<T>): Promise<Reloaded<T>> {
+  static async of<T>(make: Make<T>, fallback?: Fallback<T>): Promise<Reloaded<T>> {
     const { value, seen } = await made(make);
-    return new Reloaded(make, value, seen);
+    return new Reloaded(make, fallback, value, seen);
   }
 
   get value(): T {
-    return this.current;
+    return this.interim ?? this.current;
   }
 
   /**
-   * Reloads the value if a file has changed. While the files are invalid, it throws NamedFileError and keeps the old
-   * value. Changes are detected by comparing contents. A file watch would miss Kubernetes secrets, which are updated by
-   * swapping the symlink of a parent directory.
+   * Reloads the value if a file has changed. While the files are invalid, it throws NamedFileError, and the value is
+   * that of `fallback`, or else the old one. Changes are detected by comparing contents. A file watch would miss
+   * Kubernetes secrets, which are updated by swapping the symlink of a parent directory.
    */
   async poll(): Promise<boolean> {
-    if (await isSame(this.seen)) return false;
+    if (!this.fallback) return await this.reload();
+    try {
+      // The first failure may have met a writer that had not finished.
+      return await this.reload().catch(async (error: unknown) => {
+        if (!(error instanceof NamedFileError)) throw error;
+        await sleep(SETTLE_MS);
+        return await this.reload();
+      });
+    } catch (error) {
+      if (error instanceof NamedFileError && !PASSING.includes((error.cause as NodeJS.ErrnoException)?.code ?? "")) {
+        this.interim = await this.fallback(readNamed, this.current);
+        this.renewed.emit(this.interim);
+      }
+      throw error;
+    }
+  }
+
+  private async reload(): Promise<boolean> {
+    if (this.interim === undefined && (await isSame(this.seen))) return false;
     const { value, seen } = await made(this.make, this.current);
     await sleep(SETTLE_MS);
     if (!(await isSame(seen))) return false; // still changing; the next poll retries
     this.current = value;
+    this.interim = undefined;
     this.seen = seen;
     this.renewed.emit(value);
     return true;
@@ -120,9 +153,7 @@ async function isSame(seen: ReadonlyMap<string, Seen>): Promise<boolean> {
 export interface NamedFilesListener {
   /** Changed files were loaded, and are now in effect. */
   renewed(what: string): void;
-  /**
-   * Changed files are invalid, so the previous value stays in effect. Not called again while the message is the same.
-   */
+  /** Changed files are invalid. Not called again while the message is the same. */
   refused(what: string, message: string): void;
   /** Files that were refused can be used again. */
   accepted(what: string): void;
@@ -136,8 +167,8 @@ export class NamedFiles {
   constructor(private readonly listener: NamedFilesListener) {}
 
   /** Reads files at the start. `what` names them in logs and incidents, such as "identityFile". */
-  async open<T>(what: string, make: Make<T>): Promise<Reloaded<T>> {
-    const reloaded = await Reloaded.of(make);
+  async open<T>(what: string, make: Make<T>, fallback?: Fallback<T>): Promise<Reloaded<T>> {
+    const reloaded = await Reloaded.of(make, fallback);
     this.all.set(what, reloaded as Reloaded<unknown>);
     return reloaded;
   }

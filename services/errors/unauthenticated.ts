@@ -28,6 +28,17 @@ export class CredentialsUncheckedError extends SafeOperationError {
   }
 }
 
+/** The identity file has a mistake, and may have been meant to revoke this caller. Clients retry automatically. */
+export class CallerSuspendedError extends SafeOperationError {
+  constructor(identity: string) {
+    super(
+      "UNAUTHENTICATED",
+      "UNAVAILABLE",
+      `The server's identity file cannot be used, and no longer says the same about ${identity}. Nothing was changed; an administrator has to correct the file, as the replica's log says.`,
+    );
+  }
+}
+
 /** A watch has lasted so long that its caller's credentials have to be checked again. */
 export class WatchRenewedError extends SafeOperationError {
   constructor() {

@@ -192,7 +192,10 @@ export class Notices {
 
   /** Records that a configured file, such as a certificate, has changed and is now unusable. `what` names the file. */
   fileRefused(what: string, problem: string): void {
-    const message = `A changed file cannot be used, so the replica keeps what it had read before. ${problem}`;
+    const effect = ["identityFile", "policyFile"].includes(what)
+      ? "grants only what the file granted before and still has unchanged"
+      : "keeps what it had read before";
+    const message = `A changed file cannot be used, so the replica ${effect}. ${problem}`;
     // First close any incident about an earlier problem of this file, since its message is outdated.
     this.fileAccepted(what);
     this.incidents.open(`file ${what}`, { kind: "ACCESS", message });

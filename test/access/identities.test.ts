@@ -5,10 +5,11 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { after, test } from "node:test";
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
+import { openAccess } from "../../services/access/access.js";
 import { Identities } from "../../services/access/identities.js";
 import { KeyServers } from "../../services/access/key-servers.js";
-import { NamedFileError, Reloaded, readNamed } from "../../services/config/named-files.js";
-import { UnauthenticatedError } from "../../services/errors/index.js";
+import { NamedFileError, NamedFiles, Reloaded, readNamed } from "../../services/config/named-files.js";
+import { CallerSuspendedError, UnauthenticatedError } from "../../services/errors/index.js";
 import { DependencyLog } from "../support/dependency-log.js";
 
 const directory = mkdtempSync(path.join(tmpdir(), "safefile-identities-"));
@@ -145,7 +146,68 @@ test("lists without items are empty, in a file with the line ends of old Macs", 
   assert.equal((await identities.callerOf("a")).identity, "token:a");
 });
 
-test("changed files are read again, and the old ones count while the new ones are wrong", async () => {
+test("a file with a mistake admits only the callers about whom it still says the same", async () => {
+  const valid = `issuers:
+  - { name: corp, issuer: "${ISSUER}", audience: safefile, keys: keys.json }
+tokens:
+  - name: a
+    sha256: ${sha256("a")}
+  - { name: b, sha256: ${sha256("b")}, groups: [night] }
+  - { name: c, sha256: ${sha256("c")} }
+groups:
+  - { name: ops, identities: [token:c, "dns:web.example"] }
+`;
+  write(valid);
+  const ignore = (): void => undefined;
+  const files = new NamedFiles({ renewed: ignore, accepted: ignore, refused: ignore });
+  const settings = { identityFile: file, front: "trusted", volumeName: "main" } as const;
+  const { callers } = await openAccess(settings, files, new DependencyLog());
+  const tokens = { a: "a", b: "b", c: "c", d: "d", jwt: await sign(GOOD) };
+  const admitted = async (): Promise<string> => {
+    await files.poll();
+    const names: string[] = [];
+    for (const [name, token] of Object.entries(tokens))
+      try {
+        await callers!.callerOf({ authorization: `Bearer ${token}` } as never);
+        names.push(name);
+      } catch (error) {
+        assert(error instanceof (name === "d" ? UnauthenticatedError : CallerSuspendedError), String(error));
+      }
+    return names.join(" ");
+  };
+  const mistaken = `${valid}misspelled: true\n`;
+  const withD = (entry: string) => valid.replace("groups:\n", `  - ${entry}\ngroups:\n`);
+  for (const [text, expected] of [
+    [mistaken, "a b c jwt"],
+    [withD("{ name: d, sha256: short }"), "a b c jwt"],
+    [withD(`{ name: d, sha256: "${sha256("d")}`), "a b c jwt"],
+    [`${withD(`{ name: d, sha256: ${sha256("d")} }`)}misspelled: true`, "a b c jwt"],
+    [valid.replace("token:c,", "token:c, d,"), "a b c jwt"],
+    [mistaken.replace(/ *- \{ name: b.*\n/, ""), "a c jwt"],
+    [mistaken.replace("- { name: b", "# - { name: b"), "a c jwt"],
+    [mistaken.replace("[night]", "[]"), "a c jwt"],
+    [mistaken.replace("token:c,", ""), "a b jwt"],
+    [mistaken.replace("token:c,", "token:c, token:a, jwt:corp/42,"), "b c"],
+    [valid.replace("name: a\n", "name: a\n    expire: 2020-01-01\n"), "b c jwt"],
+    [valid.replace("  - { name: b", "   expires: 2020-01-01\n  - { name: b"), /^(?!a )/],
+    [mistaken.replace("audience: safefile", "audience: other"), "a b c"],
+    ["tokens: [*nowhere", ""],
+    [valid, "a b c jwt"],
+  ] as const) {
+    write(text);
+    assert.match(await admitted(), typeof expected === "string" ? new RegExp(`^${expected}$`) : expected, text);
+  }
+  write("{", "keys.json");
+  write(valid.replace(/ *- \{ name: b.*\n/, ""));
+  assert.equal(await admitted(), "a c");
+  const jobs = ["token:a", "token:b"].map((identity) => callers!.remainsOf({ identity, groups: [] })?.identity);
+  assert.deepEqual(jobs, ["token:a", undefined]);
+  write(JSON.stringify({ keys: [own.jwk] }), "keys.json");
+  rmSync(file);
+  assert.equal(await admitted(), "");
+});
+
+test("changed files are read again", async () => {
   write(FILE);
   const reloaded = await Reloaded.of((read) => Identities.read(file, read, new KeyServers(new DependencyLog())));
   const before = reloaded.value;
@@ -156,7 +218,6 @@ test("changed files are read again, and the old ones count while the new ones ar
   await assert.rejects(reloaded.poll(), NamedFileError);
   rmSync(file);
   await assert.rejects(reloaded.poll(), /does not exist/);
-  assert.equal((await reloaded.value.callerOf("new")).identity, "token:backup");
 
   write(FILE.replace(sha256("new").toUpperCase(), sha256("newest")));
   assert.equal(await reloaded.poll(), true);

@@ -28,19 +28,26 @@ const commandAs = (uid: number, address: string, ...words: string[]) =>
 /** Reads the file `secret` at the console. */
 const READ_AT_CONSOLE = `
   const body = Buffer.from([0, 0, 0, 0, 8, 18, 6, ...Buffer.from("secret")]);
-  const request = { method: "POST", body, headers: { "content-type": "application/grpc-web+proto" } };
+  const forwarded = { "x-forwarded-client-cert": "URI=spiffe://a.example/web" };
+  const headers = { "content-type": "application/grpc-web+proto", ...forwarded };
+  const request = { method: "POST", body, headers };
   fetch(process.argv[1] + "safefile.v1.FileOpsService/ReadFile", request)
     .then((answer) => answer.text())
     .then((text) => console.log(text.includes("grpc-message") ? decodeURIComponent(text) : text));`;
 
-async function serve(t: TestContext, host: string, settings: (dir: string) => Promise<object> | object = () => ({})) {
+async function serve(
+  t: TestContext,
+  host: string,
+  settings: (dir: string) => Promise<object> | object = () => ({}),
+  variables = {},
+) {
   const cleanup = Cleanup.of(t);
   const [volume, redis, dir] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup }), tempDir(cleanup)]);
   await writeFile(`${volume}/secret`, "password", { mode: 0o600 });
   await chown(dir, OWN, MEMBER);
   await chmod(dir, 0o2755);
   const socket = `unix:${dir}/api.sock`;
-  const env = { SAFEFILE_LISTEN: `${host}:0,${socket}`, SAFEFILE_CONSOLE_LISTEN: `${host}:0` };
+  const env = { SAFEFILE_LISTEN: `${host}:0,${socket}`, SAFEFILE_CONSOLE_LISTEN: `${host}:0`, ...variables };
   const replica = await startReplica({
     cleanup,
     volume,
@@ -93,4 +100,14 @@ test("a token lets in its holder, and no other user with it", { skip }, async (t
 test("with front: trusted, the proxy may run as any user", { skip }, async (t) => {
   const { address } = await serve(t, "127.0.0.1", () => ({ front: "trusted" }));
   assert.equal(await commandAs(OTHER, address, "cat", "secret"), "password");
+});
+
+test("with front: xfcc, other users name no caller, unless they share a pod with the replica", { skip }, async (t) => {
+  const start = (service: string) =>
+    serve(t, "127.0.0.1", () => ({ front: "xfcc" }), { KUBERNETES_SERVICE_HOST: service });
+  const [onHost, inPod] = await Promise.all([start(""), start("127.0.0.1")]);
+  assert.match(await onHost.atConsole(OWN), /password/);
+  assert.match(await onHost.atConsole(OTHER), /and root name a caller, and the call comes from the user 1234/);
+  assert.match(await commandAs(MEMBER, onHost.socket, "cat", "secret"), /header x-forwarded-client-cert is missing/);
+  assert.match(await inPod.atConsole(OTHER), /password/);
 });

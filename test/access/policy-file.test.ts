@@ -7,6 +7,7 @@ import { NO_NAME } from "../../services/access/caller.js";
 import { openPolicies } from "../../services/access/policy-file.js";
 import { NamedFileError, NamedFiles } from "../../services/config/named-files.js";
 import { Cleanup } from "../support/cleanup.js";
+import { tempDir } from "../support/cli.js";
 
 const permit = (place: string) => `permit (principal, action, resource in Safefile::Path::"${place}");`;
 
@@ -45,4 +46,33 @@ test("a changed file is in force without a restart, and a broken one is not", as
   await writeFile(policyFile, permit("b"));
   await files.poll();
   assert.deepEqual([reported, mayRead("b/x")], [["policyFile accepted"], true]);
+});
+
+test("a file with a mistake withdraws rights, and grants none", async (t) => {
+  const policyFile = `${await tempDir(Cleanup.of(t))}/policies.cedar`;
+  const forbid = (place: string) => permit(place).replace("permit", "forbid");
+  const [a, b, inner] = [`@id("a") // the first\n${permit("a")}`, permit("b"), forbid("a/secret")];
+  await writeFile(policyFile, [a, b, inner].join("\n"));
+  const ignore = (): void => undefined;
+  const files = new NamedFiles({ renewed: ignore, refused: ignore, accepted: ignore });
+  const policies = (await openPolicies({ policyFile, volumeName: "main" }, files))!;
+  const readable = async (): Promise<string> => {
+    await files.poll();
+    return ["a", "a/secret", "b", "c"].filter((at) => policies.decide(NO_NAME, "read", at).isAllowed).join(" ");
+  };
+  const mistake = 'permit (principal, action, resource in Safefile::Path::"c);';
+  for (const [rules, expected] of [
+    [[mistake, a.replace("the first", "; changed"), b.replace(" (", "("), inner], "a b"],
+    [[a, inner, mistake], "a"],
+    [[a, `// ${b}`, inner, mistake], "a"],
+    [[a, b.replace(";", " when { false }"), inner], "a"],
+    [[a, b, permit("c"), mistake], "a b"],
+    [[a, b, inner, forbid("b"), mistake], "a"],
+    [[a, b, inner], "a b"],
+  ] as const) {
+    await writeFile(policyFile, rules.join("\n"));
+    assert.equal(await readable(), expected, rules.join("\n"));
+  }
+  await rm(policyFile);
+  assert.equal(await readable(), "");
 });

@@ -105,6 +105,8 @@ export interface CallsDependencies {
   readonly callers: Callers | undefined;
   /** Throws if a caller without an identity must be refused. Undefined when a proxy in front has decided that. */
   readonly admitAnonymous?: ((wire: Wire) => void) | undefined;
+  /** Throws if the peer may not name a caller by a header. Undefined when no header does, or when every peer may. */
+  readonly admitProxy?: ((wire: Wire) => void) | undefined;
   /** The access policies. Undefined when every caller may do everything. */
   readonly policies: Policies | undefined;
   /** Undefined when the replica keeps no audit trail. */
@@ -210,6 +212,7 @@ export class Calls {
       const host = this.callerLimits.isSet ? peerOf(call.wire).host : "";
       const credentials = callers && credentialsOf(call.wire);
       const beganMs = Date.now();
+      if (credentials && credentials.authorization === undefined) this.dependencies.admitProxy?.(call.wire);
       if (credentials) call.caller = await this.callerLimits.identify(callers, credentials, host);
       if (!call.caller.identity) this.dependencies.admitAnonymous?.(call.wire);
       this.admit(call, host);

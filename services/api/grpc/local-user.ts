@@ -12,10 +12,7 @@ const strangers = new WeakMap<Session, string | undefined>();
  * or root, or through a Unix socket, whose permissions have decided. Throws UnauthenticatedError otherwise.
  */
 export function admitLocalUser(wire: Wire, takesTokens: boolean): void {
-  const session = sessionOf(wire);
-  if (!session || session.destroyed) throw new CallEndedError();
-  if (!strangers.has(session)) strangers.set(session, strangerAt(session));
-  const stranger = strangers.get(session);
+  const stranger = strangerOf(wire);
   if (stranger === undefined) return;
   throw new UnauthenticatedError({
     problem: takesTokens ? "missing" : "user",
@@ -23,6 +20,24 @@ export function admitLocalUser(wire: Wire, takesTokens: boolean): void {
     advice:
       "its administrator can let others in by a Unix socket with a group (listen), by a token (identityFile), or behind a proxy that checks callers (front: trusted)",
   });
+}
+
+/** Admits a caller that the header of a proxy names only from those same users, since anybody can write that header. */
+export function admitLocalProxy(wire: Wire): void {
+  const stranger = strangerOf(wire);
+  if (stranger === undefined) return;
+  throw new UnauthenticatedError({
+    problem: "user",
+    what: `This replica lets only its own user (${process.geteuid?.()}) and root name a caller, and ${stranger}`,
+    advice: "call through the proxy. Its administrator can let a proxy of another user in by a Unix socket (listen)",
+  });
+}
+
+function strangerOf(wire: Wire): string | undefined {
+  const session = sessionOf(wire);
+  if (!session || session.destroyed) throw new CallEndedError();
+  if (!strangers.has(session)) strangers.set(session, strangerAt(session));
+  return strangers.get(session);
 }
 
 function strangerAt(session: Session): string | undefined {

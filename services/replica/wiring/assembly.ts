@@ -105,7 +105,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       parts?.server.calls.recheck();
     },
     refused: (what, error) => {
-      log.error({ error }, "changed files cannot be used; the replica keeps what it had");
+      log.error({ error }, "changed files cannot be used");
       parts?.notices.fileRefused(what, error);
     },
     accepted: (what) => parts?.notices.fileAccepted(what),
