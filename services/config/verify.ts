@@ -6,7 +6,7 @@ export const verifySettings = {
     7 * DAY_MS,
     0,
     3650 * DAY_MS,
-    "The time from the end of one [verification](troubleshooting.md#a-file-is-reported-as-revision_corrupt) of the whole store until a replica begins the next. 0 means never.",
+    "The time from the end of one [verification](troubleshooting.md#a-file-is-reported-as-revision_corrupt) of the whole store until a replica begins the next. A share of the mirror is read back as often. 0 means never.",
   ),
   verifyBytesPerSecond: number(
     64 * MiB,

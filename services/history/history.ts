@@ -33,6 +33,7 @@ import type { PackedChange } from "./packs/pack.js";
 import type { Packs } from "./packs/packs.js";
 import { mayHaveExpired, prune, type Retained, type RetentionRequest } from "./prune.js";
 import { Purge, type Purged } from "./purge/purge.js";
+import { PurgeNotes } from "./purge/purge-notes.js";
 import type { PurgeTarget } from "./purge/selection.js";
 import { StoredDrops } from "./purge/stored-drops.js";
 import { isCarried } from "./retention/carried-policies.js";
@@ -269,9 +270,15 @@ export class History {
     return await this.maintain("purge", signal, async (run) => {
       const settle = () => this.settle(signal);
       const retire = (hashes: readonly PathHash[]) => this.retire(hashes, signal);
-      await using purge = new Purge(this.dependencies, run, { settle, retire }, target);
+      const notes = await PurgeNotes.of(this.dependencies, target);
+      await using purge = new Purge(this.dependencies, run, { settle, retire }, target, notes);
       return await (dryRun ? purge.plan() : purge.carryOut());
     });
+  }
+
+  /** Whether a purge of this target was interrupted or has found copies, so that a repeat has something to report. */
+  async isPurgeOpen(target: Pick<PurgeTarget, "path" | "revision">): Promise<boolean> {
+    return (await PurgeNotes.of(this.dependencies, target)).hasEarlier;
   }
 
   /** Lets a `restore --make-room` purge revisions to free space. `id` names that restore's hold. */

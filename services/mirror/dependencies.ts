@@ -12,6 +12,8 @@ import type { MirrorStore } from "./stores/store.js";
 export interface MirrorLimits {
   readonly mirrorMs: number;
   readonly mirrorKeepMs: number;
+  readonly verifyMs: number;
+  readonly verifyBytesPerSecond: number;
   readonly auditKeepMs: number;
   readonly incarnationDeadMs: number;
 }

@@ -29,6 +29,9 @@ const ShipperNote = z.object({
   /** When the removal of old mirror data last began. `expiryProblem` says why it failed, if it did. */
   expiryMs: z.number(),
   expiryProblem: z.string().optional(),
+  /** When the last scrub ended, and the key after which the next one goes on (scrub.ts). */
+  scrubMs: z.number().optional(),
+  scrubbedKey: z.string().optional(),
 });
 export type ShipperNote = z.infer<typeof ShipperNote>;
 

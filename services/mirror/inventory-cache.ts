@@ -4,6 +4,7 @@ import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
 import { holds, type Inventory, isOutOfReach } from "./reader.js";
 import { filesOf, isContentKey, type MirrorFile, type MirrorState, ownerOfKey } from "./state.js";
 import { MirrorFileDeniedError, MirrorStoreError, type StoredFile } from "./stores/store.js";
+import { TagFile } from "./tag-file.js";
 
 /** The most mirror files that one periodic upload round checks with `stat`. The rounds rotate through all files. */
 const CHECKED_MAX = 64;
@@ -23,8 +24,9 @@ function ignoreDenied(error: unknown): undefined {
  * Mirror files must never change. To detect an overwrite, the cache keeps a tag for each file: its ETag, or its size
  * and mtime. If the tag changes, the file is read back, and is uploaded again unless it matches its digests.
  *
- * A new cache has no tags. It trusts a file if the newest state (mirrored manifest) lists the file, and the store dates
- * the file no later than that state. Any other needed file is read back.
+ * A new cache takes the tags of the shipper before it from the volume. It trusts a file without a tag if the newest
+ * state (mirrored manifest) needs the file, and the store dates the file no later than that state. That alone would
+ * miss an overwrite which the earlier shipper had not noticed before its last state. Other needed files are read back.
  */
 export class InventoryCache {
   isListed = false;
@@ -37,8 +39,15 @@ export class InventoryCache {
    */
   private asked = new Map<string, number>();
   private checks = 0;
+  private readonly tagFile: TagFile;
 
-  constructor(private readonly dependencies: MirrorDependencies) {}
+  constructor(private readonly dependencies: MirrorDependencies) {
+    this.tagFile = new TagFile(dependencies);
+  }
+
+  saveTags(): Promise<void> {
+    return this.tagFile.saveIfDue(this.tags);
+  }
 
   forget(): void {
     this.isListed = false;
@@ -80,10 +89,14 @@ export class InventoryCache {
     const isContent = (key: string): boolean =>
       isContentKey(key) && numberOf(ownerOfKey(key)) < newest!.manifest.generation;
     const keys = newest ? [...filesOf(newest).map(({ key }) => key), ...[...inventory.keys()].filter(isContent)] : [];
-    for (const key of keys) {
-      const found = inventory.get(key);
+    const untagged = keys.filter((key) => !this.tags.has(key) && inventory.get(key)?.tag);
+    const saved = untagged.length > 0 ? await this.tagFile.read() : undefined;
+    for (const key of untagged) {
+      const found = inventory.get(key)!;
+      const tag = saved?.get(key);
       const isTrusted = secondOf(found) <= secondOf(own) && !newest?.lost.includes(key);
-      if (found?.tag && isTrusted && !this.tags.has(key)) this.tags.set(key, found.tag);
+      if (tag) this.tags.set(key, tag);
+      else if (isTrusted) this.setTag(key, found.tag!);
     }
     this.inventory = inventory;
     this.isListed = true;
@@ -118,7 +131,12 @@ export class InventoryCache {
     const found = await store.stat(key, signal);
     if (!found) throw new MirrorStoreError(store.url, "written", `it has taken ${key}, and does not have it`);
     this.inventory.set(key, found);
-    if (found.tag) this.tags.set(key, found.tag);
+    if (found.tag) this.setTag(key, found.tag);
+  }
+
+  private setTag(key: string, tag: string): void {
+    if (this.tags.get(key) !== tag) this.tagFile.noteNew();
+    this.tags.set(key, tag);
   }
 
   /** The files to `stat` in this round: those checked least recently, or all if `isThorough`. */
@@ -143,7 +161,7 @@ export class InventoryCache {
       if (!isOutOfReach(error)) throw error;
       return false;
     }
-    this.tags.set(key, tag);
+    this.setTag(key, tag);
     return true;
   }
 }

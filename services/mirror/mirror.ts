@@ -17,6 +17,7 @@ import { Expiry, type ExpiryCounts, NOTHING_EXPIRED } from "./expiry.js";
 import { isBroken } from "./files.js";
 import { locationIdOf, MirrorRefusedError } from "./lineage.js";
 import { MirrorReader } from "./reader.js";
+import { Scrub } from "./scrub.js";
 import { SelfRepair } from "./self-repair.js";
 import { MirrorIncompleteError, Shipper } from "./shipper.js";
 import { type MirrorStore, MirrorStoreError } from "./stores/store.js";
@@ -52,7 +53,7 @@ export interface MirrorStatus extends Omit<ShipperNote, "takenMs" | "sinceMs"> {
  *     following ──the shipper is silent, or a caller waits──▶ shipping ──another replica has taken over──▶ following
  *
  *   following   Reads the shipper's status file (`note`) at each heartbeat. Still fetches packs for self-repair.
- *   shipping    Starts a round every `mirrorMs / 2`, runs expiry concurrently, and reports lag and failures.
+ *   shipping    Starts a round every `mirrorMs / 2`, runs expiry and scrubs, and reports lag and failures.
  */
 export class Mirror {
   readonly url: string;
@@ -61,6 +62,7 @@ export class Mirror {
   private readonly shipper: Shipper;
   private readonly notes: NoteFile;
   private readonly expiry: Expiry;
+  private readonly scrub: Scrub;
   private readonly closing = new AbortController();
   private note: ShipperNote;
   /** Set while this replica is the shipper, and aborted when it gives up that role. */
@@ -73,6 +75,7 @@ export class Mirror {
   /** The newest round that has begun. */
   private shipping: Task | undefined;
   private expiring: Promise<void> | undefined;
+  private scrubbing: Promise<void> | undefined;
   /** By the monotonic clock: when the next round is due, and when a follower next tries a failing mirror. */
   private readonly dueMs = { round: 0, probe: 0 };
   private failures = 0;
@@ -104,6 +107,10 @@ export class Mirror {
     });
     this.notes = new NoteFile(this.dependencies);
     this.expiry = new Expiry(this.dependencies);
+    this.scrub = new Scrub(this.dependencies, {
+      advanced: (progress) => Object.assign(this.note, progress),
+      harmed: (what) => listener.harmed(what),
+    });
     this.selfRepair = new SelfRepair(this.dependencies, (place) => listener.fetched(place));
     const nowMs = Date.now();
     this.note = { shipper: incarnation.id, takenMs: nowMs, sinceMs: nowMs, expiryMs: nowMs, pendingBytes: 0 };
@@ -230,7 +237,7 @@ export class Mirror {
   async closeAt(signal: AbortSignal): Promise<void> {
     if (!signal.aborted) await once(signal, "abort");
     this.closing.abort(new DrainingError());
-    await Promise.allSettled([this.rounds, this.expiring]);
+    await Promise.allSettled([this.rounds, this.expiring, this.scrubbing]);
     this.dependencies.store.close();
   }
 
@@ -322,6 +329,7 @@ export class Mirror {
       const wholeMs = await shipper.ship(signal, this.busy.callers > 0);
       this.failures = 0;
       await this.publish({ wholeMs, problem: undefined, isRefused: undefined });
+      this.scrubIfDue(signal);
     } catch (error) {
       signal.throwIfAborted();
       const isRefused = error instanceof MirrorRefusedError;
@@ -350,6 +358,18 @@ export class Mirror {
     if (expiryProblem && !signal.aborted) this.listener.warn("the mirror keeps what has expired", expiryProblem);
     if (!signal.aborted) await this.publish({ expiryMs, expiryProblem });
     this.expiring = undefined;
+  }
+
+  /** Only a round that has succeeded calls this, so the mirror is this volume's. */
+  private scrubIfDue(signal: AbortSignal): void {
+    if (this.scrubbing || this.isLeaving || signal.aborted || !this.scrub.isDue(this.note)) return;
+    const run = () => this.scrub.run(this.note.scrubbedKey ?? "", this.repairActions(signal), signal);
+    this.scrubbing = this.dependencies.scheduler
+      .start("scrub of the mirror", () => tracedBackground("mirror scrub", run))
+      .catch((error: unknown) => {
+        if (!signal.aborted) this.listener.warn("the mirror cannot be read back; it is tried again", error);
+      })
+      .finally(() => (this.scrubbing = undefined));
   }
 
   private async publish(changes: Partial<ShipperNote>): Promise<void> {

@@ -129,6 +129,7 @@ export class Shipper {
       await this.check(signal, isThorough);
     });
     const shipment = await tracedStage("mirror.state", () => this.shipState(signal));
+    await this.holdings.saveTags();
     await tracedStage("mirror.audit", () => this.audit.ship(signal));
     const state = this.newest?.state;
     if (state?.lost.length) throw new MirrorIncompleteError(state.lost, "lost");

@@ -40,6 +40,14 @@ export interface RepairActions {
   segment(place: string, sizeBytes: number): Promise<boolean>;
 }
 
+/** Limits a verification in the background. */
+export interface Share {
+  /** Whether to read this file. It is asked in ascending order of `key`, when the file before has been read. */
+  takes(key: string, sizeBytes: number): boolean;
+  /** Limits the rate. */
+  read(sizeBytes: number): Promise<void>;
+}
+
 /** Reads the mirror back against its digests: the newest state or all of them, their files, and the audit trail. */
 export class MirrorVerification {
   private readonly counts: MirrorCounts = { states: 0, files: 0, bytes: 0, bytesTotal: 0, repaired: 0, damaged: 0 };
@@ -50,19 +58,23 @@ export class MirrorVerification {
     /** Undefined for a dry run. */
     private readonly repairActions: RepairActions | undefined,
     private readonly signal: AbortSignal,
+    private readonly share?: Share,
   ) {}
 
   /** Verifies the newest readable state, or all states if `hasAll`. `names` lists the states, newest first. */
   async *run(names: readonly StateName[], hasAll: boolean): AsyncGenerator<MirrorEvent> {
     const { reader, store } = this.dependencies;
-    const { counts, signal } = this;
+    const { counts, signal, share } = this;
     /** The files to verify, by key. Each is stored with the newest state that lists it. */
     const files = new Map<string, { file: MirrorFile; name: StateName }>();
     for (const name of names) {
       if (counts.states > 0 && !hasAll) break;
       try {
         const state = await reader.open(name, signal);
-        const add = (file: MirrorFile) => files.has(file.key) || files.set(file.key, { file, name });
+        // The shipper itself reports the files that it could not send, and those that are archived.
+        const known = new Set(share && state.lost);
+        const add = (file: MirrorFile) =>
+          files.has(file.key) || known.has(file.key) || files.set(file.key, { file, name });
         const fresh = withContents(state.manifest.packs).filter((pack) => !files.has(fileOfPack(pack).key));
         filesOf(state).forEach(add);
         for (const pack of fresh) (yield* this.contentsOf(pack, name)).forEach(add);
@@ -75,13 +87,16 @@ export class MirrorVerification {
     }
     for (const { file } of files.values()) counts.bytesTotal += file.sizeBytes;
     const inventory = await reader.inventory(signal);
-    for (const { file, name } of files.values()) {
+    for (const key of [...files.keys()].sort()) {
+      const { file, name } = files.get(key)!;
+      if (share && (inventory.get(key)?.isArchived || !share.takes(key, file.sizeBytes))) continue;
       const end = counts.bytes + file.sizeBytes;
       try {
         // Report an archived object even if it is readable now: a restore from the archive lasts only some days.
         if (inventory.get(file.key)?.isArchived) throw new MirrorFileUnreadableError(store.url, file.key, true);
         for await (const chunk of reader.read(file, signal)) {
           counts.bytes += chunk.length;
+          await share?.read(chunk.length);
           yield* this.progress();
         }
       } catch (error) {
@@ -109,8 +124,12 @@ export class MirrorVerification {
 
   private async *audit(): AsyncGenerator<MirrorEvent> {
     const { reader, store } = this.dependencies;
-    for (let segment of await mirroredSegments(store, this.signal)) {
+    const segments = await mirroredSegments(store, this.signal);
+    for (let segment of segments.sort((left, right) => (left.place < right.place ? -1 : 1))) {
       const { place } = segment;
+      // The tilde sorts the audit trail after all other files.
+      if (this.share?.takes(`~${place}`, segment.sizeBytes) === false) continue;
+      await this.share?.read(segment.sizeBytes);
       let { bytes, problem } = await reader.segment(segment, this.signal);
       if (problem instanceof MirrorFileMissingError) {
         // A segment is stored as several files ("pieces"). The mirror's garbage collection may have merged or removed

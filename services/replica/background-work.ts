@@ -2,6 +2,7 @@ import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
 import { SafeOperationError } from "../errors/index.js";
 import { claimOf } from "../history/manifest/tree-claim.js";
+import { PurgeNotes } from "../history/purge/purge-notes.js";
 import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
 import { memory } from "../memory/budget.js";
 import { governorOf } from "../memory/governor.js";
@@ -90,6 +91,7 @@ export class BackgroundWork {
       "cleaning of uploads": () => this.cleanUploads(),
       "the check of free space": () => engine.reclaimer.poll(),
       "cleaning of locks": () => this.cleanLocks(),
+      "cleaning of purges": () => PurgeNotes.removeOld(engine, engine.time.nowMs),
       verification: (signal) => components.headRepairs.run(signal).finally(() => verifier.runIfDue(signal)),
       "packing for the history root": rootLag && ((signal) => this.packForRoot(rootLag, signal)),
       "the check of the history root": rootLag && (() => rootLag.check()),

@@ -198,6 +198,11 @@ export const PERIODIC = {
   },
   "the check of free space": { does: "removes abandoned uploads while the volume is nearly full", ...beat },
   "cleaning of locks": { does: "removes the files of expired locks", every: ["lockCleanMs"], from: "serving" },
+  "cleaning of purges": {
+    does: "removes the digests that purges have noted over a week ago",
+    every: [3_600_000],
+    from: "serving",
+  },
   verification: {
     does: "checks the store once in `verifyMs`, and the paths at which a change has met damage; stops for a caller's *verify*, and resumes later",
     every: ["verifyMs", 60_000],
@@ -256,6 +261,10 @@ const LONG = {
   },
   shipping: { does: "takes an *instant*, and sends what the mirror lacks", isDuty: true },
   "expiry of the mirror": { does: "removes old states", isDuty: true },
+  "scrub of the mirror": {
+    does: "reads a share of it back once in `verifyMs`, and sends damaged files again",
+    isDuty: true,
+  },
   "recovery of a full volume": { does: "repeats the replay until the volume takes it" },
 } as const satisfies Record<string, TaskRow>;
 

@@ -29,6 +29,8 @@ export const NEVER: AbortSignal = new AbortController().signal;
 const LIMITS: MirrorLimits = {
   mirrorMs: 3_600_000,
   mirrorKeepMs: 604_800_000,
+  verifyMs: 0,
+  verifyBytesPerSecond: 0,
   auditKeepMs: 1e10,
   incarnationDeadMs: 600_000,
 };

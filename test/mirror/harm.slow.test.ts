@@ -1,8 +1,12 @@
 /** A shipper notices what others do to its mirror before it calls that complete. */
 
 import assert from "node:assert/strict";
-import { cpSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { cpSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import test, { type TestContext } from "node:test";
+import { Scrub } from "../../services/mirror/scrub.js";
+import type { MirrorFile } from "../../services/mirror/state.js";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
 import { listOf } from "../history/packs/fixture.js";
 import { tempDir } from "../support/cli.js";
@@ -12,6 +16,8 @@ import { FakeS3 } from "./fake-s3.js";
 import { Fixture, NEVER, round, writesIn } from "./fixture.js";
 
 const limits = { mirrorMs: 100 };
+/** Gets a content pack of its own. */
+const LARGE_BYTES = 5 * 1024 * 1024;
 
 /** Keeps the size. The time moves on, however coarse the clock of the file system is. */
 function overwrite(file: string): void {
@@ -57,6 +63,60 @@ test("a new shipper reads back what is younger than the state, and sends only wh
     const next = await scene.member();
     await next.ship();
     assert.deepEqual(await scene.newest(next), ["a@1=1"], pattern);
+  }
+});
+
+test("a new shipper notices an overwrite that is older than the newest state", async (t) => {
+  const scene = await Fixture.start(t);
+  const one = await scene.member();
+  await one.write("large", randomBytes(LARGE_BYTES));
+  await one.ship();
+  const [content] = scene.files("objects/*[0-9]") as [string];
+  const sound = readFileSync(content);
+  writeFileSync(content, Buffer.alloc(sound.length));
+  utimesSync(content, new Date(), new Date(Date.now() - 60_000));
+  const next = await scene.member();
+  await next.ship();
+  assert(readFileSync(content).equals(sound));
+  assert.match(next.seen.harms.join(), /has lost objects/);
+});
+
+test("I22: the shipper finds bit rot by itself, sends the file again, and tells", async (t) => {
+  const scene = await Fixture.start(t);
+  const one = await scene.member({ limits: { ...limits, verifyMs: 1 } });
+  await one.write("a", "1");
+  await one.ship();
+  const [pack] = scene.files("packs/*[0-9]") as [string];
+  const sound = readFileSync(pack);
+  const rotten = Buffer.from(sound.map((byte, at) => (at === sound.length >> 1 ? byte ^ 1 : byte)));
+  // Only `touch` copies a time to the nanosecond.
+  writeFileSync(`${pack}.rot`, rotten);
+  execFileSync("touch", ["-r", pack, `${pack}.rot`]);
+  renameSync(`${pack}.rot`, pack);
+  await eventually(async () => {
+    await one.mirror.poll();
+    assert.match(one.seen.harms.join(), /does not read back: packs\/.* It was sent again/);
+  });
+  assert(readFileSync(pack).equals(sound));
+});
+
+test("each scrub reads only its share, and the next one goes on from there", async (t) => {
+  const { scene, one } = await shipped(t);
+  const { reader } = one;
+  const dependencies = { ...one, store: reader.store, limits: { verifyBytesPerSecond: 0 } } as never;
+  const keys: string[] = [];
+  const read = reader.read.bind(reader);
+  t.mock.method(reader, "read", (file: MirrorFile) => {
+    keys.push(`${scene.directory}/${file.key}`);
+    return read(file);
+  });
+  const note: { scrubbedKey?: string | undefined } = {};
+  const scrub = new Scrub(dependencies, { advanced: (now) => Object.assign(note, now), harmed: assert.fail }, 1);
+  const files = scene.files("packs/*");
+  assert(files.length > 1);
+  for (const file of [...files, ...files]) {
+    await scrub.run(note.scrubbedKey ?? "", {} as never, NEVER);
+    assert.deepEqual(keys.splice(0), [file]);
   }
 });
 

@@ -37,6 +37,15 @@ test("purge needs --yes away from a terminal, fails while content remains, and i
   assert.equal((await run("verify")).code, 0);
 });
 
+test("the repeat of a purge that has forgotten its path still names the copy", async () => {
+  for (const path of ["leaked", "leaked.bak"]) await write(path, "a leaked key");
+  await client.remove("leaked");
+  for (const attempt of ["first", "repeated"]) {
+    const { code, stdout } = await run("purge", "leaked", "--yes");
+    assert.deepEqual([code, /r1 of leaked.bak remains/.test(stdout)], [7, true], attempt);
+  }
+});
+
 test("many revisions that remain for one reason share a line", async () => {
   for (const name of "abcd") await write(`many/${name}`, name);
   assert.match((await run("purge", "-r", "many", "--yes")).stdout, /^4 revisions \(.*\) remain: /m);

@@ -104,8 +104,9 @@ type RecoveryServiceClient interface {
 	ApplyRetention(ctx context.Context, in *ApplyRetentionRequest, opts ...grpc.CallOption) (*ApplyRetentionResponse, error)
 	// Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
 	// forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-	// copies may still hold the content. After a failure, call it again.
-	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
+	// copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
+	// for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
 	PurgeRevisions(ctx context.Context, in *PurgeRevisionsRequest, opts ...grpc.CallOption) (*PurgeRevisionsResponse, error)
 	// Tells how far the mirror lags: the second copy of the history, which replicas keep when they have `mirrorUrl`. It does
 	// not call the mirror, and any replica answers. MIRROR_UNAVAILABLE when this replica has none.
@@ -520,8 +521,9 @@ type RecoveryServiceServer interface {
 	ApplyRetention(context.Context, *ApplyRetentionRequest) (*ApplyRetentionResponse, error)
 	// Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
 	// forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-	// copies may still hold the content. After a failure, call it again.
-	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
+	// copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
+	// for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
 	PurgeRevisions(context.Context, *PurgeRevisionsRequest) (*PurgeRevisionsResponse, error)
 	// Tells how far the mirror lags: the second copy of the history, which replicas keep when they have `mirrorUrl`. It does
 	// not call the mirror, and any replica answers. MIRROR_UNAVAILABLE when this replica has none.

@@ -13,8 +13,7 @@ import type { Handler } from "../grpc/services.js";
 import { toRanges } from "./retention-policies.js";
 
 const UNREACHED_MAX = 100;
-const ONLY_JOBS =
-  "The path had no revisions left, so only jobs were searched for its name. Copies of its content at other paths can no longer be found.";
+const ONLY_JOBS = "The path had no revisions left, so only jobs were searched for its name.";
 const IN_SNAPSHOTS =
   "Snapshots keep revisions. `rewrite_snapshots` takes the path out of them, and they keep all else.";
 
@@ -37,7 +36,7 @@ export const purgeRevisions =
     if (!dryRun) await on.mutations.uploads.removeAbandonedIn(path);
     let purged: Purged;
     try {
-      await checkTarget(on, path, revision);
+      if (!(await on.history.isPurgeOpen({ path, revision }))) await checkTarget(on, path, revision);
       purged = await on.history.purge({ path, revision, isRecursive, keepsLive, permitEdit, dryRun, signal });
     } catch (error) {
       // Retention or an interrupted purge may have forgotten the path, and left its name in jobs.
@@ -46,7 +45,7 @@ export const purgeRevisions =
       const ofJobs = { jobsEdited: BigInt(jobs.edited), keptNames: toKeptNames(jobs.kept) };
       return { complete: true, warnings: [ONLY_JOBS], ...inMirror, ...ofJobs };
     }
-    // The report must survive a failure here, since no later purge can find the copies again.
+    // The report must survive a failure here: on a full volume, no later purge can find the copies again.
     const failures: string[] = [];
     const jobs = await redact().catch((error: unknown) => {
       const { reason } = storedError(error);

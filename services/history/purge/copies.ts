@@ -33,6 +33,9 @@ interface Seen extends Numbered {
 
 type Relation = "SAME_CONTENT" | "SHARED_BYTES";
 
+/** A digest to look for, and what a revision with that digest is to the purged content. */
+export type Sought = readonly [digest: string, relation: Relation];
+
 interface Holder extends Numbered {
   /** Undefined for a purge target that no pass has found in the packs. */
   readonly reason?: Relation;
@@ -64,6 +67,12 @@ export class CopySearch {
     this.holders = spill.map();
     this.digests = spill.map();
     this.paths = spill.set();
+  }
+
+  /** Before `run`, adds what an earlier purge has removed. `edited` is its revision, which edits may follow. */
+  async include(sought: Items<Sought>, edited: Numbered | undefined): Promise<void> {
+    await this.digests.setAll(sought);
+    if (edited) await this.add(edited);
   }
 
   /**

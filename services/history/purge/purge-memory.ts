@@ -24,8 +24,8 @@ export async function* purgePartsOf<Item>(items: Items<Item>, revisionsOf = (_: 
 /** The reservation of one purge in the memory budget. */
 export class PurgeMemory implements Disposable {
   /**
-   * Set when the purge begins to remove revisions. From then on it may exceed the budget instead of failing, because a
-   * second attempt could not report the copies of revisions that are already removed.
+   * Set when the purge begins to remove revisions. From then on it may exceed the budget instead of failing: on a
+   * full volume, a second attempt could not report the copies of revisions that are already removed.
    */
   isRemoving = false;
   private readonly admitted = drawFor(OWN_WORK, "purges");

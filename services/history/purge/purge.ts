@@ -25,6 +25,7 @@ import { CopySearch } from "./copies.js";
 import { keptNamesOf } from "./kept-names.js";
 import { asUncaptured, needsBelow } from "./live-paths.js";
 import { PurgeMemory, purgePartsOf } from "./purge-memory.js";
+import type { PurgeNotes } from "./purge-notes.js";
 import { type Remaining, RemainingList } from "./remaining.js";
 import { type Named, type PurgeHead, PurgeSelection, type PurgeTarget, sortKeyOf, targetHeadsOf } from "./selection.js";
 import { SnapshotEdit } from "./snapshot-edit.js";
@@ -89,6 +90,7 @@ export class Purge implements AsyncDisposable {
     private readonly run: Maintenance,
     private readonly steps: PurgeSteps,
     private readonly target: PurgeTarget,
+    private readonly notes: PurgeNotes,
   ) {
     this.spill = new Spill(dependencies.volume, this.memory.onHeld);
     this.remaining = new RemainingList(this.spill, target.path);
@@ -139,6 +141,7 @@ export class Purge implements AsyncDisposable {
     if (!(await this.retire(heads))) await steps.settle();
     const edit = await this.editOf(heads);
     const survey = await this.survey(heads, edit);
+    await this.notes.write(survey.sought());
     this.memory.isRemoving = true;
     await this.commit(edit);
     await this.erase(heads, survey);
@@ -157,7 +160,12 @@ export class Purge implements AsyncDisposable {
     let leftovers = await probe();
     // Another replica may just have replaced a pack, and not removed it yet.
     if (leftovers.length > 0) leftovers = await run.removeSources().catch(unlessFull).then(probe);
-    return await this.report(survey, { removed: run.removed, gone, leftovers, isDoubtful });
+    const purged = await this.report(survey, { removed: run.removed, gone, leftovers, isDoubtful });
+    const hasCopies = purged.remaining.some(({ reason }) => reason === "SAME_CONTENT" || reason === "SHARED_BYTES");
+    // A damaged pack may hide copies. A note that cannot be removed only costs a search, and expires.
+    if (!hasCopies && !purged.hasMoreRemaining && !purged.unreached.some((name) => name.endsWith("history/packs")))
+      await this.notes.remove().catch(() => undefined);
+    return purged;
   }
 
   /** Chooses the snapshots to edit: none, unless the caller has asked for that. */
@@ -255,7 +263,7 @@ export class Purge implements AsyncDisposable {
 
   private async heads(): Promise<SpillList<PurgeHead>> {
     const heads = await this.spill.listOf(targetHeadsOf(this.dependencies, this.target));
-    if (heads.length > 0) return heads;
+    if (heads.length > 0 || this.notes.hasEarlier) return heads;
     const { path } = this.target;
     // Retention or another purge may have forgotten the path since the call began.
     if (!(await unless(["ENOENT", "ENOTDIR"], this.dependencies.volume.peek(path))))
@@ -286,6 +294,8 @@ export class Purge implements AsyncDisposable {
     const { dependencies, remaining } = this;
     const { removed, gone, leftovers } = result;
     const copies = new CopySearch(dependencies.archive, this.spill);
+    const { notes, target } = this;
+    if (notes.hasEarlier) await copies.include(notes.readEarlier(), target.revision > 0 ? target : undefined);
     for await (const copy of copies.run(named, later.found)) {
       await remaining.add(copy, copy.reason);
       if (copy.formerPath || copy.reason === "SAME_CONTENT") remaining.noteOrigin(copy.formerPath, copy.path);
@@ -301,9 +311,9 @@ export class Purge implements AsyncDisposable {
     const warnings = await transfersOf(dependencies);
     if (this.target.keepsLive)
       warnings.push("The live files stay, unprotected. Exclude them, or the next capture stores them again.");
-    // Warn if some target revisions were removed earlier. An interrupted attempt of this same purge may have done that,
-    // which the user does not know if the client has retried automatically.
-    if (selection.hasGaps)
+    if (notes.hasEarlier)
+      warnings.push("The copies of what an earlier purge of this path has removed were looked for, too.");
+    else if (selection.hasGaps)
       warnings.push("Retention or another purge has removed some revisions before. Their copies were not looked for.");
     const { unsearched } = later;
     if (unsearched > 0)

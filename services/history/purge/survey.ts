@@ -1,11 +1,14 @@
 import { flattened, type Items, mapped } from "../../model/async/sequences.js";
+import { changeOf, contentAt } from "../../model/record.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { byPack } from "../compaction/by-pack.js";
 import { holdersOf } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
+import { asKey } from "../packs/table.js";
 import type { Throttle } from "../packs/throttle.js";
+import type { Sought } from "./copies.js";
 import { type LaterHolders, laterHoldersOf } from "./later-holders.js";
 import { purgePartsOf } from "./purge-memory.js";
 import {
@@ -15,6 +18,7 @@ import {
   type PurgeHead,
   PurgeSelection,
   type PurgeTarget,
+  sortKeyOf,
 } from "./selection.js";
 
 /**
@@ -62,6 +66,20 @@ export class PurgeSurvey implements Disposable {
       this.later = await laterHoldersOf(this.dependencies, this.spill, only, all);
     }
     await this.findSharers();
+  }
+
+  /** The digests by which a later purge finds the same holders, once the revisions are gone. */
+  async *sought(): AsyncGenerator<Sought> {
+    for await (const { digest } of this.later.found) if (digest) yield [digest, "SHARED_BYTES"];
+    using seen = await this.spill.setOf(this.sharers.length > 0 ? this.going : [], (each) => [sortKeyOf(each)]);
+    for await (const sharer of this.sharers) {
+      const { path, revision } = sharer;
+      const record = (await seen.add(sortKeyOf(sharer))) && (await this.dependencies.archive.at(path, revision));
+      const change = record && changeOf(record, path);
+      const content = change && contentAt(change, revision);
+      if (content) yield [asKey(content.sha256), "SHARED_BYTES"];
+    }
+    for await (const { digest } of this.going) if (digest) yield [digest, "SAME_CONTENT"];
   }
 
   [Symbol.dispose](): void {

@@ -8,7 +8,7 @@ const tracer = trace.getTracer("safefile");
 
 /** Runs background work in a trace of its own, also if a call has prompted it. */
 export async function tracedBackground<T>(
-  name: "compaction" | "mirror" | "mirror expiry" | "verification",
+  name: "compaction" | "mirror" | "mirror expiry" | "mirror scrub" | "verification",
   work: () => Promise<T>,
 ): Promise<T> {
   const span = tracer.startSpan(name, { startTime: spanTime(), attributes: { [BACKGROUND]: true } }, ROOT_CONTEXT);

@@ -27,7 +27,7 @@ export function buildMirror(engine: Engine, config: Config, { report, incidents,
       incidents.report({ kind: "CORRUPTION", message }, `verify ${controlPath}`);
     },
     harmed: (what) => {
-      const message = `The mirror ${outside.store.url} ${what}. The present history is shipped anew, but earlier states may be gone or lack files. Check that it is mounted, who may change it, and the lifecycle rules of a bucket.`;
+      const message = `The mirror ${outside.store.url} ${what}. The present history is shipped anew, but earlier states may be gone or lack files. Check its disk and mount, who may change it, and the lifecycle rules of a bucket.`;
       log.warn(`the mirror ${what}`);
       incidents.report({ kind: "MIRROR", message }, what);
     },

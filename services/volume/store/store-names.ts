@@ -18,7 +18,7 @@ const TOP = [
   "staging|fenced|committed|batons|births|closed|journal|checkpoints|objects|uploads|imports|trees|history",
   "incarnations|members|generations|starts|locks|incidents|audit|redis|clock|mirror|reports|notified|reserve|lifted",
   `${JOBS}|found|server|rebuild|verification|repairing|repaired|outdated|unconfirmed`,
-  `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}`,
+  `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}|purged\\.[0-9a-f]+\\.${OPERATION}`,
   // The names that occur only if the history has its own directory (the setting `historyRoot`). That directory may be a
   // mount point, and so may contain `lost+found`.
   "volume|packed|lost\\+found|move\\.lock",
@@ -65,7 +65,7 @@ const UNFILTERED = [
   ["locks", `[\\w-]{12,32}\\.[pv]?\\d+(\\.(\\d+|broken|${OPERATION}\\.(${HASH}|claim|manifest)))?|${DRAFT}`],
   ["redis", "(connected|index)\\..+"],
   ["clock", `trusted|${ID}\\.draft`],
-  ["mirror", "(offered|status|draft)\\..+"],
+  ["mirror", "(offered|status|tags|draft)\\..+"],
   ["reports", `\\d+\\.${ID}(\\.draft)?`],
   ["notified", `${ID}_(open|over)|since\\.\\d+`],
   ["reserve", "[a-z]+\\.\\d+(\\.written)?"],

@@ -1,15 +1,23 @@
 /** What a purge says of the revisions that it was not asked to remove. */
 import assert from "node:assert/strict";
-import { rm } from "node:fs/promises";
+import { readdir, rm } from "node:fs/promises";
 import { test } from "node:test";
-import { ioError, type Tamper, World } from "../../support/core.js";
+import type { Purged } from "../../../services/history/purge/purge.js";
+import { PurgeNotes } from "../../../services/history/purge/purge-notes.js";
+import { type Core, ioError, type Tamper, World } from "../../support/core.js";
 import { Edits } from "../deltas/edits.js";
 import { FAST, filesWith, purge } from "./fixture.js";
 
 const SECRET = Buffer.from("password=correct-horse-battery");
+const DAY_MS = 86_400_000;
+
+const leftOf = ({ remaining }: Purged): string[] => remaining.map(({ path, revision }) => `${path} ${revision}`);
+const notesIn = async ({ root }: World): Promise<string[]> =>
+  (await readdir(`${root}/.safefile`)).filter((name) => name.startsWith("purged."));
 
 test("a purge names what was made of a small file by edits, and the copies of that", async (t) => {
-  const core = await (await World.start(t)).core(FAST);
+  const world = await World.start(t);
+  const core = await world.core(FAST);
   const edits = new Edits(core);
   await edits.write("env", Buffer.from("before"));
   await edits.append("env", "more");
@@ -27,7 +35,33 @@ test("a purge names what was made of a small file by edits, and the copies of th
       [["copy 1", "copy 2", "env 4", "env 5"].map((each) => `${each} SHARED_BYTES`), []],
     );
   }
+  assert.deepEqual(leftOf(await purge(core, "env", { revision: 3 })), ["copy 1", "copy 2", "env 4", "env 5"]);
+  await PurgeNotes.removeOld(core, Date.now() + 6 * DAY_MS);
+  assert.equal((await notesIn(world)).length, 1);
+  await PurgeNotes.removeOld(core, Date.now() + 8 * DAY_MS);
   assert.match(String((await purge(core, "env", { revision: 3 })).warnings), /copies were not looked for/);
+});
+
+test("a purge that is repeated after a failure or a lost answer names the copies, until they are gone", async (t) => {
+  const world = await World.start(t);
+  let isFailing = false;
+  const tamper: Tamper = {
+    syncAll: (real) =>
+      isFailing && core.history.manifests.known.manifest.offer ? Promise.reject(ioError("EIO")) : real.syncAll(),
+  };
+  const core: Core = await world.core({ ...FAST, tamper });
+  for (const file of ["env", "copy"]) await core.write(file, SECRET);
+  await core.remove("env");
+  isFailing = true;
+  await assert.rejects(purge(core, "env"), /has removed some revisions/);
+  isFailing = false;
+  // The first of these forgets the path.
+  for (const more of [{}, { dryRun: true } as const, {}])
+    assert.deepEqual(leftOf(await purge(core, "env", more)), ["copy 1"]);
+  await core.remove("copy");
+  await purge(core, "copy");
+  assert.deepEqual([leftOf(await purge(core, "env")), await notesIn(world)], [[], []]);
+  await assert.rejects(purge(core, "env"), /nothing to purge/);
 });
 
 test("a purge is not complete while a pack that may have a copy cannot be read", async (t) => {

@@ -149,11 +149,11 @@ test("a purge names the revisions that keep bytes of a content pack, and removes
   const bytes = noise(1, SIZE_BYTES);
   for (const version of [Buffer.concat([Buffer.from("password=horse"), bytes]), bytes])
     await core.write("dump", version).then(() => pack(core));
-  const { remaining } = await purge(core, "dump", { revision: 1 });
-  assert.deepEqual(
-    remaining.map(({ path, revision, reason }) => `${path} ${revision} ${reason}`),
-    ["dump 2 SHARED_BYTES"],
-  );
+  for (const attempt of ["first", "repeated"]) {
+    const { remaining } = await purge(core, "dump", { revision: 1 });
+    const left = remaining.map(({ path, revision, reason }) => `${path} ${revision} ${reason}`);
+    assert.deepEqual(left, ["dump 2 SHARED_BYTES"], attempt);
+  }
   assert.deepEqual(await filesWith(core, world.root, "password=horse"), []);
 });
 

@@ -296,8 +296,9 @@ class RecoveryServiceServicer:
     def PurgeRevisions(self, request, context):
         """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
         forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-        copies may still hold the content. After a failure, call it again.
-        PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
+        copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
+        for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+        PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

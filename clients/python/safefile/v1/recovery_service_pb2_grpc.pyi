@@ -94,8 +94,9 @@ class RecoveryServiceStub:
     PurgeRevisions: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.PurgeRevisionsRequest, _recovery_service_pb2.PurgeRevisionsResponse]
     """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
     forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-    copies may still hold the content. After a failure, call it again.
-    PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
+    copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
+    for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+    PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
     """
     GetMirror: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.GetMirrorRequest, _recovery_service_pb2.GetMirrorResponse]
     """Tells how far the mirror lags: the second copy of the history, which replicas keep when they have `mirrorUrl`. It does
@@ -213,8 +214,9 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     PurgeRevisions: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.PurgeRevisionsRequest, _recovery_service_pb2.PurgeRevisionsResponse]  # type: ignore[assignment]
     """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
     forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-    copies may still hold the content. After a failure, call it again.
-    PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
+    copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
+    for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+    PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
     """
     GetMirror: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.GetMirrorRequest, _recovery_service_pb2.GetMirrorResponse]  # type: ignore[assignment]
     """Tells how far the mirror lags: the second copy of the history, which replicas keep when they have `mirrorUrl`. It does
@@ -419,8 +421,9 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_recovery_service_pb2.PurgeRevisionsResponse, _abc.Awaitable[_recovery_service_pb2.PurgeRevisionsResponse]]:
         """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
         forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
-        copies may still hold the content. After a failure, call it again.
-        PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
+        copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
+        for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+        PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
         """
 
     @_abc_1.abstractmethod
