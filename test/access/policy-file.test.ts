@@ -45,7 +45,7 @@ test("a changed file is in force without a restart, and a broken one is not", as
   assert.equal(mayRead("b/x"), true);
   await writeFile(policyFile, permit("b"));
   await files.poll();
-  assert.deepEqual([reported, mayRead("b/x")], [["policyFile accepted"], true]);
+  assert.deepEqual([reported, mayRead("b/x")], [["policyFile renewed", "policyFile accepted"], true]);
 });
 
 test("a file with a mistake withdraws rights, and grants none", async (t) => {
