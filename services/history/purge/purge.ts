@@ -141,8 +141,8 @@ export class Purge implements AsyncDisposable {
     if (!(await this.retire(heads))) await steps.settle();
     const edit = await this.editOf(heads);
     const survey = await this.survey(heads, edit);
-    await this.notes.write(survey.sought());
     this.memory.isRemoving = true;
+    await this.notes.write(survey.sought());
     await this.commit(edit);
     await this.erase(heads, survey);
     await this.forget(survey);

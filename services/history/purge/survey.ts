@@ -6,6 +6,7 @@ import { holdersOf } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
+import { ignorePackDamage } from "../packs/failures.js";
 import { asKey } from "../packs/table.js";
 import type { Throttle } from "../packs/throttle.js";
 import type { Sought } from "./copies.js";
@@ -74,7 +75,8 @@ export class PurgeSurvey implements Disposable {
     using seen = await this.spill.setOf(this.sharers.length > 0 ? this.going : [], (each) => [sortKeyOf(each)]);
     for await (const sharer of this.sharers) {
       const { path, revision } = sharer;
-      const record = (await seen.add(sortKeyOf(sharer))) && (await this.dependencies.archive.at(path, revision));
+      if (!(await seen.add(sortKeyOf(sharer)))) continue;
+      const record = await this.dependencies.archive.at(path, revision).catch(ignorePackDamage);
       const change = record && changeOf(record, path);
       const content = change && contentAt(change, revision);
       if (content) yield [asKey(content.sha256), "SHARED_BYTES"];
