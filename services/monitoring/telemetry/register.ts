@@ -162,8 +162,10 @@ async function start(): Promise<void> {
   const { NodeSDK } = await import("@opentelemetry/sdk-node");
   const { defaultResource, resourceFromAttributes } = await import("@opentelemetry/resources");
   const { hearDiagnostics } = await import("./diagnostics.js");
+  const { checkCollectorHeaders } = await import("./collector-headers.js");
   displaceAgent();
   hearDiagnostics(env.OTEL_LOG_LEVEL);
+  checkCollectorHeaders(env);
   const options = {
     // The detector `env` overrides these.
     resource: defaultResource().merge(

@@ -32,6 +32,20 @@ test("OTEL_SDK_DISABLED stops all exports but metricsListen, which may be an IPv
   assert.deepEqual(sink.bodies(), []);
 });
 
+test("I15: malformed headers for the collector are logged without their text, and stop no export", async (t) => {
+  const { cleanup, sink } = await parts(t);
+  const { client, replica } = await startWorld(cleanup, {
+    ...sink.env,
+    OTEL_EXPORTER_OTLP_HEADERS: "a=canary%20b,canary,Authorization: Basic canary==,b=canary%,c=canary%0Ab,d=canary;b,",
+    OTEL_EXPORTER_OTLP_TRACES_HEADERS: " e = canary== ",
+  });
+  await client.write("a", "1");
+  await replica.stop();
+  assert.match(replica.logs(), /"level":40.*OTEL_EXPORTER_OTLP_HEADERS is malformed in entry 2, 3, 4, 5, 6, which/);
+  assert.doesNotMatch(replica.logs(), /canary|TRACES_HEADERS/);
+  assert.ok(sink.spans().some(({ name }) => name === "commit"));
+});
+
 test("under an injected agent, metrics are served and spans are exported", async (t) => {
   const { cleanup, sink, port, scrape } = await parts(t);
   const { client, replica } = await startWorld(cleanup, {
