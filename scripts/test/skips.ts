@@ -7,6 +7,8 @@ export interface Skip {
 const ALLOWED: readonly RegExp[] = [
   // CI cannot choose its kernel, and the same tests run on ext4 and XFS.
   /^this kernel has no btrfs$/,
+  // Debian has no OpenTelemetry collector, and its build takes many minutes. The tests' own receiver reads the spans.
+  /^SAFEFILE_TEST_OTELCOL is not set$/,
 ];
 
 export const isAllowed = ({ reason }: Skip): boolean => ALLOWED.some((allowed) => allowed.test(reason));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { telemetryWarnings } from "../../../services/monitoring/telemetry/warnings.js";
 
-test("a warning waits for the log, comes once, and quotes no secret", () => {
+test("I15: a warning waits for the log, comes once, and quotes no secret", () => {
   const logged: string[] = [];
   telemetryWarnings.add("Dropped 12 spans");
   telemetryWarnings.logTo((text) => logged.push(text));
