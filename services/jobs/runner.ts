@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { IndexUnavailableError, LockUnavailableError } from "../errors/index.js";
+import { inQueue } from "../model/async/queue-waits.js";
 import { pause, retry } from "../model/async/waiting.js";
-import { annotateStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
+import { annotateStage, nextStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
 import { cancellingLeaseWaits } from "../volume/kernel-lease.js";
 import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { JobsDependencies } from "./dependencies.js";
@@ -158,7 +159,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     const { id } = this.parts.incarnation;
     if (runner === id && !isHandedOver) return;
     const died = isHandedOver ? 0 : 1;
-    await tracedStage("job.takeover", () => {
+    await nextStage("job.takeover", () => {
       annotateStage({
         "safefile.job.id": this.job.id,
         "safefile.job.previous_runner": runner,
@@ -203,7 +204,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
       try {
         if (await this.settle()) return "SUCCEEDED";
         this.refuseKiller();
-        await tracedStage("job.check", () => this.checkWanted());
+        await tracedStage("job.check", () => this.checkWanted(), stuck === undefined);
         return await cancellingLeaseWaits({ signal: this.halt }, () => this.attempt());
       } catch (error) {
         if (
@@ -219,7 +220,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
         const afterMs =
           this.retryAfterMs(error, stuckMs) ?? (isOfRedis && stuckMs < REDIS_MS_MAX ? TICK_MS : undefined);
         if (afterMs === undefined) throw error;
-        if (!(await pause(afterMs, this.stop))) throw error;
+        if (!(await inQueue("its next attempt", pause(afterMs, this.stop)))) throw error;
       }
     }
   }

@@ -112,8 +112,14 @@ for (const [rpc, act] of CHANGES) {
     assert.deepEqual(
       phases.map((span) => span.name),
       rpc.endsWith("UploadFile")
-        ? ["call.admit", "call.receive", "upload.finish", "call.send"]
-        : ["call.receive", "call.admit", "call.handle", "call.send"],
+        ? ["call.admit", "call.receive", "upload.finish", "call.handle", "call.finish", "call.send"]
+        : ["call.receive", "call.admit", "call.handle", "call.finish", "call.send"],
+    );
+    const inOrder = below(spans, call).filter((span) => !isRedis(span));
+    assert.deepEqual(
+      [call.startNs, ...inOrder.map(({ endNs }) => endNs)],
+      [...inOrder.map(({ startNs }) => startNs), call.endNs],
+      "each span begins where the one before it ends",
     );
     assert.equal(spans.length, 2 + STAGES.length + phases.length + commands.length, "nothing else is in the trace");
   });

@@ -21,7 +21,7 @@ import { ownedId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf } from "../../model/record.js";
 import { free, spend } from "../../model/spent-buffers.js";
-import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
+import { nextStage } from "../../monitoring/telemetry/stage-span.js";
 import type { Outcomes } from "../../read/query/outcomes.js";
 import { acrossMove } from "../../redis/moves.js";
 import { checkCondition } from "../../write/pipeline/preconditions.js";
@@ -132,7 +132,7 @@ export class UploadFile {
     const wantedBytes = header.sizeBytes;
     if (wantedBytes !== undefined && BigInt(upload.sizeBytes) !== wantedBytes)
       throw new ChecksumMismatchError({ field: "header.size_bytes", path });
-    const source = await tracedStage("upload.finish", () => upload.finish());
+    const source = await nextStage("upload.finish", () => upload.finish());
     checkSha256(header.sha256, source.sha256, path, "header.sha256");
     await wanted.check?.end(source.sha256);
     const intent = writeOf(wanted, source);
@@ -219,7 +219,7 @@ export class UploadFile {
     const sizeBytes = header.sizeBytes === undefined ? upload.sizeBytes : Number(header.sizeBytes);
     if (upload.sizeBytes < sizeBytes)
       throw new UploadIncompleteError({ path, sizeBytes, uploadOffset: upload.sizeBytes });
-    const source = await tracedStage("upload.finish", () => upload.finish());
+    const source = await nextStage("upload.finish", () => upload.finish());
     const digestIsWrong = header.sha256.length > 0 && !sameBytes(header.sha256, source.sha256);
     if (upload.sizeBytes > sizeBytes || digestIsWrong) {
       upload.drop();

@@ -234,7 +234,7 @@ export class Calls {
           ? (read) => this.inTurn(call, method, read)
           : undefined;
         const markRepeatable = () => Object.assign(call, { isRepeatable: true });
-        call.span.phases?.serve(streamsRequests(method));
+        call.span.phases?.serve();
         const output = await handler(inputOf(call), contextOf(call, markRepeatable, inTurn));
         traceIdsIn(call.span, output);
         if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);

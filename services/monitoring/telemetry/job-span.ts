@@ -3,6 +3,7 @@ import { context, ROOT_CONTEXT, TraceFlags, trace } from "@opentelemetry/api";
 import { spanTime } from "./clock.js";
 import { spanIds } from "./span-ids.js";
 import { markFailed } from "./stage-span.js";
+import { Timeline } from "./timeline.js";
 
 interface TracedJob {
   readonly id: string;
@@ -42,9 +43,10 @@ export async function tracedJob(
 ): Promise<void> {
   const span = job.spanId === "" ? undefined : startSpan(name, job);
   const within = span?.isRecording() ? trace.setSpan(ROOT_CONTEXT, span) : ROOT_CONTEXT;
+  const runTime = spanTime();
+  const timeline = span?.isRecording() ? new Timeline(within, runTime) : undefined;
   // The span of a job begins before the job is stored.
-  if (isNew && span?.isRecording())
-    tracer.startSpan("job.store", { startTime: job.createTimeMs }, within).end(spanTime());
+  if (isNew && timeline) tracer.startSpan("job.store", { startTime: job.createTimeMs }, within).end(runTime);
   const { state, takeovers, cause, reason = "JOB_INCOMPLETE" } = await context.with(within, run);
   if (!span) return;
   span.setAttributes({
@@ -54,7 +56,7 @@ export async function tracedJob(
     "safefile.job.takeovers": takeovers,
   });
   if (cause !== undefined && state !== "CANCELLED") markFailed(span, reason);
-  span.end(spanTime());
+  span.end(timeline?.catchUp());
 }
 
 function startSpan(name: string, { id, createTimeMs, requestId, traceId, spanId, request }: TracedJob) {

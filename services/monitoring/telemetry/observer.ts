@@ -6,7 +6,6 @@ import type { StageName } from "../../model/receipt.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import type { Observer } from "../../write/pipeline/pipeline.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
-import { spanTime } from "./clock.js";
 import { granted, grantedIn, refused } from "./locks.js";
 import { recovered } from "./operations.js";
 import { NOT_GROUPED, reasonOf } from "./reason.js";
@@ -29,11 +28,13 @@ export const unobserved: Observer = {
 
 /**
  * The observer when telemetry is on. It measures each stage, and gives the stage a span if the call is traced. The
- * spans of the stage's Redis commands become children of that span.
+ * spans of the stage's Redis commands become children of that span. Each stage but the first follows another.
  */
 export const observer: Observer = {
   stage: (stage, operation, call) =>
-    withStageSpan(stage, (span) => measured(stage, operation, call, span?.setAttributes(attributesOf(operation)))),
+    withStageSpan(stage, stage !== "validate", (span) =>
+      measured(stage, operation, call, span?.setAttributes(attributesOf(operation))),
+    ),
 };
 
 async function measured<T>(
@@ -58,7 +59,6 @@ async function measured<T>(
     if (span) describe(span, error, stage, operation);
     throw error;
   } finally {
-    span?.end(spanTime());
     durations.record((performance.now() - startMs) / 1000, { stage, reason });
   }
 }

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import {
   type Context,
   context,
+  type HrTime,
   propagation,
   ROOT_CONTEXT,
   type Span,
@@ -53,11 +54,12 @@ if (isTraced) queueWaits.subscribe(startWaitSpan);
  * throws, the RPC is marked as failed and the error is rethrown.
  */
 export async function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan) => Promise<T>): Promise<T> {
-  const sampled = isTraced ? sample(carrier, rpc) : undefined;
+  const startTime = isTraced ? spanTime(carrier.arrival?.atMs) : undefined;
+  const sampled = startTime && sample(carrier, rpc, startTime);
   // Do not make the span of a watch RPC the active span. A watch may start a polling loop that all watchers share, and
   // the spans of that loop would then all appear in this one call's trace.
   const hasChildren = sampled && !rpc.isWatch;
-  const phases = hasChildren ? new CallPhases(sampled) : undefined;
+  const phases = hasChildren ? new CallPhases(sampled, startTime) : undefined;
   const measured = new MeasuredCall(carrier, rpc, sampled && trace.getSpan(sampled), phases);
   try {
     return await (hasChildren ? context.with(sampled, call, undefined, measured) : call(measured));
@@ -73,7 +75,7 @@ export async function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan
  * Starts the call's span, and returns a context with it. Returns undefined if the call is not sampled, so that no child
  * spans are created either.
  */
-function sample(carrier: Carrier, { service, method }: Rpc): Context | undefined {
+function sample(carrier: Carrier, { service, method }: Rpc, startTime: HrTime): Context | undefined {
   const name = `${service}/${method}`;
   const parent = callerOf(carrier);
   const [, host, port] = AUTHORITY.exec(carrier.arrival?.authority ?? "") ?? [];
@@ -83,7 +85,6 @@ function sample(carrier: Carrier, { service, method }: Rpc): Context | undefined
     ...(host && { "server.address": host }),
     ...(port && { "server.port": Number(port) }),
   };
-  const startTime = spanTime(carrier.arrival?.atMs);
   const span = tracer.startSpan(name, { kind: SpanKind.SERVER, attributes, startTime }, parent);
   return span.isRecording() ? trace.setSpan(parent, span) : undefined;
 }
@@ -130,8 +131,7 @@ class MeasuredCall implements RpcSpan {
 
   end(): void {
     if (this.status === "OK") this.count(undefined);
-    this.phases?.end();
-    this.span?.setAttribute("rpc.status_code", this.status).end(spanTime());
+    this.span?.setAttribute("rpc.status_code", this.status).end(this.phases?.end() ?? spanTime());
   }
 
   private count(error: unknown): void {

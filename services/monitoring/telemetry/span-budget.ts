@@ -1,6 +1,6 @@
 /**
  * The sustained rate and the burst size for trace spans. They allow tracing about 3 writes per second, and a burst of
- * about 90 writes.
+ * about 80 writes.
  */
 const SPANS_PER_SECOND = 35;
 const BURST_SPANS = 1_050;

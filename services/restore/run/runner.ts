@@ -12,7 +12,7 @@ import { filterInSlices, groupInSlices, inSlices } from "../../model/async/event
 import { repeatable } from "../../model/async/sequences.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
+import { enterPhase, nextStage } from "../../monitoring/telemetry/stage-span.js";
 import { unlessFull } from "../../volume/reserve/reserve-use.js";
 import { Spill } from "../../volume/spill/spill.js";
 import { weightOf } from "../../volume/spill/weight.js";
@@ -96,7 +96,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
 
   protected async attempt() {
     const { dependencies, job, recorder } = this;
-    await tracedStage("restore.prepare", async () => {
+    await nextStage("restore.prepare", async () => {
       if (recorder.status.plan && !this.plan) await this.readPlan();
       await this.reclaiming.noteErased();
       await this.reconcile();
@@ -105,6 +105,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       await this.hold();
     });
     using lease = await this.claimAndPlan();
+    enterPhase("restore.apply");
     const executor = new StepExecutor(dependencies, job, lease, this.isResumed, this.spill);
     const { after, drops = [] } = this.plan as RestorePlan;
     if (job.request.dryRun) {
@@ -115,7 +116,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       await this.reclaiming.noteAll(drops);
     } else {
       await this.carryOut(executor);
-      await tracedStage("restore.finish", async () => {
+      enterPhase("restore.release");
+      await nextStage("restore.finish", async () => {
         await this.eraseRest();
         Object.assign(recorder.progress, await dateDirectories(dependencies, after));
       });
@@ -187,7 +189,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     if (!tree || dryRun || undo || allowWriters) return void (await this.prepare(undefined));
     return await this.dependencies.claim(this.job, target, this.stop, {
       prepare: (lease) => this.prepare(lease),
-      traced: (wait, locked) => tracedStage("restore.lock", () => this.waitingFor(locked ?? target, wait)),
+      traced: (wait, locked) => nextStage("restore.lock", () => this.waitingFor(locked ?? target, wait)),
       ...(!archive && { advice: "To restore the other files first, leave this path out with --exclude." }),
     });
   }
@@ -205,7 +207,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   }
 
   private async prepare(lease: TreeLease | undefined): Promise<void> {
-    if (!this.plan) await tracedStage("restore.plan", () => this.makePlan(lease));
+    if (!this.plan) await nextStage("restore.plan", () => this.makePlan(lease));
     else if (lease?.passed) for await (const [, step] of this.open) if (step.change) lease.passed.assertFree(step.path);
   }
 

@@ -13,7 +13,6 @@ import { COLLECTOR, startCollector } from "./collector.js";
 
 const MIB = 2 ** 20;
 const WAIT_MS_MAX = 60_000;
-const PAUSE_MS_MAX = 150;
 /** The SDK must drop no span of a burst. */
 const ROOMY = { OTEL_BSP_MAX_QUEUE_SIZE: "100000", OTEL_EXPORTER_OTLP_TIMEOUT: "30000" };
 
@@ -77,19 +76,9 @@ test("spans cover nine tenths of writes, reads and a restore, under load and beh
     await t.test(kind, (t) => {
       const calls = spans.filter(({ name }) => name.endsWith(kind));
       const parts = calls.map((call) => coveredMs(call, below(call)) / msOf(call)).sort((left, right) => left - right);
-      const short = parts.filter((part) => part < 0.9).length;
       const [least = 0, median = 0] = [parts[0], parts[parts.length >> 1]];
-      t.diagnostic(
-        `${kind}: ${calls.length} calls, median ${median.toFixed(3)}, least ${least.toFixed(3)}, ${short} short`,
-      );
-      assert.ok(median >= 0.9, `the median is ${median}`);
-      const sum = (of: (call: Span) => number): number => calls.reduce((all, call) => all + of(call), 0);
-      assert.ok(sum((call) => coveredMs(call, below(call))) >= 0.9 * sum(msOf));
-      // On a busy machine, a pause of the process between two spans can take more than a tenth of a short call.
-      for (const call of calls) {
-        const openMs = msOf(call) - coveredMs(call, below(call));
-        assert.ok(openMs <= Math.max(msOf(call) / 10, PAUSE_MS_MAX), `${openMs} ms of ${msOf(call)} ms have no span`);
-      }
+      t.diagnostic(`${kind}: ${calls.length} calls, median ${median.toFixed(4)}, least ${least.toFixed(4)}`);
+      assert.ok(least >= 0.9, `spans cover only ${least} of a call`);
     });
 
   await t.test("each wait says what it was for", () => {
@@ -119,7 +108,7 @@ test("spans cover nine tenths of writes, reads and a restore, under load and beh
   });
 });
 
-test("compaction, mirror and verification have traces of their own, with the default sampler", async (t) => {
+test("I15: compaction, mirror and verification have traces of their own by default, which name no path", async (t) => {
   const cleanup = Cleanup.of(t);
   const sink = await startOtlpSink({ cleanup });
   const { client } = await startWorld(cleanup, {

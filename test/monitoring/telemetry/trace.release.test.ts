@@ -20,7 +20,7 @@ async function parts(t: TestContext) {
 
 const below = (spans: readonly Span[], parent: Span) =>
   spans
-    .filter(({ parentSpanId }) => parentSpanId === parent.spanId)
+    .filter(({ parentSpanId, name }) => parentSpanId === parent.spanId && name !== "call.finish")
     .toSorted((left, right) => Number(left.startNs - right.startNs));
 const named = (spans: readonly Span[], name: string) => {
   const [span, ...more] = spans.filter((each) => each.name === name);
@@ -54,7 +54,7 @@ test("an operation is one trace: the caller, the call, its stages in order, and 
   assert.deepEqual(commands("validate"), ["get"]);
   assert.deepEqual(commands("lock"), ["set", "eval"]);
   assert.deepEqual(commands("commit"), ["multi", "set", "get", "exec"]);
-  assert.equal(spans.length, 1 + 7 + 7, "nothing else, and no span for the command outside the call");
+  assert.equal(spans.length, 2 + 7 + 7, "nothing else, and no span for the command outside the call");
 
   assert.deepEqual(named(stages, "commit").attributes, {
     "safefile.operation.id": "01JZZZZZZZZZZZZZZZZZZZZZZZ.1",
