@@ -154,7 +154,8 @@ export function atEachStep(name: string, work: Work, stride: number, then: (stop
       try {
         await then({ site, step, answered: [...answered], resume });
       } catch (cause) {
-        throw new Error(`stopped before step ${step}: ${call}`, { cause });
+        // TAP, which the tests of planted bugs read, leaves out causes.
+        throw new Error(`stopped before step ${step}: ${call}\n${cause}`, { cause });
       } finally {
         await resume(failure("EIO", "the test is over"));
       }

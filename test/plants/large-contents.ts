@@ -8,7 +8,7 @@ export const LARGE_CONTENT_PLANTS: readonly Plant[] = [
     text: "undecided.has(operation) || ",
     planted: "",
     suite: "content packs",
-    says: /stopped before step/,
+    says: /ContentCorruptError: .*the pack history\/contents\/\S+ is missing/,
   },
   {
     name: "a rewrite does not note the content packs that it gives up",
@@ -16,7 +16,7 @@ export const LARGE_CONTENT_PLANTS: readonly Plant[] = [
     text: "await pack.release(unreferenced);",
     planted: "await pack.release([]);",
     suite: "content packs",
-    says: /stopped before step/,
+    says: /^ *\+ +'history\/contents\//m,
   },
   {
     name: "the mirror's expiry does not ask which content packs a state needs",
