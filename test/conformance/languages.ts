@@ -92,8 +92,12 @@ export const ALL_REQUIRED = process.env.SAFEFILE_TEST_LANGUAGES_REQUIRED === "1"
 export const QUICK: readonly string[] = ["typescript-lowest", "python"];
 
 /** Declares the tests of a suite for the clients of one tier. */
-export function withClientsOf(tier: "slow" | "release", declare: (clients: readonly Language[]) => void): void {
-  const clients = languages().filter(({ name }) => QUICK.includes(name) === (tier === "slow"));
+export function withClientsOf(
+  tier: "slow" | "release",
+  declare: (clients: readonly Language[]) => void,
+  except?: string,
+): void {
+  const clients = languages().filter(({ name }) => name !== except && QUICK.includes(name) === (tier === "slow"));
   if (clients.length > 0) declare(clients);
   else test("the clients", { skip: "SAFEFILE_TEST_LANGUAGES names none of this tier" });
 }

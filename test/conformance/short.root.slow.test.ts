@@ -4,4 +4,5 @@ import { withClientsOf } from "./languages.js";
 
 const SAMPLE = 4;
 
-withClientsOf("release", (clients) => testConformance(clients, { sample: SAMPLE }));
+// The TypeScript client passes all cases on the lowest Node, and nearly every other test uses it on Node 24.
+withClientsOf("release", (clients) => testConformance(clients, { sample: SAMPLE }), "typescript");

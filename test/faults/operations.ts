@@ -203,19 +203,20 @@ export const OPERATIONS: readonly Operation[] = [
 ];
 
 /** The operations whose fault points CI tries at each commit. */
-const TIERS: Readonly<Record<string, Tier>> = {
-  overwrite: "fast",
-  create: "slow",
-  delete: "slow",
-  "a transaction": "slow",
-  "append in place": "slow",
-};
-/** CI also tries one in so many of the other operations. The release tier has the rest. */
+const TIERS: Readonly<Record<string, Tier>> = { overwrite: "fast", "a transaction": "slow" };
+/** CI also tries one of these, and one in so many of the other operations. The release tier has the rest. */
+const COMMON = ["create", "delete", "append in place"];
 const SAMPLE = 9;
-const SAMPLED = sampleOf(
-  OPERATIONS.filter(({ name }) => !(name in TIERS)),
-  SAMPLE,
-);
+const SAMPLED = [
+  ...sampleOf(
+    OPERATIONS.filter(({ name }) => COMMON.includes(name)),
+    COMMON.length,
+  ),
+  ...sampleOf(
+    OPERATIONS.filter(({ name }) => !(name in TIERS || COMMON.includes(name))),
+    SAMPLE,
+  ),
+];
 const tierOf = (operation: Operation): Tier =>
   TIERS[operation.name] ?? (SAMPLED.includes(operation) ? "slow" : "release");
 

@@ -8,6 +8,7 @@ import { mirrored } from "../mirror/rebuild/origin.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
+import { casesOf } from "../support/seed.js";
 import { tempVolume } from "../support/volume.js";
 import { Guarded } from "../system/guarded.js";
 import { CONTENTS, LOG, SHARED_LOG } from "./contents.js";
@@ -51,7 +52,8 @@ function assertExternalDelta(volume: string): void {
 }
 
 /** The smaller volumes have each format and feature, so the others are opened only as the kind that wrote them. */
-const kindsOf = ({ name }: Stored) => (/^\d/.test(name) ? (["local", "network"] as const) : (["local"] as const));
+const kindsOf = (stored: Stored) =>
+  /^\d/.test(stored.name) ? casesOf(["local", "network"] as const, 2, STORED.indexOf(stored)) : (["local"] as const);
 
 for (const stored of STORED)
   for (const volumeKind of kindsOf(stored))

@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { casesOf } from "../support/seed.js";
 import { CHANGES, type Kind, runAtEachCall } from "./each-call.js";
 
+/** These take three quarters of the time, so a run of CI has one of them on each kind of volume. */
+const LARGE = Object.keys(CHANGES).filter((name) => name.includes("large transaction"));
+const SMALL = Object.keys(CHANGES).filter((name) => !LARGE.includes(name));
+
 const NAMES: Record<Kind, readonly string[]> = {
-  local: Object.keys(CHANGES),
-  network: Object.keys(CHANGES),
+  local: [...SMALL, ...casesOf(LARGE, LARGE.length)],
+  network: [...SMALL, ...casesOf(LARGE, LARGE.length, 1)],
   hidden: ["a write", "a transaction"],
   plain: ["a new file", "a new file in a transaction"],
 };

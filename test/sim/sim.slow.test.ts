@@ -1,4 +1,4 @@
 /** The seeds after those of the fast tier. */
 process.env.SAFEFILE_TEST_SEED ??= String(Number(process.env.SAFEFILE_TEST_SAMPLE ?? 0) + 41);
-process.env.SAFEFILE_TEST_SEEDS ??= "200";
+process.env.SAFEFILE_TEST_SEEDS ??= "80";
 await import("./sim.test.js");

@@ -12,3 +12,7 @@ export const seeds = (count: number): number[] => Array.from({ length: count }, 
  */
 export const sampleOf = <T>(items: readonly T[], every: number, offset = 0, seed = RUN_SEED): T[] =>
   items.filter((_item, index) => index % every === (offset + seed) % Math.min(every, items.length));
+
+/** A sample of the cases of a slow file. Its release file runs all of them. */
+export const casesOf = <T>(cases: readonly T[], every: number, offset = 0): readonly T[] =>
+  process.env.SAFEFILE_TEST_CASES === "all" ? cases : sampleOf(cases, every, offset);

@@ -27,8 +27,8 @@ export interface Cell {
   readonly isTight?: boolean;
   /** For CI: the writers make a fifth of their changes, commands share a process, and no step fills the disk. */
   readonly isBrief?: boolean;
-  /** Leaves out the chapters that do not depend on the file system, and so the check of completeness. */
-  readonly isAboutFileSystem?: boolean;
+  /** For CI on a network volume, where each step is slow: only the chapters of everyday work. */
+  readonly isCore?: boolean;
   /** Multiplies all deadlines and the pauses of the writers, for an emulated machine. */
   readonly slowness?: number;
   /** How many files the large sample takes from a real package. From 64 on, a restore works in groups. */

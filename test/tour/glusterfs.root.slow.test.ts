@@ -2,6 +2,6 @@ import { test } from "node:test";
 import { BRIEF, whyNoCell } from "./cell.js";
 import { testTour } from "./tour.js";
 
-test("the tour on GlusterFS, with two hosts", { skip: whyNoCell("glusterfs"), timeout: 3_600_000 }, (t) =>
-  testTour(t, "glusterfs", { ...BRIEF, isAboutFileSystem: true }),
+test("the core of the tour on GlusterFS, with two hosts", { skip: whyNoCell("glusterfs"), timeout: 3_600_000 }, (t) =>
+  testTour(t, "glusterfs", { ...BRIEF, isCore: true }),
 );

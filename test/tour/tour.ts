@@ -14,7 +14,7 @@ import { history } from "./chapters/history.js";
 import { locks } from "./chapters/locks.js";
 import { maintenance } from "./chapters/maintenance.js";
 import { mirror } from "./chapters/mirror.js";
-import { monitoring } from "./chapters/monitoring.js";
+import { monitoring, verification } from "./chapters/monitoring.js";
 import { owners } from "./chapters/owners.js";
 import { rescue } from "./chapters/rescue.js";
 import { restores } from "./chapters/restores.js";
@@ -42,11 +42,12 @@ const CHAPTERS: readonly Chapter[] = [
   owners,
   mirror,
   revocation,
+  verification,
   monitoring,
 ];
 
-/** These ask nothing of the file system that the other chapters do not. */
-const ANYWHERE_ALIKE: readonly Chapter[] = [access, archives, agents, revocation, completeness];
+/** What two hosts do every day. These chapters need none of the others. */
+const CORE: readonly Chapter[] = [checks, files, trees, restores, locks, verification];
 
 /** A step has many commands, each with a limit of its own. */
 const STEP_MS_MAX = 900_000;
@@ -62,7 +63,6 @@ export async function tour(cleanup: Cleanup, cell: Cell, check: Check): Promise<
   let stepCount = 0;
   const context = async (step: Chapter[string]) => visitOnce(stage, `${stage.home}/step-${stepCount++}`, step);
   const go = async (chapter: Chapter): Promise<void> => {
-    if (cell.isAboutFileSystem && ANYWHERE_ALIKE.includes(chapter)) return;
     for (const [title, step] of Object.entries(chapter)) await check(title, () => context(step));
   };
   const writers = new Writers();
@@ -71,8 +71,9 @@ export async function tour(cleanup: Cleanup, cell: Cell, check: Check): Promise<
   await stage.startReplicas();
   await writers.start(stage);
   if (cell.isTight && !cell.isBrief) await go(rescue);
-  for (const chapter of CHAPTERS) await go(chapter);
+  for (const chapter of cell.isCore ? CORE : CHAPTERS) await go(chapter);
   await go({ "the steady writers have met no error, and all their changes are there": (each) => writers.judge(each) });
+  if (cell.isCore) return;
   await go(maintenance);
   await go(completeness);
 }

@@ -9,12 +9,13 @@ import { Disk, whyNoDisk } from "../../faults/disk.js";
 import { pretendReboot } from "../../storage/recovery/copy.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { ORDINARY_USER } from "../../support/ordinary-user.js";
+import { casesOf } from "../../support/seed.js";
 
 const CUTS = Number(process.env.SAFEFILE_TEST_CUTS ?? 1);
 const SIZES = [150, 4_096, 90_000, 300_000];
 const WRITES_MIN = 20;
 
-for (const victim of ["tree", "history", "tree and history"])
+for (const victim of casesOf(["tree", "history", "tree and history"], 3))
   test(`I1: ${CUTS} power cuts of the ${victim} lose nothing acknowledged`, {
     skip: whyNoDisk("ext4") ?? false,
     timeout: 120_000 + CUTS * 30_000,

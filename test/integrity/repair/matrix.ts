@@ -10,7 +10,7 @@ import { storeOf } from "./site.js";
 import type { Template } from "./template.js";
 
 /** Has no divisor in common with the numbers of damages and of states of Redis, so that the sample has all of them. */
-const SAMPLE_STEP = 23;
+const SAMPLE_STEP = 47;
 
 export interface Case {
   readonly name: string;

@@ -17,7 +17,7 @@ import { MAIN, NODE } from "../../support/cli.js";
 import { giveToOrdinaryUser } from "../../support/ordinary-user.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
-import { FIRST_SEED } from "../../support/seed.js";
+import { casesOf, seeds } from "../../support/seed.js";
 import { connect } from "../../support/world.js";
 import { digestOf, filesIn, Story } from "./story.js";
 
@@ -284,7 +284,7 @@ test("I4: a rescue with --save-to", { skip: whyNoDisk("ext4"), timeout: 900_000 
       await assert.rejects(site.client.call(RecoveryService.method.startRestore, request), { message });
   });
 
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + KINDS.length; seed++) {
+  for (const seed of casesOf(seeds(KINDS.length), KINDS.length)) {
     const [what, disturb] = KINDS[seed % KINDS.length]!;
     await t.test(`loses nothing in story ${seed}, where ${what}`, () => tell(site, seed, disturb));
   }

@@ -19,7 +19,7 @@ export async function assertHealthy(
   );
 }
 
-export const monitoring: Chapter = {
+export const verification: Chapter = {
   "the store and the audit trail verify": async ({ run, admin, watching }) => {
     await watching("audit follow --json", { as: "admin" }, async (follow) => {
       await run("put - audited", { stdin: "seen\n" });
@@ -29,7 +29,9 @@ export const monitoring: Chapter = {
     const { damaged, repaired } = (await admin("verify --json")).last;
     assert.deepEqual([damaged, repaired], [0, 0]);
   },
+};
 
+export const monitoring: Chapter = {
   "the report shows all replicas, and no call that failed": async ({ stage, admin, until }) => {
     assert.match((await admin("top --count 1")).stdout, /serving/);
     let report = await admin("report --json");

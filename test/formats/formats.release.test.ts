@@ -1,0 +1,3 @@
+/** The same tests with all their cases. */
+process.env.SAFEFILE_TEST_CASES ??= "all";
+await import("./formats.slow.test.js");
