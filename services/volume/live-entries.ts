@@ -4,7 +4,7 @@ import { mapInSlices } from "../model/async/event-loop.js";
 import { spelled } from "../model/paths/spelling.js";
 import { onDisk } from "./on-disk.js";
 import { stallDetector } from "./stall-detector.js";
-import { type EntryType, type LiveEntry, unless } from "./volume.js";
+import { codeOf, type EntryType, type LiveEntry, unless } from "./volume.js";
 
 const readDirectory = promisify(readdir);
 
@@ -13,15 +13,16 @@ const SMALL_BYTES_MAX = 64 * 1024;
 
 /**
  * `readEntries` for a worker thread, which other calls share. Undefined for a large directory, for a name that may not
- * be UTF-8, and after any failure.
+ * be UTF-8, and after a failure that `readEntries` handles or its caller explains.
  */
 export function readSmallSync(directory: number): LiveEntry[] | undefined {
   try {
     if (fstatSync(directory).size > SMALL_BYTES_MAX) return undefined;
     const entries = readdirSync(`/proc/self/fd/${directory}/.`, { withFileTypes: true });
     return entries.some(mayNotBeUtf8) ? undefined : entries.map(entryOf);
-  } catch {
-    return undefined;
+  } catch (error) {
+    if (codeOf(error) === "EACCES" || codeOf(error) === "ENOENT") return undefined;
+    throw error;
   }
 }
 
