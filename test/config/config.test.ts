@@ -88,7 +88,7 @@ const BROKEN: readonly [file: string, says: RegExp][] = [
   ["leaseMs=5000\n", /^safefile\.yaml, line 1: "leaseMs=5000" is no setting/],
   ["\n\nLeaseMs: 5000\n", /^LeaseMs: no such setting; it is spelled leaseMs \(safefile\.yaml, line 3\)$/],
   ["uploadEndRequired: true\n", /^uploadEndRequired: .* no longer exists, so delete it; every upload .*line 1\)$/],
-  ["chunkBytes: 1024\n", /^chunkBytes: .* no longer exists, so delete it; contents are always sent /],
+  ["chunkBytes: 1024\n", /^chunkBytes: .* no longer exists, so delete it; the replica chooses /],
   ["lease_ms: 5000\n", /^lease_ms: no such setting; it is spelled leaseMs/],
   ["SAFEFILE_LEASE_MS: 5000\n", /it is spelled leaseMs/],
   ["limits:\n  leaseMs: 5000\n", /^limits: .*all stand at the left margin \(safefile\.yaml, line 1\)$/],
