@@ -20,10 +20,10 @@ export async function openPolicies(settings: PolicySettings, files: NamedFiles):
   const rules = await files.open(
     "policyFile",
     async (read) => rulesOf(policyFile, await read("policyFile", policyFile), volumeName),
-    async (read, lastValid) => {
+    async (read, lastValid, inUse) => {
       const bytes = await read("policyFile", policyFile).catch(unlessUnusable);
       // An empty file is still being written, as by a shell's `>`.
-      return bytes?.length === 0 ? lastValid : confirmedRules(lastValid, String(bytes ?? ""), volumeName);
+      return bytes?.length === 0 ? inUse : confirmedRules(lastValid, String(bytes ?? ""), volumeName);
     },
   );
   const policies = new Policies(rules.value);

@@ -20,9 +20,18 @@ export class NamedFileError extends Error {
   }
 }
 
+/** The code of the failed read, if that is the cause. */
+const readCodeOf = ({ cause }: NamedFileError): string | undefined => {
+  const { code, syscall } = (cause ?? {}) as NodeJS.ErrnoException;
+  return syscall && code;
+};
+
+const isUnusable = (error: unknown): error is NamedFileError =>
+  error instanceof NamedFileError && !PASSING.includes(readCodeOf(error) ?? "");
+
 /** A `catch` handler that takes a file that cannot be used for none. */
 export function unlessUnusable(error: unknown): undefined {
-  if (!(error instanceof NamedFileError)) throw error;
+  if (!isUnusable(error)) throw error;
 }
 
 /**
@@ -67,7 +76,7 @@ async function readBytes(setting: string, file: string): Promise<Buffer> {
 export type Make<T> = (read: ReadNamed, inUse: T | undefined) => Promise<T>;
 
 /** Builds the value that counts while the files are invalid. `lastValid` is what `Make` has built last. */
-export type Fallback<T> = (read: ReadNamed, lastValid: T) => Promise<T>;
+export type Fallback<T> = (read: ReadNamed, lastValid: T, inUse: T) => Promise<T>;
 
 interface Seen {
   readonly setting: string;
@@ -80,6 +89,8 @@ export class Reloaded<T> {
 
   /** The result of `fallback`, while the files are invalid. */
   private interim: T | undefined;
+  /** Whether the last poll has found a file missing or unreadable. */
+  private wasAbsent = false;
 
   private constructor(
     private readonly make: Make<T>,
@@ -105,6 +116,8 @@ export class Reloaded<T> {
    */
   async poll(): Promise<boolean> {
     if (!this.fallback) return await this.reload();
+    const { wasAbsent } = this;
+    this.wasAbsent = false;
     try {
       // The first failure may have met a writer that had not finished.
       return await this.reload().catch(async (error: unknown) => {
@@ -113,8 +126,11 @@ export class Reloaded<T> {
         return await this.reload();
       });
     } catch (error) {
-      if (error instanceof NamedFileError && !PASSING.includes((error.cause as NodeJS.ErrnoException)?.code ?? "")) {
-        this.interim = await this.fallback(readNamed, this.current);
+      if (!isUnusable(error)) throw error;
+      // A file that is absent only once may be between its removal and its copy. To shut all callers out ends their jobs.
+      this.wasAbsent = readCodeOf(error) !== undefined;
+      if (wasAbsent || !this.wasAbsent) {
+        this.interim = await this.fallback(readNamed, this.current, this.value);
         this.renewed.emit(this.interim);
       }
       throw error;

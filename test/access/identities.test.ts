@@ -204,6 +204,7 @@ groups:
   assert.deepEqual(jobs, ["token:a", undefined]);
   write(JSON.stringify({ keys: [own.jwk] }), "keys.json");
   rmSync(file);
+  assert.equal(await admitted(), "a c", "one poll may fall between a removal and a copy");
   assert.equal(await admitted(), "");
 });
 

@@ -68,11 +68,13 @@ test("a file with a mistake withdraws rights, and grants none", async (t) => {
     [[a, b.replace(";", " when { false }"), inner], "a"],
     [[a, b, permit("c"), mistake], "a b"],
     [[a, b, inner, forbid("b"), mistake], "a"],
+    [[], "a"],
     [[a, b, inner], "a b"],
   ] as const) {
     await writeFile(policyFile, rules.join("\n"));
     assert.equal(await readable(), expected, rules.join("\n"));
   }
   await rm(policyFile);
+  assert.equal(await readable(), "a b", "one poll may fall between a removal and a copy");
   assert.equal(await readable(), "");
 });
