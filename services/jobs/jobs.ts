@@ -10,7 +10,6 @@ import { monotonicFactory } from "ulid";
 import type { Permit, Shares } from "../admission/shares.js";
 import { DrainingError, RequestIdReusedError } from "../errors/index.js";
 import { pause, waitFor } from "../model/async/waiting.js";
-import { comparedOf } from "../model/attributes/umask.js";
 import { ownedId } from "../model/owned-id.js";
 import { activeSpanId, type JobOutcome, tracedJob } from "../monitoring/telemetry/job-span.js";
 import type { TaskName } from "../scheduler/table.js";
@@ -159,9 +158,8 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   }
 
   private async repeated(order: JobOrder<Request>, job: Job<Request>): Promise<Started<Request, Entry>> {
-    const formOf = (asked: unknown, request: Request) => [asked, this.canonicalFormOf(request), comparedOf(request)];
-    const sent = formOf(JSON.parse(JSON.stringify(order.asked)), order.request);
-    if (!isDeepStrictEqual(sent, formOf(job.asked, job.request)))
+    const sent = [JSON.parse(JSON.stringify(order.asked)), this.canonicalFormOf(order.request)];
+    if (!isDeepStrictEqual(sent, [job.asked, this.canonicalFormOf(job.request)]))
       throw new RequestIdReusedError({ requestId: order.requestId, operationId: job.id, field: "request_id" });
     return { job, status: await this.parts.jobs.status(job), isRepeated: true };
   }

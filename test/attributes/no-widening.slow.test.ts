@@ -272,15 +272,3 @@ for (const [way, copy] of Object.entries(COPIES))
     await copy(source, target);
     assert.deepEqual(await rightsAt(over), { ...plain, mode: "600" });
   });
-
-for (const [way, write] of Object.entries(WAYS))
-  test(`${way}: a request id that comes again with other rights is refused`, async () => {
-    const send = (options: Options) => {
-      const repeated = { ...options, requestId: `repeated-${way}` };
-      return write(world.client, `repeated-${way}`, repeated);
-    };
-    await send({ mode: 0o644, umask: 0o022 });
-    await send({ mode: 0o644, umask: 0o002 });
-    for (const options of [{ umask: 0o077 }, { umask: 0o022, keepRights: true }])
-      await assert.rejects(send({ mode: 0o644, ...options }), { reason: "REQUEST_ID_REUSED" });
-  });

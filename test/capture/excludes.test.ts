@@ -102,7 +102,21 @@ test("a stored glob keeps its meaning, and so does the form in which it is shown
   };
   assert.deepEqual(await selected("tmp"), ["a/tmp/x", "a.key", "a/b.key"]);
   assert.deepEqual(await selected(deepened("tmp")), ["a.key", "a/b.key"]);
-  for (const glob of ["tmp", "tmp/", "*.key", "/tmp", "./tmp", "!a", "!(a)", ".", "in:/t/a//tmp", "in:///*.key"])
+  for (const glob of [
+    "tmp",
+    "tmp/",
+    "*.key",
+    "/tmp",
+    "./tmp",
+    "!a",
+    "!(a)",
+    ".",
+    "in:/t/a//tmp",
+    "in:///*.key",
+    "a/*",
+    "*",
+    "/*",
+  ])
     for (const stored of [glob, deepened(glob)])
       assert.deepEqual(await selected(deepened(shownExclude(stored))), await selected(stored), stored);
 });

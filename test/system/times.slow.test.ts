@@ -113,6 +113,6 @@ test("a request without a modification time has the same digest as in versions t
   const before = createHash("sha256")
     .update(JSON.stringify([["a/b", "WRITE", sha256.toString("hex"), null, null, 2]]))
     .digest();
-  assert(before.equals(requestSha256({}, [{ ...intent, mtimeNs: undefined }])));
-  assert(!before.equals(requestSha256({}, [{ ...intent, mtimeNs: 0n }])));
+  assert(before.equals(requestSha256([{ ...intent, mtimeNs: undefined }])));
+  assert(!before.equals(requestSha256([{ ...intent, mtimeNs: 0n }])));
 });

@@ -1207,8 +1207,8 @@ type MutationOptions struct {
 	// The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
 	// mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
 	// both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
-	// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id must deny reading to the
-	// same users as the first request.
+	// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id is not compared in this
+	// field, nor in the next, so that a retry from another shell or a newer client is still one.
 	Umask uint32 `protobuf:"varint,9,opt,name=umask,proto3" json:"umask,omitempty"`
 	// Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
 	// file then keeps its rights; if only the source is executable, those who may read the file may execute it. A path

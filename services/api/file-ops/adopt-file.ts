@@ -137,12 +137,11 @@ export class AdoptFile {
    */
   private async begun(
     { target, asked, entry }: Adoption,
-    options: Options,
+    { requestId, validateOnly }: Options,
     context: CallContext,
   ): Promise<MutationResult | undefined> {
-    const { requestId, validateOnly } = options;
     const head = validateOnly ? undefined : await this.revisions.head(target);
-    if (!head || !sameBytes(head.record.requestSha256, requestSha256(options, [], [], asked))) return undefined;
+    if (!head || !sameBytes(head.record.requestSha256, requestSha256([], [], asked))) return undefined;
     const { record } = head;
     if (record.identity !== context.caller.identity) return undefined;
     const receipt = { operation: record.operation, requestId: requestId || record.requestId, record, replayed: true };

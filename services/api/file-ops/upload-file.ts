@@ -269,7 +269,7 @@ export class UploadFile {
     const known = sha256 ?? (header.sha256.length > 0 ? header.sha256 : content?.sha256);
     const source = { from: "bytes" as const, bytes: new Uint8Array(), sha256: known ?? new Uint8Array() };
     const { precondition } = options;
-    const asked = requestSha256(options, [{ ...writeOf(wanted, source), precondition }]);
+    const asked = requestSha256([{ ...writeOf(wanted, source), precondition }]);
     const hasSize = header.sizeBytes === undefined || header.sizeBytes === BigInt(content?.sizeBytes ?? -1);
     if (!hasSize || !sameBytes(asked, record.requestSha256))
       throw new RequestIdReusedError({ requestId: options.requestId, operationId: record.operation });

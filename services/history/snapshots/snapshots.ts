@@ -1,6 +1,7 @@
 import { CallerQueues } from "../../admission/caller-queues.js";
 import { type Permit, Shares } from "../../admission/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
+import { deepened } from "../../model/patterns/exclude.js";
 import { bytesWithoutLongLists } from "../../model/patterns/long-excludes.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { beatMs } from "../../storage/journal/members.js";
@@ -144,8 +145,9 @@ function earlierIn({ snapshots = [] }: Manifest, spec: SnapshotSpec): Snapshot |
   const found = snapshots.find(({ name }) => name === spec.name);
   if (!found) return undefined;
   const lifetimeMs = found.expireMs && found.expireMs - found.timeMs;
-  const canonicalFormOf = (each: SnapshotSpec): string =>
-    JSON.stringify([each.requestId, each.identity, each.path, each.exclude, each.hasCapture, each.lifetimeMs]);
+  // A stored exclude may lack the mark that the same request gets now.
+  const canonicalFormOf = ({ requestId, identity, path, exclude, hasCapture, lifetimeMs }: SnapshotSpec): string =>
+    JSON.stringify([requestId, identity, path, exclude.map(deepened), hasCapture, lifetimeMs]);
   if (canonicalFormOf({ ...found, lifetimeMs }) !== canonicalFormOf(spec)) throw new SnapshotExistsError(spec);
   return found;
 }

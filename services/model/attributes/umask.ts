@@ -28,13 +28,6 @@ export const modeRequestOf = (mode: number | undefined, { umask, keepRights }: M
 /** All bits of the group and of others, as far as `umask` denies them reading. */
 export const shutOutBy = (umask: number): number => (umask & 0o040 ? 0o070 : 0) | (umask & 0o004 ? 0o007 : 0);
 
-/**
- * What a repeated request id must have in common with the first request; empty for the usual options. A umask counts
- * only by whom it shuts out, so that a retry works from a shell with 002 in place of 022.
- */
-export const comparedOf = ({ umask = 0, keepRights = false }: ModeOptions): unknown[] =>
-  shutOutBy(umask) !== 0 || keepRights ? [shutOutBy(umask), keepRights] : [];
-
 /** The mode of an existing file that gets the content of a source with the mode `copied`. */
 export const keptMode = (mode: number, copied = 0): number =>
   copied & 0o100 && !(mode & 0o111) ? mode | ((mode & 0o444) >> 2) : mode;

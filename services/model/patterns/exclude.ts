@@ -1,7 +1,8 @@
 /**
- * Parses the entries of an exclude list. An entry is a glob, or has one of four other forms:
+ * Parses the entries of an exclude list. An entry is a glob, or has one of five other forms:
  *
  * - `deep://GLOB`: a glob that reaches as deep as it would in a .gitignore. See `deepened`.
+ * - `shallow://GLOB`: in requests and responses, a glob that is stored without that mark although it ends in a star.
  * - `gitignore://LINES`: the lines of a .gitignore.
  * - `deflated://BASE64`: the same lines, compressed. The service stores a long .gitignore in this form, because the
  *   manifest holds the excludes of every snapshot.
@@ -16,6 +17,7 @@ import { deflateRawSync, inflateRawSync } from "node:zlib";
 
 export const GITIGNORE = "gitignore://";
 export const DEEP = "deep://";
+const SHALLOW = "shallow://";
 const DEFLATED = "deflated://";
 const IN = "in:/";
 const DIGEST = "sha256://";
@@ -45,7 +47,7 @@ export function parseExclude(entry: string): ExcludeEntry {
   return { tree, isGitignore, text: isGitignore ? rest.slice(GITIGNORE.length) : globIn(rest) };
 }
 
-const globIn = (body: string): string => (body.startsWith(DEEP) ? body.slice(DEEP.length) : body);
+export const globIn = (body: string): string => body.replace(/^(deep|shallow):\/\//, "");
 
 /** Whether a glob has no slash before its end, so that a .gitignore would match it at any depth. */
 export const isOfName = (glob: string): boolean => /^(?!\.?\/*$)[^/]+\/*$/.test(glob);
@@ -59,6 +61,7 @@ const isShallow = (glob: string): boolean => !/^!|!\(/.test(glob) && (isOfName(g
  */
 export function deepened(entry: string): string {
   const { body } = splitExclude(entry);
+  if (body.startsWith(SHALLOW)) return withBody(entry, globIn(body));
   return !body.includes("://") && isShallow(body) ? withBody(entry, DEEP + body) : entry;
 }
 
@@ -119,7 +122,9 @@ export function shownExclude(entry: string): string {
   const list = longListOf(entry);
   if (list) return withBody(entry, DIGEST + createHash("sha256").update(list).digest("hex"));
   const { body } = splitExclude(entry);
-  return withBody(entry, isOfName(body) && isShallow(body) ? `/${body}` : globIn(body));
+  if (body.includes("://") || !isShallow(body)) return withBody(entry, globIn(body));
+  const anchored = isOfName(body) ? `/${body}` : body;
+  return withBody(entry, isShallow(anchored) ? SHALLOW + anchored : anchored);
 }
 
 /**

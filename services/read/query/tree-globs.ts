@@ -2,7 +2,7 @@ import { ArgumentInvalidError } from "../../errors/index.js";
 import { mapInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { isBelow, isWithin } from "../../model/paths/path.js";
 import { comparable } from "../../model/paths/spelling.js";
-import { DEEP, isOfName, splitExclude } from "../../model/patterns/exclude.js";
+import { DEEP, globIn, isOfName, splitExclude } from "../../model/patterns/exclude.js";
 import type { Gitignore } from "../../model/patterns/gitignore.js";
 import { Glob, GlobError } from "../../model/patterns/glob.js";
 import { gitignoreIn } from "./parsed-gitignores.js";
@@ -29,7 +29,7 @@ interface Matcher {
  */
 function matcherOf(body: string): Matcher {
   const isDeep = body.startsWith(DEEP);
-  const typed = isDeep ? body.slice(DEEP.length) : body;
+  const typed = globIn(body);
   const text = comparable(typed.normalize("NFC"));
   const negations = /^(!(?!\())*/.exec(text)?.[0].length ?? 0;
   const rest = text.slice(negations);

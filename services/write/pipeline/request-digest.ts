@@ -1,5 +1,4 @@
 import { hash } from "node:crypto";
-import { comparedOf, type ModeOptions } from "../../model/attributes/umask.js";
 import type { Check, Intent, Precondition, Source } from "../../model/operation-request.js";
 import { unknownKind } from "../../model/unknown-kind.js";
 import type { HashedField } from "./intent-fields.js";
@@ -9,15 +8,10 @@ import type { HashedField } from "./intent-fields.js";
  * an error (I5). `intents` and `checks` must be sorted by path. `asked` is the request in its original form, and is
  * hashed instead of them if given. Callers pass it if a retry may produce other intents, as a recursive delete does.
  */
-export function requestSha256(
-  options: ModeOptions,
-  intents: readonly Intent[],
-  checks: readonly Check[] = [],
-  asked?: unknown,
-): Uint8Array {
+export function requestSha256(intents: readonly Intent[], checks: readonly Check[] = [], asked?: unknown): Uint8Array {
   const checked = checks.map(({ path, precondition }) => [path, ...conditions(precondition)]);
   const canonical = asked ?? [...intents.filter(({ isParent }) => !isParent).map(canonicalFormOf), ...checked];
-  return hash("sha256", JSON.stringify(canonical) + comparedOf(options).join(), "buffer");
+  return hash("sha256", JSON.stringify(canonical), "buffer");
 }
 
 const conditions = ({ etag, ifRevision }: Precondition): unknown[] => [etag ?? null, ifRevision ?? null];

@@ -42,7 +42,7 @@ export function toOperation(
     isAlone,
     requestId: wanted.requestId || randomUUID(),
     isRepeatable: wanted.requestId !== "",
-    requestSha256: requestSha256(wanted, intents, checks, asked),
+    requestSha256: requestSha256(intents, checks, asked),
     intents,
     checks,
   };

@@ -227,8 +227,8 @@ pub struct MutationOptions {
     /// The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
     /// mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
     /// both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
-    /// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id must deny reading to the
-    /// same users as the first request.
+    /// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id is not compared in this
+    /// field, nor in the next, so that a retry from another shell or a newer client is still one.
     #[prost(uint32, tag="9")]
     pub umask: u32,
     /// Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
@@ -5034,7 +5034,7 @@ pub struct StartRestoreRequest {
     pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits,
     /// but reach as deep as in a .gitignore: `*.key` and `cache` match at any depth, `/cache` only at the top, and `a/*`
-    /// has all below `a`. That does not hold for a glob that negates with `!`.
+    /// has all below `a`. That does not hold for a glob that negates with `!`, or that follows `shallow://`.
     /// An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
     /// to 2 MiB. Captures, schedules and snapshots show a longer one as
     /// `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as

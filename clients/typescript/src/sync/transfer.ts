@@ -50,7 +50,7 @@ export async function transfer(
   };
   if (options.dryRun) {
     const tried = await client.changeTree(steps, sent);
-    await checkContents({ client, signal }, steps, tried.uncheckedWrites ?? []);
+    await checkContents({ client, signal }, steps, tried.uncheckedWrites ?? [], labels);
     return tried;
   }
   const bytesTotal = bytesOf(steps);
@@ -81,13 +81,16 @@ async function checkContents(
   { client, signal }: Pick<SyncContext, "client" | "signal">,
   steps: readonly TreeStep[],
   positions: readonly number[],
+  labels: TransferOptions["labels"],
 ): Promise<void> {
   const writes = steps.filter((step) => step.action === "write");
   await eachParallel(positions, CHECKS_PARALLEL, async (position) => {
     const { path, data, sizeBytes, sha256 } = (await measured(writes[position]!)) as MeasuredWrite;
     // The service does not keep the bytes of a source that can be read only once.
     const source = Readable.from(piecesOf(data));
-    await client.upload(path, source, { sizeBytes, sha256, validateOnly: true, signal }).catch((error: unknown) => {
+    // A policy may demand the labels.
+    const options = { sizeBytes, sha256, validateOnly: true, signal, ...(labels && { labels }) };
+    await client.upload(path, source, options).catch((error: unknown) => {
       // The transaction would first clear what is in the way of this single write.
       if (!OBSTACLES.some((reason) => isReason(error, reason))) throw error;
     });

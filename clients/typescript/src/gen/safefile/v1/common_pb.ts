@@ -519,8 +519,8 @@ export type MutationOptions = Message<"safefile.v1.MutationOptions"> & {
    * The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
    * mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
    * both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
-   * umask denies them reading. Zero leaves it to the replica's umask. A repeated request id must deny reading to the
-   * same users as the first request.
+   * umask denies them reading. Zero leaves it to the replica's umask. A repeated request id is not compared in this
+   * field, nor in the next, so that a retry from another shell or a newer client is still one.
    *
    * @generated from field: uint32 umask = 9;
    */

@@ -797,7 +797,7 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
   /**
    * Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits,
    * but reach as deep as in a .gitignore: `*.key` and `cache` match at any depth, `/cache` only at the top, and `a/*`
-   * has all below `a`. That does not hold for a glob that negates with `!`.
+   * has all below `a`. That does not hold for a glob that negates with `!`, or that follows `shallow://`.
    * An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
    * to 2 MiB. Captures, schedules and snapshots show a longer one as
    * `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as
