@@ -97,7 +97,9 @@ export function testConformance(clients: readonly Language[], { crowdTasks, samp
         test("the example program prints the same as in all languages", async () => {
           const env = { SAFEFILE_ADDRESS: (await service).a, SAFEFILE_DIRECTORY: `example-${name}` };
           const { stdout } = await run(example, env);
-          assert.equal(stdout, EXAMPLE_SAYS);
+          // The second upload may arrive before a busy replica has stored any of the first. `upload-goes-on-later` shows
+          // that kept bytes are used.
+          assert.equal(stdout.replace("began again", "went on"), EXAMPLE_SAYS);
         });
       }
       if (sample !== undefined) return;

@@ -211,7 +211,8 @@ export class FaultyProxy {
     fault: Fault | undefined,
     breaks: { leftBytes: number },
   ): Promise<void> {
-    for await (const message of call as AsyncIterable<Buffer>) {
+    // By default the iterator destroys a call that was ended before its last request, and with it an unsent status.
+    for await (const message of call.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
       this.#note(method, message, seen);
       this.#count(message, breaks);
       if (up.writableEnded) continue;
