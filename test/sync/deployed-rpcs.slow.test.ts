@@ -60,7 +60,7 @@ const CALLS: Record<WithPath, [sent: object | object[], shows?: RegExp]> = {
   DiffTree: [{ ...site, base: point, patch: true }, /\+defaced.*a\/prices/],
   GetUsage: [site, /www.releases\/1/],
   GetStatus: [site, /www.releases\/1\/index.*www.releases\/1\/prices/],
-  CheckExcludes: [{ ...site, exclude: ["about"] }, /in\/about/],
+  CheckExcludes: [{ ...site, exclude: ["index", "prices", "about"] }, /warnings:\[The excludes leave out everything/],
   ExportTree: [site, /www\/index.*defaced/],
   ListRevisions: [page, /path:www.releases\/1\/index/],
   GetRevision: [page, /path:www.releases\/1\/index/],

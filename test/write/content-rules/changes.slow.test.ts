@@ -155,6 +155,8 @@ test("the dry runs of trees apply the rules to the bytes, and leave nothing", as
   const local = await tempDir(cleanup);
   const run = (line: string) => runHere(line.split(" "), { SAFEFILE_ADDRESS: replica.address });
   const lines = [`sync ${local}/t`, `put -r ${local}/t`, `deploy ${local}/t`, `import ${local}/t.tar`];
+  // An upload with an id keeps its bytes after validate_only, and tests above have made some.
+  const earlier = new Set(await uploadNames(volume));
   for (const content of [BAD, large(BAD), GOOD]) {
     await writeRules(local, { "t/a.txt": BAD, "t/b.yaml": GOOD, "t/c.yaml": content });
     execFileSync("tar", ["-cf", "t.tar", "-C", "t", "."], { cwd: local });
@@ -165,7 +167,7 @@ test("the dry runs of trees apply the rules to the bytes, and leave nothing", as
     }
   }
   assert(!existsSync(join(volume, "conf/tried")));
-  await until(async () => (await uploadNames(volume)).length === 0);
+  await until(async () => (await uploadNames(volume)).every((name) => earlier.has(name)));
 });
 
 test("WriteFiles rejects one write and makes the next", async () => {
