@@ -192,6 +192,19 @@ export class Store {
   }
 
   /**
+   * The object that has exactly the bytes of `content`, if any. After a move or a change of attributes, that is the root
+   * of the content's chain.
+   */
+  objectOf(content: Content): Promise<ObjectBody | undefined> {
+    return this.withChain(content, async ({ body, sha256 }) =>
+      "object" in body && sameBytes(sha256, content.sha256) ? body : undefined,
+    ).catch((error: unknown) => {
+      if (!(error instanceof ContentCorruptError || error instanceof BackupVersionError)) throw error;
+      return undefined;
+    });
+  }
+
+  /**
    * Lets `operation` reuse the existing file of `content`, by durably hard-linking it under a new name. The old name
    * cannot be reused, because compaction deletes it when it packs the record of the operation that created it (H10).
    * Returns the new name, or undefined if the content has to be copied instead.

@@ -382,7 +382,7 @@ export class Execute {
     const inline = held && { inline: held };
     // A small content is stored inline. A larger one that equals a stored revision shares that revision's object, if
     // any.
-    const body = inline ?? (known && "object" in known.content.body ? known.content.body : undefined);
+    const body = inline ?? (known && (await this.store.objectOf(known.content)));
     const sums = { sha256: given ?? digest.digest(), prefixes: digest.prefixes, crc32c: known ? undefined : crc };
     return { ...sums, sizeBytes, body, attributes, held, read };
   }

@@ -115,6 +115,31 @@ test("a copy of a packed content links its content pack", async (t) => {
   await assertTidy(core);
 });
 
+for (const isPacked of [false, true])
+  test(`a copy of a moved file links its ${isPacked ? "content pack" : "object"}, and outlasts that file's purge`, async (t) => {
+    const world = await World.start(t);
+    const core = await world.core(LOW);
+    const edits = new Edits(core);
+    const files = () => [
+      ...new Set(identitiesOf([...stored(world.root, "objects/*/*"), ...contentPacksOf(world.root)])),
+    ];
+    await edits.write("file", noise(1, SIZE_BYTES));
+    if (isPacked) await pack(core);
+    const before = files();
+    await edits.move("file", "moved");
+    await edits.chmod("moved", 0o600);
+    await edits.copy("moved", "copy");
+    assert.deepEqual(files(), before);
+    await edits.patch("moved", [{ offset: 0, lengthBytes: 3, data: Buffer.from("new") }]);
+    await edits.copy("moved", "other");
+    await edits.check();
+    await core.remove("moved");
+    for (const path of ["file", "moved"]) await purge(core, path);
+    assert((await revisionOf(core, "copy", 1)).equals(noise(1, SIZE_BYTES)));
+    assert.deepEqual(await findingsOf(core), []);
+    await assertTidy(core);
+  });
+
 test("the background copies a large delta base at most once a day, and a prune at once", async (t) => {
   const world = await World.start(t);
   const core = await world.core(LOW);
