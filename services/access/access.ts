@@ -1,5 +1,5 @@
-import type { NamedFiles, Reloaded } from "../config/named-files.js";
-import { type KeyPair, readAuthorities, readPair } from "../config/pem.js";
+import { type NamedFiles, type ReadNamed, type Reloaded, unlessUnusable } from "../config/named-files.js";
+import { authoritiesStillIn, type KeyPair, readAuthorities, readPair, type SettingFile } from "../config/pem.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import { Callers, type Front } from "./callers.js";
 import { ClientAuthorities } from "./client-authorities.js";
@@ -32,21 +32,36 @@ export interface Access {
   checkIssuers(): Promise<void>;
 }
 
+/**
+ * While a file has a mistake, the server's pair and the authorities are renewed separately. So no mistake keeps a removed
+ * authority in force.
+ */
+async function openTls(settings: AccessSettings, files: NamedFiles): Promise<Reloaded<TlsFiles> | undefined> {
+  const { tlsCertFile, tlsKeyFile = "", tlsClientCaFile } = settings;
+  if (tlsCertFile === undefined) return undefined;
+  const caFile: SettingFile | undefined = tlsClientCaFile ? ["tlsClientCaFile", tlsClientCaFile] : undefined;
+  const pairOf = (read: ReadNamed, inUse: KeyPair | undefined) =>
+    readPair(read, ["tlsCertFile", tlsCertFile], ["tlsKeyFile", tlsKeyFile], inUse);
+  return await files.open<TlsFiles>(
+    "tlsCertFile",
+    async (read, inUse) => ({ ...(await pairOf(read, inUse)), ca: caFile && (await readAuthorities(read, caFile)) }),
+    async (read, lastValid, inUse) => {
+      const pair = (await pairOf(read, inUse).catch(unlessUnusable)) ?? inUse;
+      if (!caFile || !lastValid.ca) return { ...pair, ca: undefined };
+      const ca = await readAuthorities(read, caFile).catch(unlessUnusable);
+      return { ...pair, ca: ca ?? (await authoritiesStillIn(read, caFile, lastValid.ca)) };
+    },
+  );
+}
+
 /** Loads the TLS files, the identity file and the policy file. Throws NamedFileError. */
 export async function openAccess(
   settings: AccessSettings,
   files: NamedFiles,
   report: DependencyReport,
 ): Promise<Access> {
-  const { tlsCertFile, tlsKeyFile = "", tlsClientCaFile, identityFile, front } = settings;
-  const tls =
-    tlsCertFile === undefined
-      ? undefined
-      : await files.open<TlsFiles>("tlsCertFile", async (read, inUse) => {
-          const pair = await readPair(read, ["tlsCertFile", tlsCertFile], ["tlsKeyFile", tlsKeyFile], inUse);
-          const ca = tlsClientCaFile && (await readAuthorities(read, ["tlsClientCaFile", tlsClientCaFile]));
-          return { ...pair, ca: ca || undefined };
-        });
+  const { tlsClientCaFile, identityFile, front } = settings;
+  const tls = await openTls(settings, files);
   const servers = new KeyServers(report);
   const identities =
     identityFile === undefined

@@ -1,7 +1,7 @@
 /** Certificates and keys as files in PEM, checked before anything relies on them. */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
-import { NamedFileError, type ReadNamed } from "./named-files.js";
+import { NamedFileError, type ReadNamed, unlessUnusable } from "./named-files.js";
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----/gs;
 
@@ -43,6 +43,14 @@ export async function readAuthorities(read: ReadNamed, authorities: SettingFile)
   const bytes = await read(...authorities, true);
   certificatesIn(authorities, bytes);
   return bytes;
+}
+
+/** The authorities of `earlier` that their file still has, whatever else is wrong with it. That may be none. */
+export async function authoritiesStillIn(read: ReadNamed, authorities: SettingFile, earlier: Buffer): Promise<Buffer> {
+  const bytes = await read(...authorities, true).catch(unlessUnusable);
+  const text = bytes?.toString("latin1").replace(/\s/g, "") ?? "";
+  const kept = certificatesOf(earlier).filter(({ raw }) => text.includes(raw.toString("base64")));
+  return Buffer.from(kept.join(""));
 }
 
 const parsed = new WeakMap<Buffer, readonly X509Certificate[]>();

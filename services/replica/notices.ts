@@ -194,7 +194,7 @@ export class Notices {
   fileRefused(what: string, problem: string): void {
     const effect = ["identityFile", "policyFile"].includes(what)
       ? "grants only what the file granted before and still has unchanged"
-      : "keeps what it had read before";
+      : `keeps what it had read before${what === "tlsCertFile" ? ", apart from authorities that were removed" : ""}`;
     const message = `A changed file cannot be used, so the replica ${effect}. ${problem}`;
     // First close any incident about an earlier problem of this file, since its message is outdated.
     this.fileAccepted(what);

@@ -1,7 +1,7 @@
 /** Which certificates count, over real connections. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import path from "node:path";
 import { after, type TestContext, test } from "node:test";
@@ -9,7 +9,7 @@ import { connect, createServer, type TLSSocket, type TlsOptions } from "node:tls
 import { openAccess } from "../../services/access/access.js";
 import { CertificateEnds } from "../../services/access/certificate-ends.js";
 import { credentialsOf } from "../../services/api/grpc/connection.js";
-import { clientCertificates, contextOf } from "../../services/api/grpc/tls-credentials.js";
+import { clientCertificates, contextOf, followRenewals } from "../../services/api/grpc/tls-credentials.js";
 import type { Wire } from "../../services/api/grpc/wire.js";
 import { NamedFiles } from "../../services/config/named-files.js";
 import { connectAs } from "../../services/redis/connecting.js";
@@ -29,7 +29,7 @@ async function listen(t: TestContext, options: TlsOptions) {
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
   const accepted = async () => (await once(server, "secureConnection"))[0] as TLSSocket;
-  return { port: (server.address() as AddressInfo).port, accepted };
+  return { server, port: (server.address() as AddressInfo).port, accepted };
 }
 
 async function start(t: TestContext, ...authorities: string[]) {
@@ -50,7 +50,8 @@ async function start(t: TestContext, ...authorities: string[]) {
   const settings = { tlsCertFile, tlsKeyFile, tlsClientCaFile, front: "none", volumeName: "main" } as const;
   const { tls, callers } = await openAccess(settings, files, new DependencyLog());
   assert(tls && callers);
-  const { port, accepted } = await listen(t, { ...clientCertificates(tls.value), ...contextOf(tls.value) });
+  const { server, port, accepted } = await listen(t, { ...clientCertificates(tls.value), ...contextOf(tls.value) });
+  followRenewals(tls, (context) => server.setSecureContext(context));
 
   const closed = t.mock.fn();
   /** Opens a connection, and returns what names the caller of a call on it. */
@@ -63,7 +64,7 @@ async function start(t: TestContext, ...authorities: string[]) {
     const wire = { session, metadata: { get: () => [] } } as unknown as Wire;
     return async () => (await callers.callerOf(credentialsOf(wire))).identity;
   };
-  return { tls, files, refusals, install, trust, clientOf, closed };
+  return { tls, tlsClientCaFile, files, refusals, install, trust, clientOf, closed };
 }
 
 test("an intermediate authority names callers by itself, and others below its root do not", async (t) => {
@@ -91,6 +92,33 @@ test("an open connection names its caller only as long as its authority is certa
   assert.equal(await (await clientOf(issuing, issuing.ca))(), "cn:alice");
 });
 
+for (const broken of ["pair", "authorities"])
+  test(`a removed authority names nobody, despite a mistake in the server's ${broken}`, async (t) => {
+    const other = new Authority(cleanup, "Other");
+    const { tlsClientCaFile, files, refusals, install, trust, clientOf } = await start(t, root.ca, other.ca);
+    const open = await clientOf(other);
+    trust(root.ca);
+    if (broken === "pair") install({ ...root.issueForServer(), key: root.issueForServer().key });
+    else appendFileSync(tlsClientCaFile, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
+    await files.poll();
+    assert.match(refusals.join(), broken === "pair" ? /does not belong/ : /damaged certificate/);
+    await assert.rejects(open, { status: "UNAVAILABLE" });
+    await assert.rejects(await clientOf(other), { status: "UNAUTHENTICATED" });
+    assert.equal(await (await clientOf(root))(), "cn:alice");
+  });
+
+test("a file of authorities that stays missing names nobody, until it is back", async (t) => {
+  const { tlsClientCaFile, files, trust, clientOf } = await start(t, root.ca);
+  rmSync(tlsClientCaFile);
+  await files.poll();
+  assert.equal(await (await clientOf(root))(), "cn:alice");
+  await files.poll();
+  await assert.rejects(await clientOf(root), { status: "UNAUTHENTICATED" });
+  trust(root.ca);
+  await files.poll();
+  assert.equal(await (await clientOf(root))(), "cn:alice");
+});
+
 test("a connection is closed before its certificate expires, and when that is refused", async (t) => {
   const { clientOf, closed } = await start(t, issuing.ca);
   await assert.rejects(await clientOf(sibling), { status: "UNAUTHENTICATED" });
@@ -112,7 +140,7 @@ test("an expired certificate does not replace the one in use", async (t) => {
   const before = tls.value;
   install(root.issue({ subject: "/CN=safefile", days: 0 }));
   await files.poll();
-  assert.equal(tls.value, before);
+  assert.deepEqual(tls.value, before);
   assert.match(refusals.join(), /^tlsCertFile: the certificate in .+ expired at 20/);
 });
 
