@@ -5,6 +5,12 @@ export const CONTENTS: Readonly<Record<string, readonly (string | undefined)[]>>
   "team/notes.txt": ["first\n", "second\n", "third\n"],
 };
 
+/** From format 4 on: a revision that is large enough for a content pack. */
+export const WITH_CONTENT_PACK: typeof CONTENTS = {
+  ...CONTENTS,
+  "team/large.bin": ["in a pack of its own\n".repeat(250_000), "small\n"],
+};
+
 /** Only in the volumes `3` and `3-FEATURE`: a large file and what was appended to it, whose revisions are stored as deltas. */
 export const LOG = { path: "team/events.log", parts: ["an event\n".repeat(20_000), "packed\n", "journaled\n"] };
 

@@ -60,6 +60,7 @@ for (const stored of STORED)
     test(`the stored volume ${stored.name} opens whole as a ${volumeKind} volume, and keeps its packs`, async (t) => {
       const { top, volume, serve } = await open(t, stored);
       if (stored.name === "3-external-deltas") assertExternalDelta(volume);
+      if (stored.name === "4") assert.notDeepEqual(globSync(`${volume}/.safefile/history/contents/*/*`), []);
       const packs = packsOf(volume);
       await using served = await serve({ volumeKind });
       const kept = new Map(packsOf(volume));

@@ -14,7 +14,7 @@ import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { allCold } from "./compacted.js";
-import { CONTENTS } from "./contents.js";
+import { CONTENTS, WITH_CONTENT_PACK } from "./contents.js";
 import { ON_ANOTHER_HOST } from "./elsewhere.js";
 import { fillExactTrees } from "./exact-trees.js";
 import { answersOf, fillRecords } from "./records.js";
@@ -39,7 +39,7 @@ try {
   const first = await start({ compactMs: 1_000, mirrorUrl: `file://${top}/mirror` });
   // No revision may expire, however old the archive gets.
   await first.client.setRetention([{ path: "", keepLast: 1_000 }]);
-  for (const [path, texts] of Object.entries(CONTENTS))
+  for (const [path, texts] of Object.entries(release ? CONTENTS : WITH_CONTENT_PACK))
     for (const text of texts) await (text ? first.client.write(path, Buffer.from(text)) : first.client.remove(path));
   if (release !== "0.3.0") await fillExactTrees(first.client, volume);
   await fillRecords(first.client, volume, "mirrored");

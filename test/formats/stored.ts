@@ -5,7 +5,7 @@ import path from "node:path";
 import type { SafefileClient } from "@safefile/client";
 import { upTo } from "../history/kept.js";
 import { findingsOf } from "../mirror/rebuild/origin.js";
-import { CONTENTS, LOG, SHARED_LOG } from "./contents.js";
+import { CONTENTS, LOG, SHARED_LOG, WITH_CONTENT_PACK } from "./contents.js";
 import { type Answers, answersOf } from "./records.js";
 
 /** An archive in this folder. Its last replica was killed, so the next one has something to recover. */
@@ -37,9 +37,10 @@ export const STORED: readonly Stored[] = [
   { name: "3-lean-commits", ...WITH_FEATURES },
   { name: "3-external-deltas", ...WITH_FEATURES, logs: [LOG, SHARED_LOG] },
   { name: "release-0.3.0", beside: "mirror" },
-  ...["release-0.4.0", "release-0.5.0", "release-0.6.0", "release-0.7.0", "4"].map(
+  ...["release-0.4.0", "release-0.5.0", "release-0.6.0", "release-0.7.0"].map(
     (name): Stored => ({ name, hasExactTrees: true, beside: "mirror" }),
   ),
+  { name: "4", contents: WITH_CONTENT_PACK, hasExactTrees: true, beside: "mirror" },
   // The volume `release-0.7.0`, after `move-history` of that release.
   { name: "release-0.7.0-history-root", hasExactTrees: true, beside: "history" },
 ];
