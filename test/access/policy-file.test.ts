@@ -69,6 +69,13 @@ test("a file with a mistake withdraws rights, and grants none", async (t) => {
     [[a, b, permit("c"), mistake], "a b"],
     [[a, b, inner, forbid("b"), mistake], "a"],
     [[], "a"],
+    [[a, b, inner, "# b has left", forbid("b")], "a"],
+    [[a, b, inner, permit("c").replace(";", ""), forbid("b")], "a"],
+    [[a, b, inner, forbid("b").replace(";", ""), forbid("a").replace(";", "")], ""],
+    [["/*", a, b, "*/", inner], ""],
+    [["/*", a, "*/", b, inner], "b"],
+    [[inner, "/*", a, b], ""],
+    [["# the first", a, `# ${b}`, inner], "a"],
     [[a, b, inner], "a b"],
   ] as const) {
     await writeFile(policyFile, rules.join("\n"));
