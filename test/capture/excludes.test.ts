@@ -3,6 +3,7 @@ import { execSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "node:test";
+import { readExcludes } from "../../services/api/grpc/fields.js";
 import { deepened, deflatedExclude, excludesFor, shownExclude } from "../../services/model/patterns/exclude.js";
 import { Gitignore } from "../../services/model/patterns/gitignore.js";
 import { gitignoreIn } from "../../services/read/query/parsed-gitignores.js";
@@ -119,6 +120,18 @@ test("a stored glob keeps its meaning, and so does the form in which it is shown
   ])
     for (const stored of [glob, deepened(glob)])
       assert.deepEqual(await selected(deepened(shownExclude(stored))), await selected(stored), stored);
+});
+
+test("a glob that is written as an exception is refused, since it would leave out everything", async () => {
+  for (const exclude of [
+    ["*.key", "!pub.key"],
+    ["!*.pub.key", "*.key"],
+    ["logs/*", "!/logs/keep/"],
+    ["*", "!a"],
+  ])
+    await assert.rejects(readExcludes(exclude), /makes no exception.*gitignore:\/\//);
+  for (const exclude of [["!css"], ["*.map", "!css"], ["css/*.map", "!css"], ["gitignore://*.key\n!pub.key"]])
+    assert.equal((await readExcludes(exclude)).length, exclude.length);
 });
 
 test("a line that makes a regular expression backtrack is answered", async () => {

@@ -16,6 +16,7 @@ import { type FilePath, problemOfPath, spellingOf } from "../../model/paths/path
 import {
   deepened,
   deflatedExclude,
+  GITIGNORE,
   isPlainGlob,
   LINES_BYTES_MAX,
   parseExclude,
@@ -221,7 +222,30 @@ export async function checkGlobs(globs: readonly string[], field: string): Promi
 }
 
 /** Validates the excludes of a request, and returns them in their stored form. */
-export const readExcludes = async (exclude: readonly string[]): Promise<readonly string[]> =>
-  (await checkGlobs(exclude, "exclude")).map(deepened);
+export async function readExcludes(exclude: readonly string[]): Promise<readonly string[]> {
+  const stored = (await checkGlobs(exclude, "exclude")).map(deepened);
+  await refuseExceptions(stored.filter(isPlainGlob));
+  return stored;
+}
+
+/**
+ * In a .gitignore, `!a.key` is an exception to `*.key`. As a glob it leaves out all but `a.key`, so the two together would
+ * leave out everything, and a schedule with them would protect no file.
+ */
+async function refuseExceptions(globs: readonly string[]): Promise<void> {
+  const isNegated = (glob: string): boolean => /^![^!(]/.test(glob);
+  const others = new TreeGlobs({
+    path: "",
+    tree: true,
+    include: [],
+    exclude: globs.filter((glob) => !isNegated(glob)),
+  });
+  for (const glob of globs.filter(isNegated))
+    if (!(await others.selects(glob.replace(/^!(\.?\/)*|\/+$/g, ""))))
+      refuse(
+        "exclude",
+        `has the glob ${JSON.stringify(glob)}, which makes no exception, and with the others leaves out everything. For exceptions, send the patterns as the lines of one entry that begins with ${GITIGNORE}`,
+      );
+}
 
 export const readLockId = (lockId: string, field: string) => (lockId === "" ? undefined : checkLockId(lockId, field));
