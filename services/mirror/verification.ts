@@ -9,6 +9,17 @@ import { MirrorFileMissingError, MirrorFileUnreadableError } from "./stores/stor
 
 const PROGRESS_MS = 250;
 
+/** How the message of a finding ends, if its repair has succeeded or failed. */
+const OF_FILE = { repaired: "It was sent again.", left: "The volume has no copy of it." };
+const OF_NEWEST = {
+  ...OF_FILE,
+  repaired: "A new state takes its place, and this one expires with the earlier states.",
+};
+const OF_EARLIER = {
+  ...OF_FILE,
+  left: "No other state needs this earlier one. It expires by itself, or with all earlier states by `safefile mirror prune`.",
+};
+
 export interface MirrorFinding {
   readonly key: string;
   readonly missing: boolean;
@@ -81,7 +92,7 @@ export class MirrorVerification {
         counts.states += 1;
       } catch (error) {
         const repair = async (repairActions: RepairActions) => name === names[0] && (await repairActions.newest());
-        yield* this.found(name.key, error, name, repair);
+        yield* this.found(name.key, error, name, repair, name === names[0] ? OF_NEWEST : OF_EARLIER);
       }
       yield* this.progress();
     }
@@ -156,6 +167,7 @@ export class MirrorVerification {
     error: unknown,
     state: StateName | undefined,
     repair: (repairActions: RepairActions) => Promise<boolean>,
+    endings = OF_FILE,
   ): AsyncGenerator<MirrorEvent> {
     const isLocked = error instanceof PackRefusedError;
     if (!isOutOfReach(error)) throw error;
@@ -166,11 +178,7 @@ export class MirrorVerification {
     this.counts[repaired ? "repaired" : "damaged"] += 1;
     const said = error instanceof MirrorFileUnreadableError ? error.why : error.message.replace(/^the pack /, "");
     const what = "what" in error ? `${key} is damaged: ${error.what}` : said;
-    const next = repaired
-      ? " It was sent again."
-      : this.repairActions && !isLocked
-        ? " The volume has no copy of it."
-        : "";
+    const next = repaired ? ` ${endings.repaired}` : this.repairActions && !isLocked ? ` ${endings.left}` : "";
     yield { finding: { key, missing, repaired, message: `${what}.${next}` } };
   }
 

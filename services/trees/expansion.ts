@@ -180,5 +180,9 @@ async function checkDirectory(volume: Volume, whole: SubtreeIntent): Promise<voi
   if (whole.action === "delete") return;
   if (whole.mode !== undefined || whole.mtimeNs !== undefined) throw refuse("mode or update_time", "it is a directory");
   // Check early: if the target is a file, the paths below it would fail with a less helpful error.
-  if (await peekAnew(volume, whole.target)) throw new AlreadyExistsError({ path: whole.target });
+  if (await peekAnew(volume, whole.target))
+    throw new AlreadyExistsError(
+      { path: whole.target },
+      "a directory replaces nothing, so choose another path, or delete this one first",
+    );
 }

@@ -37,7 +37,11 @@ export class TokenList {
     text: string,
     readonly isNew = false,
   ) {
-    this.content = parsed(file, text, "Replicas refuse this file and keep the tokens that they had. Correct it first");
+    this.content = parsed(
+      file,
+      text,
+      "Replicas refuse this file, and admit only earlier callers whose entries are unchanged. Correct it first",
+    );
     this.#document = parseDocument(text);
   }
 
