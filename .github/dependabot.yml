@@ -15,6 +15,7 @@ updates:
       - /clients/go/internal/conformance
       - /examples/gateway
       - /test/linear/judge
+      - /test/monitoring/telemetry/otelcol
     schedule: { interval: monthly }
     groups:
       compatible: { update-types: [minor, patch] }

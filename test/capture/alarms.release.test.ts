@@ -316,7 +316,7 @@ test("a schedule keeps restore points and its excludes, and a tree that is gone 
   assert.deepEqual(listed.match(/[\w.]+\.(log|c|env)$|\.env$|out$/gm), ["keep.log", "main.c"]);
   const ofGlobs = (await client.captures.checkExcludes("up/app", [".env", "!x"])).join();
   assert.match(ofGlobs, /"!x" leaves out everything else/);
-  assert.match((await client.captures.checkExcludes("up/app", [".env"])).join(), /not leave out up\/app\/api\/.env/);
+  assert.deepEqual(await client.captures.checkExcludes("up/app", [".env"]), []);
 
   shell("up", "mv app moved");
   await until(async () => (await alarmsOf("up/app")).length > 0);

@@ -51,7 +51,8 @@ test("the units and Redis of a set-up are as strict as the shipped unit and the 
   const { dir, write } = await setUp(t);
   assert.match(await write(), /Warning: There is no mirror/);
   const lines = read(`${dir}/units/safefile-2.service`).split("\n");
-  const own = /^(#|Description|RequiresMountsFor|Wants|After|User|ExecStart|RuntimeDirectory=)/;
+  // Only a server with its own Redis needs a state directory, and no replica of a set-up is one.
+  const own = /^(#|Description|RequiresMountsFor|Wants|After|User|ExecStart|RuntimeDirectory=|StateDirectory=)/;
   for (const line of ofRepository("deploy/systemd/safefile.service").split("\n"))
     assert.ok(own.test(line) || lines.includes(line), line);
   const umask = lines.find((line) => line.startsWith("UMask="))!;

@@ -1,5 +1,6 @@
 /** Random histories, against what the live tree showed after each step. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { cp } from "node:fs/promises";
 import { after, test } from "node:test";
 import { DiffKind, type FileInfo, FileType, SafefileError } from "@safefile/client";
@@ -90,6 +91,8 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
       );
       const patched = `${local}/patched-${round}`;
       await cp(`${local}/${from}`, patched, { recursive: true });
+      // A checkout has no empty directories, and git puts no file in the place of a directory that holds one.
+      execFileSync("find", [patched, "-mindepth", "1", "-type", "d", "-empty", "-delete"]);
       if (patch.length > 0) gitApply(patched, patch);
       assert.deepEqual(await asGitSees(patched), await asGitSees(`${local}/${to}`), `from step ${from} to ${to}`);
     }

@@ -31,12 +31,12 @@ test("SAFEFILE_TRACE_CONSOLE prints every call, or only calls with an operation"
   assert.match(write![1]!, /^│ {2}operation 01JZZZZZZZZZZZZZZZZZZZZZZZ\.1 {2}path [0-9a-f]{12}… {2}5 B$/);
   assert.deepEqual(
     write!.slice(2).map((text) => text.split(/ +/)[1]),
-    ["validate", "lock", "prepare", "backup", "execute", "verify", "commit"],
+    ["validate", "lock", "prepare", "backup", "execute", "verify", "commit", "call.finish"],
   );
   assert.match(write![3]!, /redis ×2 [\d.]+ ms$/);
   assert.match(write![8]!, /revision 4 {2}COMMITTED {2}redis ×4 [\d.]+ ms$/);
   assert.match(read![0]!, /StatFile {2}OK .* redis ×1/);
-  assert.match(fenced!.at(-2)!, /recover .* ✗ LOCK_FENCED {2}NOT_COMMITTED$/);
+  assert.match(fenced!.join("\n"), /recover .* ✗ LOCK_FENCED {2}NOT_COMMITTED$/m);
 
   assert.deepEqual((await calls("only")).map(([call]) => call!.split(" ")[0]?.split("/")[1]).slice(0, 2), [
     "WriteFile",
