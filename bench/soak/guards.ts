@@ -11,6 +11,8 @@ export const LEADER = `${PROGRAMS}/leader`;
 export const CONF = `${PROGRAMS}/conf`;
 export const LOGS = `${PROGRAMS}/logs`;
 export const SITE = `${PROGRAMS}/site`;
+export const CONTESTED = `${PROGRAMS}/contested`;
+export const ERASED = `${PROGRAMS}/customers`;
 
 export const TOKEN_SECONDS = 30;
 const TOKEN_RENEW_MS = 10_000;
@@ -23,6 +25,7 @@ const RIGHTS = [
   ["follower", CONF, "read"],
   ["logger", LOGS, "write"],
   ["restorer", SITE, "read write delete restore"],
+  ["editor", CONTESTED, "read write"],
 ] as const;
 
 const RULES = [

@@ -2,10 +2,12 @@ import { CaptureState, type Incident, IncidentKind } from "@safefile/client";
 import { Rng } from "../../test/locks/leases/rng.js";
 import { connectToAny } from "./caller.js";
 import type { Cluster } from "./cluster.js";
+import { ContestedFile } from "./contested-file.js";
 import { Election } from "./election.js";
+import { ErasureDrill } from "./erasure-drill.js";
 import { Followers } from "./followers.js";
 import { GuardProbe } from "./guard-probe.js";
-import { credentialsOf, PROGRAMS, SITE } from "./guards.js";
+import { CONTESTED, credentialsOf, PROGRAMS, SITE } from "./guards.js";
 import { type Reported, reportedBy } from "./reported.js";
 import { RestoreDrill } from "./restore-drill.js";
 import { every, Retrier } from "./retrier.js";
@@ -14,17 +16,22 @@ import { Violation } from "./violation.js";
 
 const RESTORE_MS = 23_000;
 const PROBE_MS = 30_000;
+const CONTEST_MS = 3_100;
+const ERASURE_MS = 97_000;
 
-/** The rotation of the log and the damage before a restore are changes from outside. */
+/** The rotation of the log, the damage before a restore and the contested file bring changes from outside. */
 export const isOfPrograms = ({ kind, path, message }: Incident): boolean =>
-  kind === IncidentKind.EXTERNAL_CHANGE && (path.startsWith(`${SITE}/`) || message.includes(LOG));
+  kind === IncidentKind.EXTERNAL_CHANGE &&
+  ([SITE, CONTESTED].some((tree) => path.startsWith(`${tree}/`)) || message.includes(LOG));
 
-/** A leader, followers, a rotated log and restores beside the load, each with an identity of its own. */
+/** A leader, followers, a rotated log, a contested file, restores and erasures beside the load. */
 export class Programs {
   readonly election: Election;
   readonly followers: Followers;
   readonly log: RotatedLog;
   readonly drill: RestoreDrill;
+  readonly contested: ContestedFile;
+  readonly erasure: ErasureDrill;
   readonly probe: GuardProbe;
   /** The errors after which a call was repeated, by reason. */
   readonly errors = new Map<string, number>();
@@ -41,6 +48,8 @@ export class Programs {
     this.followers = new Followers(connect("follower"), as("publisher"));
     this.log = new RotatedLog(volume, as("logger"));
     this.drill = new RestoreDrill(volume, as("restorer"), rng);
+    this.contested = new ContestedFile(volume, as("editor"), rng);
+    this.erasure = new ErasureDrill(volume, this.admin);
     this.probe = new GuardProbe(as);
   }
 
@@ -51,6 +60,8 @@ export class Programs {
       this.followers.run(stop),
       this.log.run(stop),
       every(RESTORE_MS, stop, () => this.drill.round()),
+      every(CONTEST_MS, stop, () => this.contested.round()),
+      every(ERASURE_MS, stop, () => this.erasure.round()),
       every(PROBE_MS, stop, () => this.probe.round()),
     ]);
   }

@@ -150,7 +150,7 @@ function protectionLines(settings: Settings, protection: Protection, judged: Jud
   return lines.filter((line) => line !== undefined);
 }
 
-function programLines({ election, followers, log, drill, probe, errors }: Programs): string[] {
+function programLines({ election, followers, log, drill, contested, erasure, probe, errors }: Programs): string[] {
   return [
     `With PRODUCTION=1, the replicas had TLS, tokens of ${TOKEN_SECONDS} s, policies, limits for each caller, content rules, and an audit trail with reads.`,
     "",
@@ -162,6 +162,8 @@ function programLines({ election, followers, log, drill, probe, errors }: Progra
     `- Log: all ${number(log.acknowledged.size)} acknowledged lines were in the files after ${number(log.rotations)} rotations. ` +
       `${log.repeats} were repeated, and none without an incident that said so.`,
     `- Restores: ${drill.restores} brought a damaged tree back exactly, in turn from a snapshot and as of a time.`,
+    `- Contested file: each of ${number(contested.rounds)} writes was a revision, and so was another program's write before it.`,
+    `- Erasures: ${erasure.erasures} left none of their bytes in the store.`,
     `- Errors after which the programs repeated a call: ${listed(errors) || "none"}.`,
   ];
 }

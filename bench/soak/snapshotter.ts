@@ -4,6 +4,7 @@ import type { Rng } from "../../test/locks/leases/rng.js";
 import { sha256Of } from "./content.js";
 import { OUTSIDE } from "./external-writer.js";
 import { SNAPSHOT_MS_MAX, type Span } from "./goals.js";
+import { ERASED } from "./guards.js";
 import type { Retrier } from "./retrier.js";
 import { type Listing, SnapshotRecord } from "./snapshot-record.js";
 import { Violation } from "./violation.js";
@@ -122,8 +123,9 @@ export class Snapshotter {
     return retrier.call(snapshot, async (client, signal) => {
       const files = new Map<string, { revision: number; sha256: string }>();
       const options = { recursive: true, signal, onUnknown };
+      // An erasure takes its files out of the snapshots.
       for await (const { path, revision, sha256 } of client.history.list("", { snapshot }, options))
-        if (sha256.length > 0)
+        if (sha256.length > 0 && !path.startsWith(`${ERASED}/`))
           files.set(path, { revision: Number(revision), sha256: Buffer.from(sha256).toString("hex") });
       return files;
     });
