@@ -2,6 +2,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isReason } from "@safefile/client";
 import { unless } from "../../services/volume/volume.js";
 import { ERASED } from "./guards.js";
 import { AGAIN_MS, PATIENCE_MS, type Retrier } from "./retrier.js";
@@ -40,10 +41,14 @@ export class ErasureDrill {
     await admin.call(tree, (client, signal) => client.remove(tree, { recursive: true, requestId, signal }));
     // A purge says that it is not complete while a job or a killed replica still holds a revision.
     for (const untilMs = performance.now() + PATIENCE_MS; ; await sleep(AGAIN_MS)) {
-      const { complete, remaining, unreached } = await admin.call(tree, (client, signal) =>
-        client.purge(tree, { recursive: true, rewriteSnapshots: true, signal }),
+      const answer = await admin.call(tree, (client, signal) =>
+        client.purge(tree, { recursive: true, rewriteSnapshots: true, signal }).catch((error: unknown) => {
+          // An attempt whose answer was lost has purged it.
+          if (!isReason(error, "PATH_NOT_FOUND")) throw error;
+        }),
       );
-      if (complete) break;
+      if (!answer || answer.complete) break;
+      const { remaining, unreached } = answer;
       if (performance.now() > untilMs)
         throw Violation.at(tree, "a complete purge", [...remaining.map(({ path }) => path), ...unreached].join());
     }

@@ -1,7 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { RemainingReason, RemainingRevisionSchema, RevisionRangeSchema } from "#gen/recovery_service_pb.js";
 import { ArgumentInvalidError, BackupVersionError, PathNotFoundError } from "../../errors/index.js";
-import type { Purged } from "../../history/purge/purge.js";
+import { nothingToPurge, type Purged } from "../../history/purge/purge.js";
 import { storedError } from "../../jobs/stored-error.js";
 import type { KeptName } from "../../model/paths/kept-name.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -105,7 +105,7 @@ export const purgeRevisions =
   };
 
 async function checkTarget({ restores, revisions }: ApiDependencies, path: FilePath, revision: number): Promise<void> {
-  if (!(await restores.isKnown(path))) throw new PathNotFoundError({ path });
+  if (!(await restores.isKnown(path))) throw nothingToPurge(path);
   const head = revision > 0 ? (await revisions.head(path))?.change : undefined;
   if (revision > (head?.revision ?? 0)) throw new BackupVersionError({ path, revision });
   if (revision === head?.revision)

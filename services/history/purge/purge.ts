@@ -60,6 +60,13 @@ interface Result {
   readonly isDoubtful: boolean;
 }
 
+/** A library repeats a purge whose answer was lost, so this may be the answer to a call that has removed everything. */
+export const nothingToPurge = (path: FilePath): PathNotFoundError =>
+  new PathNotFoundError(
+    { path },
+    "it has no revisions either, so there is nothing to purge. An earlier attempt whose answer was lost may have removed them.",
+  );
+
 export interface PurgeSteps {
   /** Runs a barrier: packs all changes begun so far, and deletes their journal segments and content files. */
   settle(): Promise<void>;
@@ -266,8 +273,7 @@ export class Purge implements AsyncDisposable {
     if (heads.length > 0 || this.notes.hasEarlier) return heads;
     const { path } = this.target;
     // Retention or another purge may have forgotten the path since the call began.
-    if (!(await unless(["ENOENT", "ENOTDIR"], this.dependencies.volume.peek(path))))
-      throw new PathNotFoundError({ path }, "it has no revisions either, so there is nothing to purge.");
+    if (!(await unless(["ENOENT", "ENOTDIR"], this.dependencies.volume.peek(path)))) throw nothingToPurge(path);
     throw new ArgumentInvalidError({
       field: "path",
       problem: "has no revisions, and a purge changes no live file",
