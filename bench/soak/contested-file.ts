@@ -1,11 +1,15 @@
-import { appendFile, readFile, rename, stat, utimes, writeFile } from "node:fs/promises";
+import { execFile } from "node:child_process";
+import { appendFile, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { contentOf } from "../../test/crash/content.js";
 import type { Rng } from "../../test/locks/leases/rng.js";
 import { sha256Of } from "./content.js";
 import { CONTESTED } from "./guards.js";
 import type { Retrier } from "./retrier.js";
 import { Violation } from "./violation.js";
+
+const run = promisify(execFile);
 
 const FILE = `${CONTESTED}/file`;
 const SMALL_BYTES = 4_096;
@@ -39,17 +43,19 @@ export class ContestedFile {
   /** Replaces the file, appends to it, or overwrites its beginning and keeps its size and time. Returns its bytes. */
   private async writeFromOutside(name: string): Promise<Buffer> {
     const live = join(this.volume, FILE);
+    const draft = `${this.volume}.contested`;
     const piece = contentOf(`${name}.outside`, SMALL_BYTES);
     const draw = this.rng.below(3);
     if (draw === 0) {
-      const draft = `${this.volume}.contested`;
       await writeFile(draft, piece);
       await rename(draft, live);
     } else if (draw === 1) await appendFile(live, piece);
     else {
-      const { atime, mtime } = await stat(live);
+      // Node's `utimes` takes a float, which does not keep a time to the nanosecond.
+      await writeFile(draft, "");
+      await run("touch", ["-r", live, draft]);
       await writeFile(live, piece, { flag: "r+" });
-      await utimes(live, atime, mtime);
+      await run("touch", ["-r", draft, live]);
     }
     return await readFile(live);
   }

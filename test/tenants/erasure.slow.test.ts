@@ -264,7 +264,10 @@ test("the names leave plans and logs, and the jobs keep all else", async (t) => 
   await client.captures.run("d");
   outside("rm d/never-stored");
   assert.equal((await client.purge("d/never-stored")).jobsEdited, 1n);
-  await assert.rejects(client.purge("d/never-stored"), { reason: "PATH_NOT_FOUND" });
+  await assert.rejects(client.purge("d/never-stored"), {
+    reason: "PATH_NOT_FOUND",
+    message: /Check the path.*answer was lost/,
+  });
 });
 
 test("the report names a snapshot and a job that have the erased name in a relative pattern", async (t) => {

@@ -64,7 +64,7 @@ interface Result {
 export const nothingToPurge = (path: FilePath): PathNotFoundError =>
   new PathNotFoundError(
     { path },
-    "it has no revisions either, so there is nothing to purge. An earlier attempt whose answer was lost may have removed them.",
+    "it has no revisions either, so there is nothing to purge. Check the path. If it is right, an earlier attempt whose answer was lost may have removed them.",
   );
 
 export interface PurgeSteps {
