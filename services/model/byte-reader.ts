@@ -15,11 +15,22 @@ export class ByteReader {
         this.rest = next.value;
         continue;
       }
-      const piece = this.rest.subarray(0, end - this.position);
-      this.rest = this.rest.subarray(piece.length);
-      this.position += piece.length;
-      yield piece;
+      yield this.take(end - this.position);
     }
+  }
+
+  /** Skips `sizeBytes` bytes, or fewer at the end of the stream. */
+  async skip(sizeBytes: number): Promise<void> {
+    if (sizeBytes <= this.rest.length) this.take(sizeBytes);
+    else for await (const _ of this.pieces(sizeBytes));
+  }
+
+  /** Takes up to `sizeBytes` of the bytes that have arrived. */
+  private take(sizeBytes: number): Uint8Array {
+    const piece = this.rest.subarray(0, sizeBytes);
+    this.rest = this.rest.subarray(piece.length);
+    this.position += piece.length;
+    return piece;
   }
 
   /** Pushes bytes back, so that the next read returns them again. */
@@ -30,6 +41,7 @@ export class ByteReader {
 
   /** Like `pieces`, in one buffer. */
   async read(sizeBytes: number): Promise<Buffer> {
+    if (sizeBytes <= this.rest.length) return Buffer.from(this.take(sizeBytes));
     const pieces: Uint8Array[] = [];
     for await (const piece of this.pieces(sizeBytes)) pieces.push(piece);
     return Buffer.concat(pieces);

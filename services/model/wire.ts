@@ -11,7 +11,9 @@ const SCRATCH_BYTES = 64 * 1024;
 const VARINT_BYTES_MAX = 10;
 const VARINT = 0;
 const DELIMITED = 2;
-const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
+const SMALL_MAX = 2 ** 30 - 1;
+/** The bits of four bytes of a varint. */
+const LOW_BITS = 28;
 
 const usual = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 let scratch = usual;
@@ -30,7 +32,8 @@ function reserve(sizeBytes: number): void {
 function varint(value: number): void {
   reserve(VARINT_BYTES_MAX);
   let rest = value;
-  for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) scratch[end++] = (rest & 0x7f) | 0x80;
+  for (; rest > SMALL_MAX; rest = Math.floor(rest / 0x80)) scratch[end++] = (rest & 0x7f) | 0x80;
+  for (; rest > 0x7f; rest >>>= 7) scratch[end++] = (rest & 0x7f) | 0x80;
   scratch[end++] = rest;
 }
 
@@ -39,12 +42,15 @@ function uint32(value: number): void {
   varint(value);
 }
 
+/** Each operation on a bigint allocates, so the bytes are taken from at most two numbers. */
 function uint64(value: bigint): void {
+  const number = Number(value);
+  if (number >= 0 && number <= Number.MAX_SAFE_INTEGER) return void varint(number);
   assert(BigInt.asUintN(64, value) === value, "a stored number has 64 bits");
   reserve(VARINT_BYTES_MAX);
-  let rest = value;
-  for (; rest > SAFE_MAX; rest >>= 7n) scratch[end++] = Number(rest & 0x7fn) | 0x80;
-  varint(Number(rest));
+  const low = Number(BigInt.asUintN(LOW_BITS, value));
+  for (let shift = 0; shift < LOW_BITS; shift += 7) scratch[end++] = ((low >>> shift) & 0x7f) | 0x80;
+  varint(Number(value >> BigInt(LOW_BITS)));
 }
 
 function signed(value: bigint): bigint {
@@ -60,9 +66,7 @@ function bytes(value: Uint8Array): void {
 }
 
 function string(value: string): void {
-  const sizeBytes = Buffer.byteLength(value);
-  varint(sizeBytes);
-  reserve(sizeBytes);
+  reserve(3 * value.length);
   end += scratch.write(value, end);
 }
 
@@ -89,9 +93,9 @@ const SCALARS: Partial<Record<ScalarType, Write>> = {
   [ScalarType.BOOL]: (value: boolean) => varint(Number(value)),
   [ScalarType.UINT32]: uint32,
   [ScalarType.UINT64]: uint64,
-  [ScalarType.INT64]: (value: bigint) => uint64(BigInt.asUintN(64, signed(value))),
+  [ScalarType.INT64]: (value: bigint) => uint64(signed(value) < 0n ? BigInt.asUintN(64, value) : value),
   [ScalarType.SINT64]: (value: bigint) => uint64((signed(value) << 1n) ^ (value >> 63n)),
-  [ScalarType.STRING]: string,
+  [ScalarType.STRING]: delimited(string),
   [ScalarType.BYTES]: bytes,
 };
 
@@ -147,14 +151,15 @@ function writerOf(schema: DescMessage): Write {
       name: field.localName,
       oneof: field.oneof?.localName,
       keepsZero: field.presence !== FeatureSet_FieldPresence.IMPLICIT,
+      hasLength: field.fieldKind === "list" || (field.fieldKind === "scalar" && field.scalar === ScalarType.BYTES),
       write: fieldWriter(field) as (value: unknown) => void,
     }));
   const writer = (message: Record<string, { length?: number; case?: string; value?: unknown } | undefined>): void => {
-    for (const { name, oneof, keepsZero, write } of fields) {
+    for (const { name, oneof, keepsZero, hasLength, write } of fields) {
       const value = message[oneof ?? name];
       if (oneof) {
         if (value?.case === name) write(value.value);
-      } else if (keepsZero ? value !== undefined : value && value.length !== 0) write(value);
+      } else if (keepsZero ? value !== undefined : value && !(hasLength && value.length === 0)) write(value);
     }
   };
   writers.set(schema, writer);

@@ -61,7 +61,10 @@ export class DeletedPaths {
     const runs = this.walk.below(top, position, ({ hasBelow }) => isRecursive && hasBelow);
     for await (const walked of rebatched(runs, WALKED_MAX)) {
       const nodes = this.readable(walked).filter(({ live }, at, all) => !live || at === all.length - 1);
-      for await (const batch of rebatched([nodes], BATCH)) yield* await this.probeOne(batch);
+      for await (const batch of rebatched([nodes], BATCH)) {
+        this.reader.signal.throwIfAborted();
+        yield* await this.probeOne(batch);
+      }
     }
   }
 

@@ -8,7 +8,7 @@ import { Cache } from "../memory/cache.js";
 import { byText, yieldIfDue } from "../model/async/event-loop.js";
 import { type OperationId, partsOf } from "../model/operation.js";
 import type { OperationRecord } from "../model/record.js";
-import { decodeOperation } from "../storage/journal/record.js";
+import { decodeOperation } from "../storage/journal/record-decoder.js";
 
 /**
  * When a search of the operation log runs out of time, it returns a time as the cursor, rounded up to this unit. The

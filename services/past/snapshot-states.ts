@@ -3,7 +3,7 @@ import { type Manifest, packsOf } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
 import type { Archive } from "../history/store/archive.js";
 import { readWindow } from "../history/store/window.js";
-import { allOf } from "../model/async/each.js";
+import { asHint } from "../model/async/hint.js";
 import type { RevisionId } from "../model/delta.js";
 import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
@@ -42,9 +42,9 @@ export class SnapshotStates {
   async of(paths: readonly FilePath[], rows: readonly (HeadRow | undefined)[] = []): Promise<States> {
     const { archive, snapshot } = this;
     if (archive.generation < snapshot.generation) await archive.refresh();
-    const heads = await allOf(
-      paths.map(async (path, at) => (rows[at] ? fromRow(rows[at]) : await archive.headOf(path).catch(() => null))),
-    );
+    const open = paths.filter((_, at) => !rows[at]);
+    const looked = (open.length > 0 ? await asHint(archive.headsOf(open)) : undefined)?.values();
+    const heads = paths.map((_, at) => (rows[at] ? fromRow(rows[at]) : looked ? looked.next().value : null));
     const states = await this.from(heads.flatMap((head) => head ?? []));
     for (const [at, path] of paths.entries()) if (heads[at] === undefined) states.set(path, "none");
     return states;

@@ -20,8 +20,8 @@ export interface ArchiveEntry {
 
 /** The received archives that imports read. */
 export interface Archives {
-  /** Yields the entries of the request's archive, one for each target path. */
-  select(request: RestoreRequest): AsyncIterable<ArchiveEntry>;
+  /** Yields the entries of the request's archive in batches, one for each target path. */
+  select(request: RestoreRequest): AsyncIterable<ArchiveEntry[]>;
   /** The write request (intent) that creates the entry at offset `at`. An intent cannot be reused for a retry. */
   intent(request: RestoreRequest, target: FilePath, at: number): Promise<Intent>;
   /** The owner and the extended attributes that `intent` would set for the entry. Reads no content. */

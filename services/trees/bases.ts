@@ -5,8 +5,9 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
-import type { PackedBody } from "../history/packs/pack.js";
-import { eachOf } from "../model/async/each.js";
+import { isDelta, type PackedBody } from "../history/packs/pack.js";
+import { readWindow } from "../history/store/window.js";
+import { allOf, eachOf } from "../model/async/each.js";
 import { metadataOf, NO_ATTRIBUTES, sameMetadata } from "../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../model/content.js";
 import { hasContent, typeOfContent } from "../model/link.js";
@@ -84,11 +85,13 @@ function equalsHead(entry: HeadEntry | undefined, { change: { content } }: Head,
  */
 export interface PathToPrefetch {
   readonly path: FilePath;
-  readonly direction?: Direction;
-  readonly isMissing?: boolean;
+  readonly direction?: Direction | undefined;
+  readonly isMissing?: boolean | undefined;
 }
 
-interface Ahead extends PathToPrefetch, Pick<TreeBase, "entry" | "head"> {
+type KnownHead = Pick<TreeBase, "entry" | "head">;
+
+interface Ahead extends PathToPrefetch, KnownHead {
   probe?: LiveProbe | undefined;
 }
 
@@ -117,9 +120,11 @@ export class Bases {
     const { ahead } = this;
     ahead.clear();
     this.verdicts.clear();
-    const all: Ahead[] = [];
-    await eachOf(coming, parallel, async (each, at) => {
-      all[at] = { ...each, ...(await this.headOf(each.path)) };
+    const paths = coming.map(({ path }) => path);
+    const heads = await this.headsOf(paths, parallel);
+    const all = coming.map(({ path, direction, isMissing }, at): Ahead => {
+      const { entry, head } = heads[at]!;
+      return { path, direction, isMissing, entry, head, probe: undefined };
     });
     const present = all.filter(({ isMissing }) => !isMissing);
     const probes = await VolumeFiller.of(this.dependencies.volume)?.probe(
@@ -156,7 +161,7 @@ export class Bases {
   async of(path: FilePath, isMissing = false, etag?: string, isOnlyRead = false): Promise<TreeBase> {
     const { volume, heads, limits } = this.dependencies;
     const ahead = this.ahead.get(path);
-    const { entry, head } = ahead ?? (await this.headOf(path));
+    const { entry, head } = ahead ?? (await this.headsOf([path], 1))[0]!;
     const hadContent = head ? head.change.content !== undefined : entry?.type === "file" || entry?.type === "link";
     const hadDirectory = head ? head.change.kind === "MAKE_DIRECTORY" : entry?.type === "directory";
     // Whether the path has not changed, given that it holds no file or link now and held none at its head. A directory
@@ -187,18 +192,26 @@ export class Bases {
     }
   }
 
-  private async headOf(path: FilePath): Promise<Pick<TreeBase, "entry" | "head">> {
+  private async headsOf(paths: readonly FilePath[], parallel: number): Promise<KnownHead[]> {
     const { archive, revisions, journals } = this.dependencies;
-    if (!this.isClaimed) return { entry: undefined, head: await revisions.head(path) };
-    const entry = await archive.headOf(path);
-    if (entry?.type !== "file" && entry?.type !== "link") return { entry, head: undefined };
-    // If the head's record is damaged, the live file is saved as if another program had written it (I18).
-    const head = await archive.changeAt(entry).catch((error: unknown) => {
-      ignoreDamage(error);
-      journals.onDamage(error);
-      return undefined;
+    if (!this.isClaimed)
+      return await allOf(paths.map(async (path) => ({ entry: undefined, head: await revisions.head(path) })));
+    const entries = await archive.headsOf(paths);
+    const withContent = entries.map((entry) => (entry?.type === "file" || entry?.type === "link" ? entry : undefined));
+    const heads = await readWindow(archive, withContent);
+    const missed = [...heads.keys()].filter((at) => withContent[at] && !heads[at]);
+    await eachOf(missed, parallel, async (at) => {
+      // If the head's record is damaged, the live file is saved as if another program had written it (I18).
+      heads[at] = await archive.changeAt(withContent[at]!).catch((error: unknown) => {
+        ignoreDamage(error);
+        journals.onDamage(error);
+        return undefined;
+      });
     });
-    return { entry, head };
+    await archive
+      .layoutsOf()
+      .readAhead(withContent.filter((_, at) => heads[at] && isDelta(heads[at].body)) as HeadEntry[]);
+    return entries.map((entry, at) => ({ entry, head: heads[at] }));
   }
 
   /** For a base whose live file is destroyed: marks its head as lost unless the stored copy reads back (I4). */

@@ -6,7 +6,7 @@
 import { packBytesOf } from "../history/compaction/step-size.js";
 import type { ListedPack, ListedTable } from "../history/manifest/manifest.js";
 import type { Throttle } from "../history/packs/throttle.js";
-import { outlineOf } from "../history/store/receipt.js";
+import { outlineOfChange } from "../history/store/receipt.js";
 import { NewPack } from "../history/writers/new-pack.js";
 import { DRAFT } from "../history/writers/new-table.js";
 import { NAMED_CHANGES_MAX, PART_CHANGES_MAX } from "../model/large-change.js";
@@ -68,9 +68,8 @@ export class Drafts implements AsyncDisposable {
   /** Notes a change that was added to the open pack. */
   note(change: PathChange, head: HeadEntry): void {
     if (this.outline.length === PART_CHANGES_MAX) this.endPart();
-    const [outlined] = outlineOf({ ...this.header, changes: [change] }).changes as [PathChange];
-    // Add `baseRevision`, which `outlineOf` has dropped. The Redis index is updated from the receipt, and needs it.
-    this.outline.push({ ...outlined, baseRevision: change.baseRevision });
+    // The Redis index is updated from the receipt, and needs `baseRevision`.
+    this.outline.push(outlineOfChange(change, change.baseRevision));
     if (this.changeCount === NAMED_CHANGES_MAX) this.named = undefined;
     this.named?.push(this.outline.at(-1) as PathChange);
     this.heads.add(head);

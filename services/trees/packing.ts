@@ -10,7 +10,7 @@ import type { Manifest } from "../history/manifest/manifest.js";
 import { isPackDamage } from "../history/packs/failures.js";
 import { isDelta, type PackedBody } from "../history/packs/pack.js";
 import type { AddedBody } from "../history/packs/writer.js";
-import { isScattered, Layouts } from "../history/store/layouts.js";
+import { isScattered } from "../history/store/layouts.js";
 import { headAfter } from "../history/writers/new-heads.js";
 import type { NewPack } from "../history/writers/new-pack.js";
 import { type Content, sameBytes } from "../model/content.js";
@@ -67,7 +67,6 @@ export class Packing {
    * revisions increase. Timestamps that lie implausibly far in the future are ignored.
    */
   newestMs = 0;
-  private layouts: Layouts | undefined;
   private readonly headDeltas: HeadDeltas;
   private readonly soundness: BlockVerifier;
 
@@ -99,7 +98,7 @@ export class Packing {
       ? { operation: head.record.operation, path: head.change.path, revision: head.change.revision }
       : earlier;
     if (!deltaBase) return undefined;
-    const layouts = this.layoutsNow();
+    const layouts = this.dependencies.archive.layoutsOf();
     const isSound = async (body: PackedBody | undefined): Promise<boolean> => {
       if (!body || body === "lost") return false;
       const layout = isDelta(body) ? await layouts.of(body) : undefined;
@@ -118,16 +117,9 @@ export class Packing {
     return deltaBase;
   }
 
-  private layoutsNow(): Layouts {
-    const { archive } = this.dependencies;
-    const { manifest } = archive.manifests.known;
-    if (this.layouts?.manifest !== manifest) this.layouts = new Layouts(archive.packs, manifest);
-    return this.layouts;
-  }
-
   /** Whether a revision has these bytes. Its blocks are read, since the live file may be the last sound copy (I4). */
   private async holds(id: RevisionId, { sha256 }: Content): Promise<boolean> {
-    const layouts = this.layoutsNow();
+    const layouts = this.dependencies.archive.layoutsOf();
     try {
       const found = await layouts.find(id);
       if (!found || found.body === "lost" || !sameBytes(found.content.sha256, sha256)) return false;

@@ -3,12 +3,14 @@
  * live file, or from a revision in the history. A `Unit` is the change of one path.
  */
 import { RevisionCorruptError } from "../errors/index.js";
-import type { PackedBody } from "../history/packs/pack.js";
+import { isDelta, type PackedBody } from "../history/packs/pack.js";
+import { readWindow, type WindowChange } from "../history/store/window.js";
 import { eachOf } from "../model/async/each.js";
 import { metadataOf } from "../model/attributes/file-metadata.js";
 import type { Content } from "../model/content.js";
 import type { RevisionId } from "../model/delta.js";
 import type { LargeChange, SentRange } from "../model/large-change.js";
+import type { OperationId } from "../model/operation.js";
 import type { Copied, Source } from "../model/operation-request.js";
 import type { FilePath } from "../model/paths/path.js";
 import { freeBuffer, spend } from "../model/spent-buffers.js";
@@ -73,11 +75,32 @@ export class ContentSources {
     return found;
   }
 
+  /** Reads the packed records of the revisions that `units` restore, and their delta chains, in one batch. */
+  async revisionsFor(units: readonly Unit[]): Promise<Map<Unit, WindowChange | undefined>> {
+    const { archive } = this.dependencies;
+    const ids = units.map(({ base, intent: { source } }) =>
+      source?.from === "revision" && source.operation && !isHeadBy(base, source)
+        ? { operation: source.operation, path: source.path, revision: source.revision }
+        : undefined,
+    );
+    if (!ids.some(Boolean)) return new Map();
+    const found = await readWindow(archive, ids);
+    await archive
+      .layoutsOf()
+      .readAhead(found.flatMap((each) => (each && isDelta(each.body) ? each.body.deltaBase : [])));
+    return new Map(units.map((unit, at) => [unit, found[at]]));
+  }
+
   /**
    * The source of one unit's new file. `holding` is the content of `origin`, the live file that is moved or copied.
-   * `sent` is the unit's uploaded content, if `sentFor` has already read it.
+   * `sent` and `packed` are what `sentFor` and `revisionsFor` have read for the unit.
    */
-  async of({ intent, base, origin }: Unit, holding: CurrentFile | undefined, sent?: Uint8Array): Promise<FileSource> {
+  async of(
+    { intent, base, origin }: Unit,
+    holding: CurrentFile | undefined,
+    sent?: Uint8Array,
+    packed?: WindowChange,
+  ): Promise<FileSource> {
     const { source } = intent;
     if (origin && holding) {
       const { content } = holding;
@@ -95,7 +118,7 @@ export class ContentSources {
         return { sha256, sizeBytes, attributes: await this.replacedBy(base), bytes: sent, read };
       }
       case "revision":
-        return await this.revision(base, source);
+        return await this.revision(base, source, packed);
       case "copy": {
         const { content, revision = source.revision, attributes, read } = await source.open();
         return content
@@ -127,28 +150,37 @@ export class ContentSources {
    * where the bytes are (`earlierBody`), and so saves a later lookup. If the revision is the path's newest, as when a
    * lost file is restored, `base` already has that record.
    */
-  private async revision(base: TreeBase, source: Source & { from: "revision" }): Promise<FileSource> {
+  private async revision(
+    base: TreeBase,
+    source: Source & { from: "revision" },
+    packed: WindowChange | undefined,
+  ): Promise<FileSource> {
     const { operation, path, revision } = source;
-    const isHead = path === base.path && base.head?.record.operation === operation;
-    const found = isHead
+    const { archive } = this.dependencies;
+    const found = isHeadBy(base, source)
       ? base.head
-      : operation && (await this.dependencies.archive.changeAt({ operation, path, revision }).catch(ignoreDamage));
+      : (packed ?? (operation && (await archive.changeAt({ operation, path, revision }).catch(ignoreDamage))));
     const content = found && found.change.revision === revision ? found.change.content : undefined;
     if (!operation || !found || !content) return this.stored(base, await source.find(), { path, revision });
-    const earlier = { operation, path, revision };
-    return { ...this.stored(base, content, { path, revision }), earlier, earlierBody: found.body };
+    return this.stored(base, content, { path, revision }, { operation, body: found.body });
   }
 
-  private stored(base: TreeBase, content: Content, id: Omit<RevisionId, "operation">): FileSource {
+  private stored(
+    base: TreeBase,
+    content: Content,
+    id: Omit<RevisionId, "operation">,
+    known?: { readonly operation: OperationId; readonly body: PackedBody | undefined },
+  ): FileSource {
     const { sha256, sizeBytes, body } = content;
-    const packed = "object" in body && body.packed && ownerOf(body.object)?.operation;
-    const operation = isHeadOf(base, id, content) ? base.head?.record.operation : packed;
+    const packedBy = () => ("object" in body && body.packed ? ownerOf(body.object)?.operation : undefined);
+    const operation = known?.operation ?? (isHeadOf(base, id, content) ? base.head?.record.operation : packedBy());
     const { store } = this.dependencies;
     return {
       sha256,
       sizeBytes,
       attributes: content,
-      earlier: operation ? { operation, ...id } : undefined,
+      earlier: operation && { operation, path: id.path, revision: id.revision },
+      earlierBody: known?.body,
       read: () => ofRevision(store.read(content), id),
       readUndigested: () => ofRevision(store.readUndigested(content), id),
     };
@@ -163,6 +195,9 @@ export class ContentSources {
     return metadataOf(base.stat, await volume.extended(live));
   }
 }
+
+const isHeadBy = ({ path, head }: TreeBase, source: Source & { from: "revision" }): boolean =>
+  path === source.path && head?.record.operation === source.operation;
 
 /** Rethrows a corrupt content as RevisionCorruptError, which names the revision. */
 async function* ofRevision(chunks: AsyncIterable<Uint8Array>, id: Omit<RevisionId, "operation">) {

@@ -145,6 +145,7 @@ export class Staging {
     const entries = new Map<Unit, StagedEntry>();
     const whole = orders.map(({ unit }) => unit).filter((unit) => (sizeOf(unit) ?? 0) <= this.wholeBytesMax);
     const sent = await this.sources.sentFor(whole, held);
+    const packed = await this.sources.revisionsFor(orders.map(({ unit }) => unit));
     const accept = async (unit: Unit, entry: StagedEntry): Promise<void> => {
       entries.set(unit, entry);
       if (this.hasRules(unit)) await this.checkRules(unit, entry.content, entry.read);
@@ -154,7 +155,7 @@ export class Staging {
     const waiting: { file: Planned; step: StageStep }[] = [];
     await eachOf(orders, parallel, async (order, at) => {
       const { unit, holding } = order;
-      const given = await this.sources.of(unit, holding, sent.get(unit));
+      const given = await this.sources.of(unit, holding, sent.get(unit), packed.get(unit));
       const { workDir } = this.targetDirs;
       const keepsBytes = unit.intent.source?.from === "base" && holding && workDir;
       const inPlace = keepsBytes && (await stageAttributes(this.dependencies.volume, workDir, unit, holding));

@@ -1,10 +1,16 @@
 /** The bulk read of a snapshot, held against the lookup of single paths. */
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
+import { encodePackedChange } from "../../services/history/packs/entries.js";
+import { PackHints } from "../../services/history/packs/pack-hints.js";
+import type { Packs } from "../../services/history/packs/packs.js";
+import { StoredChange } from "../../services/history/packs/stored-change.js";
 import { readWindow, WINDOW } from "../../services/history/store/window.js";
 import { collected } from "../../services/model/async/batches.js";
+import type { OperationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import type { Snapshot } from "../../services/model/snapshot.js";
 import { PastTree } from "../../services/past/past-tree.js";
@@ -12,6 +18,7 @@ import { HistoryDamagedError } from "../../services/storage/journal/packed.js";
 import { capture, plant } from "../capture/engine/fixture.js";
 import { pack, policy, prune, read } from "../history/kept.js";
 import { snap, textIn } from "../history/snapshots/fixture.js";
+import { sampleContent, sampleRecord } from "../storage/journal/sample.js";
 import { type Core, World } from "../support/core.js";
 import { FIRST_SEED } from "../support/seed.js";
 
@@ -96,9 +103,15 @@ test("I18: a tree of several windows needs no baton and no index, and damage cos
 });
 
 test("I14: a window of records with large attributes ends early", async () => {
-  const change = { content: { xattrs: { large: new Uint8Array(60_000) } } };
-  const ids = Array.from({ length: WINDOW }, (_, at) => ({ path: String(at) }) as never);
-  const found = await readWindow({ changeAt: async () => ({ change }) as never }, ids);
-  const count = found.filter((each) => each).length;
+  const operation = `${"0".repeat(26)}.7` as OperationId;
+  const sample = sampleRecord(operation, "request", 0);
+  const content = { ...sampleContent(0), xattrs: { "user.large": new Uint8Array(60_000) } };
+  const record = { ...sample, changes: [{ ...sample.changes[0]!, content }] };
+  const pack = { name: "1", spans: { ["0".repeat(26)]: { first: 7, last: 7 } } } as never;
+  const stored = new StoredChange(Buffer.from(encodePackedChange({ record, body: [], externalBody: [] })), pack);
+  const findAll: Packs["findAll"] = async (_, wanted, take) => wanted.map((each) => take(stored, each));
+  const archive = { packs: { hints: new PackHints(), findAll }, manifests: { known: { manifest: { packs: [pack] } } } };
+  const ids = Array.from({ length: WINDOW }, (_, at) => ({ operation, path: String(at) as FilePath }));
+  const count = (await readWindow(archive as never, ids)).filter((each) => each).length;
   assert(count > 0 && count < 32, `${count} records`);
 });

@@ -163,7 +163,7 @@ test("I14: the heap does not grow with a plan, neither when it is stored nor whi
     async *select() {
       for (let at = 0; at < count; at++) {
         const target = `top/new/${`${"d".repeat(249)}/`.repeat(12)}${at >> 7}/${at}` as FilePath;
-        yield { target, type: "file", sizeBytes: 1, mode: 0o644, mtimeNs: 0n, at, hardLinkId: String(at) };
+        yield [{ target, type: "file", sizeBytes: 1, mode: 0o644, mtimeNs: 0n, at, hardLinkId: String(at) }];
       }
     },
   };

@@ -12,6 +12,7 @@ export const NOTHING_RETIRED: ColdPaths = {
   waiting: () => undefined,
   refresh: async () => undefined,
   headOf: async () => NO_HEAD,
+  headsOf: async (paths) => paths.map(() => NO_HEAD),
   headForWriter: async () => NO_HEAD,
   guess: async () => ({ ...NO_HEAD, witness: "format" }),
   mayBePacked: () => false,

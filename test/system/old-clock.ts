@@ -3,7 +3,8 @@ import path from "node:path";
 import { type IncarnationId, incarnationBytes } from "../../services/model/operation.js";
 import type { OperationRecord } from "../../services/model/record.js";
 import { decodeFrame, encodeFrameHeader, FRAME_HEADER_BYTES, FrameType } from "../../services/storage/journal/frame.js";
-import { decodeOperation, encodeOperation } from "../../services/storage/journal/record.js";
+import { encodeOperation } from "../../services/storage/journal/record.js";
+import { decodeOperation } from "../../services/storage/journal/record-decoder.js";
 
 /**
  * Changes the dates of the operations in a volume's journals to those of an earlier version. No replica may serve the

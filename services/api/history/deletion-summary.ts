@@ -1,41 +1,42 @@
-import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
-import { FileType, RevisionKind } from "#gen/common_pb.js";
-import type { DeletedEntry } from "#gen/history_service_pb.js";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { CapturedTree } from "../../model/captured-state.js";
 import { isWithin } from "../../model/paths/path.js";
+import type { DeletedPath, ScannedPath } from "../../past/deleted.js";
 import { type Deletion, deletedBefore } from "../../past/last-deletion.js";
+import { isOutside } from "../../read/query/timeline.js";
+import { jobOf } from "../../restore/own-deletion.js";
 
 /**
  * Finds the time to restore from in order to undo the deletion of `path`. `entries` are the deleted entries at and
  * below `path`. `captured` has the results of captures, the scans that record other programs' changes.
  */
-export async function summaryOf(
-  path: string,
-  entries: AsyncIterable<{ readonly entry: DeletedEntry | undefined; readonly job: string | undefined }>,
-  captured: readonly CapturedTree[],
-) {
+export async function summaryOf(path: string, entries: AsyncIterable<ScannedPath>, captured: readonly CapturedTree[]) {
   const deletions = new Map<string, Deletion>();
-  let file: DeletedEntry | undefined;
+  let file: DeletedPath | undefined;
   let isUncaptured = false;
-  for await (const { entry, job } of entries) {
-    if (!entry) continue;
-    const { deletion, type } = entry;
-    if (entry.path === path && type !== FileType.DIRECTORY) {
-      file = entry;
+  for await (const { path: at, deleted } of entries) {
+    if (!deleted) continue;
+    const { deletion, type } = deleted;
+    if (at === path && type !== "directory") {
+      file = deleted;
       continue;
     }
-    isUncaptured ||= !deletion && type !== FileType.DIRECTORY;
-    if (!deletion?.createTime) continue;
-    const key = job ?? deletion.operationId;
-    const ms = timestampMs(deletion.createTime);
+    isUncaptured ||= !deletion && type !== "directory";
+    if (!deletion) continue;
+    const job = jobOf(deletion.record);
+    const key = job ?? deletion.operation;
+    const ms = deletion.timeMs;
     const { firstMs = ms, lastMs = ms, files = 0 } = deletions.get(key) ?? {};
-    const counted = files + (type === FileType.DIRECTORY ? 0 : 1);
-    const isOutside = !job && (deletion.outside || deletion.kind === RevisionKind.EXTERNAL_DELETE);
-    deletions.set(key, { firstMs: Math.min(firstMs, ms), lastMs: Math.max(lastMs, ms), files: counted, isOutside });
+    deletions.set(key, {
+      firstMs: Math.min(firstMs, ms),
+      lastMs: Math.max(lastMs, ms),
+      files: files + (type === "directory" ? 0 : 1),
+      isOutside: !job && isOutside(deletion),
+    });
   }
   const newestFirst = [...deletions.values()].sort((left, right) => right.lastMs - left.lastMs);
   // `path` may have been a file at one time and a directory at another. Report the file if it was deleted last.
-  const fileMs = file?.deletion?.createTime ? timestampMs(file.deletion.createTime) : Number.POSITIVE_INFINITY;
+  const fileMs = file?.deletion?.timeMs ?? Number.POSITIVE_INFINITY;
   if (file && !isUncaptured && fileMs >= (newestFirst[0]?.lastMs ?? 0)) return { file };
   // Restore from just before the newest deletion. But if another program has deleted files and no capture has recorded
   // that yet, the history still shows those files as existing. Then restore from the present time.

@@ -4,9 +4,8 @@ import { FileType } from "#gen/common_pb.js";
 import { type DeletedEntry, DeletedEntrySchema } from "#gen/history_service_pb.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import { type FilePath, problemOfPath } from "../../model/paths/path.js";
-import { DeletedPaths } from "../../past/deleted.js";
+import { type DeletedPath, DeletedPaths } from "../../past/deleted.js";
 import { readerWalk } from "../../past/reader-walk.js";
-import { jobOf } from "../../restore/own-deletion.js";
 import type { EntryType } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { AnswerBudget } from "../grpc/answer-size.js";
@@ -33,20 +32,16 @@ export const listDeleted =
       refuseToken();
     const deleted = new DeletedPaths(past, readerWalk(past, tree, [undefined], context, id), context);
     const shown = (info: RevisionInfo | undefined) => info && toRevision(volumeName, info, context.rights);
-    async function* found(isRecursive: boolean, from?: string) {
-      for await (const { path, deleted: gone } of deleted.scan(isRecursive, from as FilePath | undefined)) {
-        context.signal.throwIfAborted();
-        const type = gone && FileType[gone.type.toUpperCase() as Uppercase<EntryType>];
-        const entry =
-          gone && create(DeletedEntrySchema, { path, type, last: shown(gone.last), deletion: shown(gone.deletion) });
-        yield { path, entry, job: gone?.deletion && jobOf(gone.deletion.record) };
-      }
-    }
+    const entryOf = (path: FilePath, gone: DeletedPath): DeletedEntry => {
+      const type = FileType[gone.type.toUpperCase() as Uppercase<EntryType>];
+      return create(DeletedEntrySchema, { path, type, last: shown(gone.last), deletion: shown(gone.deletion) });
+    };
     if (request.summarize) {
       if (tree === "" || (await past.files.peekAnyway(tree)))
         refuse("path", "exists, so it has no deletion to take back");
       const captured = (await history.captures()).filter(({ path }) => context.rights.mayReadAll(path));
-      const summary = await summaryOf(tree, found(true), captured);
+      const found = await summaryOf(tree, deleted.scan(true, undefined), captured);
+      const summary = found.file ? { file: entryOf(tree, found.file) } : found;
       return { summary: { ...summary, ...(await wayBeforeDamage({ alarms, past, history }, tree, summary, context)) } };
     }
 
@@ -55,7 +50,8 @@ export const listDeleted =
     const entries: DeletedEntry[] = [];
     let last = "";
     let nextPageToken = "";
-    for await (const { path, entry } of found(request.recursive, after)) {
+    for await (const { path, deleted: gone } of deleted.scan(request.recursive, after as FilePath | undefined)) {
+      const entry = gone && entryOf(path, gone);
       const isFull = entry && (entries.length === size || !budget.takes(DeletedEntrySchema, entry));
       if (last !== "" && (isFull || performance.now() > untilMs)) {
         nextPageToken = toToken([id, last]);

@@ -3,7 +3,7 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import { FrameType } from "../../storage/journal/frame.js";
 import { gapAt } from "../../storage/journal/packed.js";
 import { JournalReader } from "../../storage/journal/reader.js";
-import { decodeOperation } from "../../storage/journal/record.js";
+import { decodeOperation } from "../../storage/journal/record-decoder.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import type { Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";

@@ -7,6 +7,7 @@
 import { SingleFlight } from "../../model/async/serial.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
@@ -72,7 +73,14 @@ export class ColdHeads implements ColdPaths {
   }
 
   async headOf(path: FilePath): Promise<ColdHead> {
-    const head = await this.archive.headOf(path);
+    return this.coldHeadOf(await this.archive.headOf(path));
+  }
+
+  async headsOf(paths: readonly FilePath[]): Promise<ColdHead[]> {
+    return (await this.archive.headsOf(paths)).map((head) => this.coldHeadOf(head));
+  }
+
+  private coldHeadOf(head: HeadEntry | undefined): ColdHead {
     return { last: head?.operation ?? NO_OPERATION, epochFloor: this.known.epochFloor ?? 0 };
   }
 

@@ -41,9 +41,9 @@ export const isTombstone = ({ value }: HeadRow): boolean => value[0]! <= 1;
 export const dueMsOf = ({ value }: HeadRow): number => value.readDoubleLE(1);
 export const revisionOf = ({ value }: HeadRow): number => value.readDoubleLE(9);
 
-export function toRow(entry: HeadEntry): HeadRow {
+export function toRow(entry: HeadEntry, allocate: (sizeBytes: number) => Buffer = Buffer.allocUnsafe): HeadRow {
   const { operation, sha256 } = entry;
-  const value = Buffer.allocUnsafe(FIXED_BYTES + operation.length + sha256.length);
+  const value = allocate(FIXED_BYTES + operation.length + sha256.length);
   const bits = (entry.wasChanging ? CHANGING : 0) | (entry.isLinked ? LINKED : 0) | (entry.isUnsteady ? UNSTEADY : 0);
   value.writeUInt8(TYPES.indexOf(entry.type) | bits, 0);
   value.writeDoubleLE(entry.dueMs, 1);
@@ -60,6 +60,13 @@ export function toRow(entry: HeadEntry): HeadRow {
   return { key: headKeyOf(entry.path), value };
 }
 
+/** Gives a row another commit time, in place. The time of an outside change that it has found stays. */
+export function redate({ value }: HeadRow, timeMs: number): void {
+  const earlierMs = value.readDoubleLE(25);
+  if (earlierMs !== 0) value.writeDoubleLE(timeMs - (value.readDoubleLE(17) - earlierMs), 25);
+  value.writeDoubleLE(timeMs, 17);
+}
+
 export function fromRow({ key, value }: HeadRow): HeadEntry {
   const bits = value.readUInt8(0);
   const type = TYPES[bits & ~(CHANGING | LINKED | UNSTEADY)];
@@ -67,7 +74,7 @@ export function fromRow({ key, value }: HeadRow): HeadEntry {
   const digestAt = FIXED_BYTES + value.readUInt8(73);
   const timeMs = value.readDoubleLE(17);
   const ctimeNs = readTime(value, 61);
-  return {
+  const entry: { -readonly [Name in keyof HeadEntry]: HeadEntry[Name] } = {
     path: pathOfKey(key),
     type,
     dueMs: value.readDoubleLE(1),
@@ -81,11 +88,12 @@ export function fromRow({ key, value }: HeadRow): HeadEntry {
     operation: value.toString("latin1", FIXED_BYTES, digestAt) as OperationId,
     // A copy: a view would keep the whole block in memory.
     sha256: new Uint8Array(value.subarray(digestAt)),
-    ...(bits & CHANGING ? { wasChanging: true } : undefined),
-    ...(bits & LINKED ? { isLinked: true } : undefined),
-    ...(bits & UNSTEADY ? { isUnsteady: true } : undefined),
-    ...(ctimeNs > 0n && value.readInt32LE(69) < 1e9 ? { mayLackXattrs: true } : undefined),
   };
+  if (bits & CHANGING) entry.wasChanging = true;
+  if (bits & LINKED) entry.isLinked = true;
+  if (bits & UNSTEADY) entry.isUnsteady = true;
+  if (ctimeNs > 0n && value.readInt32LE(69) < 1e9) entry.mayLackXattrs = true;
+  return entry;
 }
 
 /**

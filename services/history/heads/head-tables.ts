@@ -1,3 +1,5 @@
+import { eachOf } from "../../model/async/each.js";
+import { asHint } from "../../model/async/hint.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { ListedTable, Manifest } from "../manifest/manifest.js";
@@ -9,6 +11,8 @@ import { fromRow, type HeadRow, headKeyOf, isForgotten, isTombstone, laterOf, to
 import { headInPacks, laterRow, rowsInPacks } from "./from-packs.js";
 import { mergeSorted } from "./merged.js";
 import { END_KEY, TableReader, type TableScan } from "./table-reader.js";
+
+const PATHS_PARALLEL = 32;
 
 export type TableDamage = PackDamagedError | PackMissingError;
 
@@ -54,6 +58,32 @@ export class HeadTables {
     if (asksPacks && manifest.erasures && (entry?.type === "nothing" || entry?.type === "forgotten")) entry = undefined;
     if (packed) entry = laterOf(entry, packed);
     return entry?.type === "forgotten" ? undefined : entry;
+  }
+
+  /** As `find` for a batch. Throws if one of the paths cannot be looked up. */
+  async findAll(manifest: Manifest, paths: readonly FilePath[]): Promise<(HeadEntry | undefined)[]> {
+    const entries = manifest.heads && (await asHint(this.inTables(manifest.heads, paths)));
+    if (entries) return entries;
+    // Only the paths of a damaged block need the slow search of the packs.
+    const found: (HeadEntry | undefined)[] = paths.map(() => undefined);
+    await eachOf(paths, PATHS_PARALLEL, async (path, at) => {
+      found[at] = await this.find(manifest, path);
+    });
+    return found;
+  }
+
+  private async inTables(tables: readonly ListedTable[], paths: readonly FilePath[]) {
+    const entries: (HeadEntry | undefined)[] = paths.map(() => undefined);
+    let open = [...paths.keys()];
+    let keys = paths.map(headKeyOf);
+    for (let at = tables.length - 1; at >= 0 && open.length > 0; at--) {
+      const rows = await this.reader.findAll(tables[at]!, keys);
+      if (!rows.some(Boolean)) continue;
+      for (const [index, row] of rows.entries()) if (row && !isForgotten(row)) entries[open[index]!] = fromRow(row);
+      open = open.filter((_, index) => !rows[index]);
+      keys = keys.filter((_, index) => !rows[index]);
+    }
+    return entries;
   }
 
   /** The entries at and below `tree` in byte order, starting after the path `after`. */

@@ -8,6 +8,7 @@
  */
 
 import { firstIndex } from "../../model/search.js";
+import { recentKeysOf } from "../packs/recent-keys.js";
 import type { HeadRow } from "./entry.js";
 
 const HEADER_BYTES = 4;
@@ -47,9 +48,16 @@ export class TablePage {
     return { key, value: this.raw.subarray(this.starts[index]! + HEADER_BYTES + key.length, this.starts[index + 1]) };
   }
 
+  rowOf(key: string): HeadRow | undefined {
+    const index = this.search(key);
+    const row = index < this.length ? this.at(index) : undefined;
+    return row?.key === key ? row : undefined;
+  }
+
   /** The index of the first row whose key is not below `key`; `length` if there is none. */
   search(key: string): number {
-    return firstIndex(this.length, (at) => this.keyAt(at) >= key);
+    const keyAt = recentKeysOf(this.raw, (index) => this.keyAt(index));
+    return firstIndex(this.length, (at) => keyAt(at) >= key);
   }
 
   private keyAt(index: number): string {

@@ -4,6 +4,7 @@
  */
 
 import { Cache } from "../../memory/cache.js";
+import { eachOf } from "../../model/async/each.js";
 import { type Block, BlockKind } from "../packs/block.js";
 import { PackDamagedError, type PackRef } from "../packs/pack.js";
 import type { PackFile } from "../packs/pack-file.js";
@@ -16,6 +17,9 @@ import { leafBlockOf } from "./section.js";
 
 /** The most leaves that a scan reads at once. It starts with one and doubles, so that a short scan reads little. */
 const LEAVES_AHEAD_MAX = 32;
+
+/** How many leaves a search reads at once. On a network volume, each costs a round trip. */
+const LEAVES_PARALLEL = 16;
 
 /** A key that sorts after every path, since the byte 0xff never occurs in UTF-8. */
 export const END_KEY = "\xff";
@@ -39,12 +43,29 @@ export class TableReader {
 
   async find(table: PackRef, key: string): Promise<HeadRow | undefined> {
     const file = await this.packs.file(table);
-    const [block] = blocksWith(file.blocks, { firstKey: key, lastKey: key });
+    const block = sectionWith(file, key);
     const section = block && (await this.cached(file, block));
     if (!section || !mayHold(section.at(0).value, bloomHashOf(key))) return undefined;
-    const leaf = await this.cached(file, leafBlockOf(section.at(section.search(key))));
-    const row = leaf.at(leaf.search(key));
-    return row.key === key ? row : undefined;
+    return (await this.cached(file, leafBlockOf(section.at(section.search(key))))).rowOf(key);
+  }
+
+  /** As `find` for a batch. It reads each block once, however many of the keys lie in it. */
+  async findAll(table: PackRef, keys: readonly string[]): Promise<(HeadRow | undefined)[]> {
+    const file = await this.packs.file(table);
+    const rows: (HeadRow | undefined)[] = keys.map(() => undefined);
+    for (const [block, inSection] of Map.groupBy(keys.keys(), (at) => sectionWith(file, keys[at]!))) {
+      if (!block) continue;
+      const section = await this.cached(file, block);
+      const filter = section.at(0).value;
+      const likely = inSection.filter((at) => mayHold(filter, bloomHashOf(keys[at]!)));
+      if (likely.length === 0) continue;
+      const byLeaf = Map.groupBy(likely, (at) => section.search(keys[at]!));
+      await eachOf(byLeaf, LEAVES_PARALLEL, async ([index, inLeaf]) => {
+        const leaf = await this.cached(file, leafBlockOf(section.at(index)));
+        for (const at of inLeaf) rows[at] = leaf.rowOf(keys[at]!);
+      });
+    }
+    return rows;
   }
 
   /** Yields the rows of a key range in order, in non-empty batches. */
@@ -89,6 +110,9 @@ export class TableReader {
     return cache.load(`${file.ref.name}/${block.number}`, async () => new TablePage(await file.read(block)));
   }
 }
+
+const sectionWith = ({ blocks }: PackFile, key: string): Block | undefined =>
+  blocksWith(blocks, { firstKey: key, lastKey: key })[0];
 
 function leavesIn(section: TablePage, fromKey: string, toKey: string): Block[] {
   const leaves: Block[] = [];

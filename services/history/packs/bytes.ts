@@ -3,7 +3,8 @@ import type { Handle } from "../../volume/volume.js";
 
 export const sha256Of = (bytes: Uint8Array): Buffer => hash("sha256", bytes, "buffer");
 
-export const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+export const asBuffer = (bytes: Uint8Array): Buffer =>
+  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 /**
  * Concatenates `parts` into a buffer that shares no memory. A view of a larger buffer would keep that whole buffer

@@ -1,4 +1,5 @@
-import { type FilePath, pathHash } from "../../model/paths/path.js";
+import { hash } from "node:crypto";
+import type { FilePath } from "../../model/paths/path.js";
 import type { KeyRange } from "./table.js";
 
 const HASH_BYTES = 20;
@@ -25,7 +26,7 @@ export interface KeyOrder {
 }
 
 export const BY_HASH: KeyOrder = {
-  prefixOf: (path) => Buffer.from(pathHash(path), "hex").toString("latin1"),
+  prefixOf: (path) => hash("sha256", path, "binary").slice(0, HASH_BYTES),
   prefixIn: (key) => key.slice(0, HASH_BYTES),
 };
 
@@ -44,15 +45,13 @@ export const BY_PATH: KeyOrder = {
   },
 };
 
-const scratch = Buffer.alloc(KEY_BYTES_MAX);
+/** Four bytes, big endian. */
+const charactersOf = (value: number): string =>
+  String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
 
 /** The key of a change in the table of revisions. Revision 0 is the key of the path's own metadata entry. */
-export function revisionKey(prefix: string, revision: number): string {
-  const at = scratch.write(prefix, "latin1");
-  scratch.writeUInt32BE(Math.floor(revision / 2 ** 32), at);
-  scratch.writeUInt32BE(revision >>> 0, at + 4);
-  return scratch.toString("latin1", 0, at + REVISION_BYTES);
-}
+export const revisionKey = (prefix: string, revision: number): string =>
+  [prefix, charactersOf(Math.floor(revision / 2 ** 32)), charactersOf(revision >>> 0)].join("");
 
 export function keysOf(order: KeyOrder, path: FilePath, first: number, last = Number.MAX_SAFE_INTEGER): KeyRange {
   const prefix = order.prefixOf(path);

@@ -3,26 +3,32 @@
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
-import { isDelta, type PackedBody, type PackedChange, type Piece } from "./pack.js";
+import { isDelta, isSamePack, type PackedBody, type PackedChange, type PackRef, type Piece } from "./pack.js";
 
 /**
- * The most pieces that a content remembers, since no cache accounts for that memory. The pieces of a larger content are
- * looked up again, which is negligible next to reading its data.
+ * The most pieces or runs that a content remembers, since no cache accounts for that memory. Those of a larger content
+ * are looked up again, which is negligible next to reading its data.
  */
 const PIECES_KEPT_MAX = 8;
 
-/**
- * The property of `body.packed` in which `recordOf` leaves the pieces. It is not enumerable, so that a revision
- * compares equal whichever pack it came from. A WeakMap would get an entry for each file of a tree, and V8 stops the
- * thread while it rehashes or collects such a map.
- */
-const PIECES = Symbol("pieces");
+type SeenBody = Exclude<PackedBody, "lost">;
 
 /**
- * Where the bytes of a content lay when its record was read, if that is known. The pack may have been replaced since.
+ * The property of `body.packed` in which `recordOf` leaves the location of the bytes. It is not enumerable, so that a
+ * revision compares equal whichever pack it came from. A WeakMap would get an entry for each file of a tree, and V8
+ * stops the thread while it rehashes or collects such a map.
  */
-export const piecesSeenOf = ({ body }: Content): readonly Piece[] | undefined =>
-  "object" in body && body.packed ? Reflect.get(body.packed, PIECES) : undefined;
+const SEEN = Symbol("body");
+
+/** Where the bytes of a content lay when its record was read, if that is known. The pack may have been replaced since. */
+export const bodySeenOf = ({ body }: Content): SeenBody | undefined =>
+  "object" in body && body.packed ? Reflect.get(body.packed, SEEN) : undefined;
+
+/** Whether `packs` are still those in which a body was seen. */
+export function isListedIn({ packs }: { readonly packs: readonly PackRef[] }, body: SeenBody): boolean {
+  const isListed = ({ pack }: Pick<Piece, "pack">): boolean => packs.some((each) => isSamePack(each, pack));
+  return isDelta(body) ? isListed(body) : body.every(isListed);
+}
 
 /** The only change in a packed record. A pack stores each change of an operation as a separate record. */
 export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
@@ -37,8 +43,8 @@ export function recordOf({ record, body: own, externalBody }: PackedChange): Ope
   const { path, revision, content, external } = change;
   const placed = (of: Content, pieces: PackedBody): Content => {
     const packed = { path, revision };
-    if (pieces !== "lost" && !isDelta(pieces) && pieces.length <= PIECES_KEPT_MAX)
-      Object.defineProperty(packed, PIECES, { value: pieces });
+    if (pieces !== "lost" && (isDelta(pieces) ? pieces.runs : pieces).length <= PIECES_KEPT_MAX)
+      Object.defineProperty(packed, SEEN, { value: pieces });
     return { ...of, body: { object: `${record.operation}.0`, packed } };
   };
   const found =

@@ -7,24 +7,26 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { LRUCache } from "lru-cache";
 import { ContentPackSchema } from "../../gen/safefile/storage/v1/pack_pb.js";
-import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
 import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
+import { firstOfEach } from "../../model/async/first-of-each.js";
 import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import { WireFields } from "../../model/wire-fields.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";
-import { decodeOperation } from "../../storage/journal/record.js";
+import { decodeOperation } from "../../storage/journal/record-decoder.js";
 import { decodeRevisionId } from "../../storage/journal/stored-delta.js";
 import type { Originals } from "../../volume/store/originals.js";
 import type { Volume } from "../../volume/volume.js";
 import { type Block, BlockKind } from "./block.js";
 import { mayHavePath, notePaths } from "./block-paths.js";
+import { ChangeSearch, type WantedChange } from "./change-search.js";
 import { idOfContentPack, PACKED_BYTES_MAX } from "./content-pack.js";
 import { ContentReader } from "./content-reader.js";
 import type { PackDependencies } from "./dependencies.js";
-import { decodeContentPack, decodePath, decodePeriods, operationMarkerOf } from "./entries.js";
+import { decodeContentPack, decodePath, decodePeriods } from "./entries.js";
 import { BY_HASH, deltaBaseRevisionIn, isPathKey, keysOf } from "./key-order.js";
 import type { PackKey } from "./keys.js";
 import {
@@ -52,6 +54,9 @@ const DIRECTORY_ENTRY_BYTES = 200;
  */
 const DIRECTORY_BYTES_MIN = 128 * 1024;
 
+/** How many blocks a batch reads at once. On a network volume, each costs a round trip. */
+const BLOCKS_PARALLEL = 8;
+
 /** The cache of decoded receipts: its capacity, and how many changes a receipt needs to be cached. */
 const DECODED_MAX = 64;
 const DECODED_CHANGES_MIN = 16;
@@ -59,11 +64,6 @@ const DECODED_CHANGES_MIN = 16;
 /** The key range in a delta table for the bases of one path. */
 export interface DeltaBaseKeys extends KeyRange {
   readonly path: FilePath;
-}
-
-interface WantedChange {
-  readonly revision?: number | undefined;
-  readonly operation?: OperationId | undefined;
 }
 
 export interface ScanOptions {
@@ -144,34 +144,48 @@ export class Packs implements PackDependencies {
   }
 
   /** Finds a change of `path` by a revision that it has recorded, by the operation that made it, or by both. */
-  async find(ref: PackRef, path: FilePath, wanted: WantedChange): Promise<PackedChange | undefined> {
-    return (await this.findStored(ref, path, wanted))?.decode(true);
+  async find(ref: PackRef, path: FilePath, wanted: Omit<WantedChange, "path">): Promise<PackedChange | undefined> {
+    return (await this.findStored(ref, path, wanted))?.decode();
   }
 
   /** As `find`, but undecoded. */
-  async findStored(ref: PackRef, path: FilePath, { revision, operation }: WantedChange) {
+  async findStored(ref: PackRef, path: FilePath, { revision, operation }: Omit<WantedChange, "path">) {
     const file = await this.file(ref);
-    // A revision that an external program made is stored in the entry of the next revision, so search that key too.
-    const keys =
-      revision === undefined
-        ? keysOf(file.order, path, 1)
-        : keysOf(file.order, path, Math.max(1, revision), revision + 1);
-    const blocks = blocksWith(file.blocksOf(BlockKind.revisions), keys);
-    const signature = operation && operationMarkerOf(operation);
-    for (const block of revision === undefined ? blocks.reverse() : blocks) {
-      const raw = await this.cached(file, block);
-      if (signature && !raw.includes(signature)) continue;
-      for (const { key, value } of entriesInBlock(raw, keys.firstKey)) {
-        if (key > keys.lastKey) break;
-        if (signature && !value.includes(signature)) continue;
-        const found = new StoredChange(value, ref);
-        if (operation !== undefined && found.operation !== operation) continue;
-        if (revision !== undefined && !found.revisions.some((each) => each.revision === revision)) continue;
-        this.hints.noteHit(ref);
-        return found;
-      }
+    const search = new ChangeSearch(file, { path, revision, operation });
+    for (const block of search.blocks) {
+      const found = search.in(await this.cached(file, block), ref);
+      if (!found) continue;
+      this.hints.noteHit(ref);
+      return found;
     }
     return undefined;
+  }
+
+  /**
+   * As `findStored` for a batch. It reads each block once, and passes each change to `take` while that block is in
+   * memory. A change in an unreadable block is not found.
+   */
+  async findAll<Taken>(
+    ref: PackRef,
+    wanted: readonly WantedChange[],
+    take: (found: StoredChange, wanted: WantedChange) => Taken,
+  ) {
+    const file = await this.file(ref);
+    const searches = wanted.map((each) => new ChangeSearch(file, each));
+    const taken = await firstOfEach(
+      searches,
+      ({ blocks }) => blocks,
+      BLOCKS_PARALLEL,
+      async (block, some) => {
+        const raw = await this.cached(file, block);
+        return some.map((search) => {
+          const found = search.in(raw, ref);
+          return found && take(found, search.wanted);
+        });
+      },
+    );
+    if (taken.some(Boolean)) this.hints.noteHit(ref);
+    return taken;
   }
 
   /** The newest change of `path` below `revision` that lies in a sound block. */
@@ -183,7 +197,7 @@ export class Packs implements PackDependencies {
         if (!(error instanceof PackDamagedError)) throw error;
       });
       const entry = raw && [...entriesInBlock(raw, keys.firstKey)].findLast(({ key }) => key <= keys.lastKey);
-      if (entry) return new StoredChange(entry.value, ref).decode(true);
+      if (entry) return new StoredChange(entry.value, ref).decode();
     }
     return undefined;
   }
@@ -256,7 +270,7 @@ export class Packs implements PackDependencies {
       for (const { key, value } of entriesInBlock(await this.cached(file, block), wanted[0]!.firstKey)) {
         if (key > wanted.at(-1)!.lastKey) break;
         for (const { path } of blocksWith(wanted, { firstKey: key, lastKey: key })) {
-          const dependent = decodeRevisionId(fromBinary(RevisionIdSchema, value));
+          const dependent = decodeRevisionId(new WireFields(value));
           found.push({ path, revision: deltaBaseRevisionIn(key), dependent });
         }
       }
@@ -285,7 +299,7 @@ export class Packs implements PackDependencies {
     const [entry] = await this.entries(ref, BlockKind.receipts, { firstKey: operation, lastKey: operation });
     if (!entry) return undefined;
     const key = `${ref.name}/${operation}`;
-    const receipt = this.decoded.get(key)?.deref() ?? stamped(decodeOperation(Buffer.from(entry.value)), ref);
+    const receipt = this.decoded.get(key)?.deref() ?? stamped(decodeOperation(entry.value), ref);
     if (receipt.changes.length >= DECODED_CHANGES_MIN) this.decoded.set(key, new WeakRef(receipt));
     return receipt;
   }
@@ -296,7 +310,7 @@ export class Packs implements PackDependencies {
       firstKey: operation,
       lastKey: `${operation}/~`,
     }))
-      yield stamped(decodeOperation(Buffer.from(value)), ref);
+      yield stamped(decodeOperation(value), ref);
   }
 
   /** Yields all receipts, in the lexicographic order of their operation ids. */
@@ -304,7 +318,7 @@ export class Packs implements PackDependencies {
     const file = await this.file(ref);
     for (const block of file.blocksOf(BlockKind.receipts)) {
       const raw = await scanned(file, block, scan);
-      for (const { value } of raw ? entriesInBlock(raw) : []) yield stamped(decodeOperation(Buffer.from(value)), ref);
+      for (const { value } of raw ? entriesInBlock(raw) : []) yield stamped(decodeOperation(value), ref);
     }
   }
 

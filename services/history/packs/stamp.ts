@@ -11,10 +11,21 @@ const STAMPED = /^([0-9]+)\.[0-9A-Z]{26}\.[0-9]+\.[0-9]+\.([0-9]+)$/;
 export const stampedName = (draft: string, generation: number, timeMs: number): string =>
   `${generation}${draft.slice(draft.indexOf("."))}.${timeMs}`;
 
+interface Stamp {
+  readonly generation: number;
+  readonly timeMs: number;
+}
+
+/** A walk reads many changes of one pack in a row. */
+let last: { readonly name: string; readonly stamp: Stamp | undefined } | undefined;
+
 /** Undefined for a pack whose changes have their own generation and time. */
-export function stampOf({ name }: Pick<PackRef, "name">): { generation: number; timeMs: number } | undefined {
-  const found = STAMPED.exec(name);
-  return found ? { generation: Number(found[1]) + 1, timeMs: Number(found[2]) } : undefined;
+export function stampOf({ name }: Pick<PackRef, "name">): Stamp | undefined {
+  if (last?.name !== name) {
+    const found = STAMPED.exec(name);
+    last = { name, stamp: found ? { generation: Number(found[1]) + 1, timeMs: Number(found[2]) } : undefined };
+  }
+  return last.stamp;
 }
 
 export function stamped(record: OperationRecord, pack: Pick<PackRef, "name">): OperationRecord {

@@ -8,8 +8,10 @@
  * In memory a key is a string with one character for each byte, which sorts as the bytes do.
  */
 
+import assert from "node:assert/strict";
 import { firstIndex } from "../../model/search.js";
 import { asBuffer } from "./bytes.js";
+import { recentKeysOf } from "./recent-keys.js";
 import type { Throttle } from "./throttle.js";
 
 const ENTRY_HEADER_BYTES = 5;
@@ -25,12 +27,11 @@ export interface KeyRange {
   readonly lastKey: string;
 }
 
-export const asKey = (bytes: Uint8Array): string => asBuffer(bytes).toString("latin1");
+/** V8 keeps a short array on its heap, and would first move it out to make a view of it. */
+export const asKey = (bytes: Uint8Array): string =>
+  bytes.length <= 64 ? String.fromCharCode.apply(undefined, bytes as never) : asBuffer(bytes).toString("latin1");
 
-/** A cache of the entry offsets in each block that was searched, for binary search. */
-const starts = new WeakMap<Buffer, readonly number[]>();
-
-const valueAt = (raw: Buffer, at: number): number => at + ENTRY_HEADER_BYTES + raw.readUInt8(at);
+const valueAt = (raw: Buffer, at: number): number => at + ENTRY_HEADER_BYTES + raw[at]!;
 const keyAt = (raw: Buffer, at: number): string => raw.toString("latin1", at + ENTRY_HEADER_BYTES, valueAt(raw, at));
 const endAt = (raw: Buffer, at: number): number => valueAt(raw, at) + raw.readUInt32LE(at + 1);
 
@@ -40,16 +41,33 @@ export function* entriesInBlock(raw: Buffer, fromKey = ""): Generator<TableEntry
     yield { key: keyAt(raw, at), value: raw.subarray(valueAt(raw, at), endAt(raw, at)) };
 }
 
-/** Where the first entry begins whose key is not below `key`; the end of the block if there is none. */
-function search(raw: Buffer, key: string): number {
-  const known = starts.get(raw) ?? startsIn(raw);
-  return known[firstIndex(known.length, (at) => keyAt(raw, known[at]!) >= key)] ?? raw.length;
+/** The values of those entries of a block whose keys lie in a range. */
+export function valuesInBlock(raw: Buffer, { firstKey, lastKey }: KeyRange): Buffer[] {
+  const starts = startsIn(raw);
+  const keys = recentKeysOf(raw, (index) => keyAt(raw, starts[index]!));
+  const values: Buffer[] = [];
+  for (let at = firstIndex(starts.length, (index) => keys(index) >= firstKey); at < starts.length; at++) {
+    if (keys(at) > lastKey) break;
+    values.push(raw.subarray(valueAt(raw, starts[at]!), starts[at + 1]));
+  }
+  return values;
 }
 
-function startsIn(raw: Buffer): number[] {
+/** Where the first entry begins whose key is not below `key`; the end of the block if there is none. */
+function search(raw: Buffer, key: string): number {
+  const starts = startsIn(raw);
+  return starts[firstIndex(starts.length, (at) => keyAt(raw, starts[at]!) >= key)] ?? raw.length;
+}
+
+/** A cache of the entry offsets in each block that was searched, for binary search. */
+const knownStarts = new WeakMap<Buffer, readonly number[]>();
+
+function startsIn(raw: Buffer): readonly number[] {
+  const known = knownStarts.get(raw);
+  if (known) return known;
   const found: number[] = [];
   for (let at = 0; at < raw.length; at = endAt(raw, at)) found.push(at);
-  starts.set(raw, found);
+  knownStarts.set(raw, found);
   return found;
 }
 
@@ -80,18 +98,15 @@ export class TableBuilder {
 
   /** Empties the table into blocks of about `blockBytes`. */
   async *blocks(throttle: Throttle, blockBytes = BLOCK_BYTES): AsyncGenerator<KeyRange & { raw: Buffer }> {
-    const header = Buffer.alloc(ENTRY_HEADER_BYTES);
     let text = "";
     let firstKey = "";
     let lastKey = "";
     for (const bucket of this.buckets.filter(({ size }) => size > 0)) {
       for (const key of [...bucket.keys()].sort()) {
         const value = bucket.get(key)!;
-        header.writeUInt8(key.length);
-        header.writeUInt32LE(value.length, 1);
         if (text === "") firstKey = key;
         lastKey = key;
-        text += header.toString("latin1") + key + value;
+        text += headerOf(key.length, value.length) + key + value;
         if (text.length < blockBytes) continue;
         yield { raw: Buffer.from(text, "latin1"), firstKey, lastKey };
         text = "";
@@ -101,4 +116,15 @@ export class TableBuilder {
     }
     if (text !== "") yield { raw: Buffer.from(text, "latin1"), firstKey, lastKey };
   }
+}
+
+function headerOf(keyBytes: number, valueBytes: number): string {
+  assert(keyBytes <= 0xff, "the length of a key fits into a byte");
+  return String.fromCharCode(
+    keyBytes,
+    valueBytes & 0xff,
+    (valueBytes >>> 8) & 0xff,
+    (valueBytes >>> 16) & 0xff,
+    valueBytes >>> 24,
+  );
 }

@@ -20,13 +20,19 @@ export class Throttle {
   /** Waits as long as `sizeBytes` take at that rate. Throws the reason of the signal once it is aborted. */
   async spend(sizeBytes: number): Promise<void> {
     this.signal?.throwIfAborted();
+    if (this.bytesPerSecond > 0) await this.pay(sizeBytes);
+    const pause = giveWayIfPausable() ?? yieldIfDue();
+    if (!pause) return;
+    await pause;
+    this.signal?.throwIfAborted();
+  }
+
+  private async pay(sizeBytes: number): Promise<void> {
     const fromMs = Math.max(this.paidUntilMs, performance.now() - CREDIT_MS);
-    if (this.bytesPerSecond > 0) this.paidUntilMs = fromMs + (1000 * sizeBytes) / this.bytesPerSecond;
+    this.paidUntilMs = fromMs + (1000 * sizeBytes) / this.bytesPerSecond;
     while (this.paidUntilMs >= performance.now() + WAIT_MS_MIN) {
       await new Promise((resolve) => setTimeout(resolve, Math.min(WAIT_MS_MAX, this.paidUntilMs - performance.now())));
       this.signal?.throwIfAborted();
     }
-    await (giveWayIfPausable() ?? yieldIfDue());
-    this.signal?.throwIfAborted();
   }
 }

@@ -7,6 +7,7 @@ import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import {
+  type ChangeKey,
   type Gap,
   gapAt,
   type HeadEntry,
@@ -23,8 +24,8 @@ import { type Manifests, numberOf } from "../manifest/manifests.js";
 import { isContentPack, wholeContentPackIn } from "../packs/content-pack.js";
 import { DigestCheck } from "../packs/digest-check.js";
 import { firstOf, fromPack, ignorePackDamage, isPackDamage } from "../packs/failures.js";
-import { isDelta, isSamePack, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
-import { changeIn, heldIn, joinRanges, piecesSeenOf, recordOf } from "../packs/packed-change.js";
+import { isDelta, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
+import { bodySeenOf, changeIn, heldIn, isListedIn, joinRanges, recordOf } from "../packs/packed-change.js";
 import { Packs, type ScanOptions } from "../packs/packs.js";
 import { contentFileAt } from "../packs/sealed-objects.js";
 import type { StoredPath } from "../packs/stored-path.js";
@@ -32,6 +33,7 @@ import { EarlierPacks } from "./earlier-packs.js";
 import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt, withBlanks, withoutBlanks } from "./receipt.js";
 import { RevisionAt } from "./revision-at.js";
+import { readWindow, windowChangeOf } from "./window.js";
 
 /**
  * Reads records and contents from the packs that the manifest names. Compaction may replace a pack at any moment, so a
@@ -41,6 +43,7 @@ export class Archive implements Packed, PackedContents {
   readonly packs: Packs;
   readonly tables: HeadTables;
   private readonly gaps = new Cache<string, readonly Gap[]>("gaps", { unitsOf: (gaps) => 4 + gaps.length });
+  private layouts: Layouts | undefined;
   /** Names each pack in which a read has met damage, so that the mirror can replace it. */
   readonly suspected = new Emitter<[pack: string]>();
 
@@ -57,6 +60,13 @@ export class Archive implements Packed, PackedContents {
 
   private get known(): Manifest {
     return this.manifests.known.manifest;
+  }
+
+  /** Resolves the delta chains of `manifest`. Calls for the cached manifest share what they have read. */
+  layoutsOf(manifest = this.known): Layouts {
+    if (manifest !== this.known) return new Layouts(this.packs, manifest);
+    if (this.layouts?.manifest !== manifest) this.layouts = new Layouts(this.packs, manifest);
+    return this.layouts;
   }
 
   get isCutPending(): boolean {
@@ -98,11 +108,12 @@ export class Archive implements Packed, PackedContents {
   changeAt({ operation, path, revision }: RevisionId) {
     return this.withManifestRetry(async (manifest) => {
       const found = await this.changeIn(manifest, operation, path, { revision });
-      const record = found?.record.operation === operation && recordOf(found);
-      return record
-        ? { record, change: changeIn({ record }), body: found.body, generation: found.generation }
-        : undefined;
+      return found?.record.operation === operation ? windowChangeOf(found) : undefined;
     });
+  }
+
+  async findAll(wanted: readonly ChangeKey[]): Promise<(OperationRecord | undefined)[]> {
+    return (await readWindow(this, wanted)).map((found) => found?.record);
   }
 
   private changeIn(manifest: Manifest, operation: OperationId, path: FilePath, wanted: Parameters<Packs["find"]>[2]) {
@@ -143,6 +154,10 @@ export class Archive implements Packed, PackedContents {
 
   headOf(path: FilePath): Promise<HeadEntry | undefined> {
     return this.withManifestRetry((manifest) => this.tables.find(manifest, path));
+  }
+
+  headsOf(paths: readonly FilePath[]): Promise<(HeadEntry | undefined)[]> {
+    return this.withManifestRetry((manifest) => this.tables.findAll(manifest, paths));
   }
 
   async revisionAt(path: FilePath, generation: number, onDoubt?: () => void): Promise<number> {
@@ -287,22 +302,23 @@ export class Archive implements Packed, PackedContents {
   isScattered(content: Content): Promise<boolean> {
     return this.withManifestRetry(async (manifest) => {
       const body = await this.bodyOf(manifest, content);
-      return isDelta(body) && isScattered(await new Layouts(this.packs, manifest).of(body), content.sizeBytes);
+      return isDelta(body) && isScattered(await this.layoutsOf(manifest).of(body), content.sizeBytes);
     });
   }
 
   async *read(content: Content, from: number, to: number, skipsDigest = false): AsyncGenerator<Uint8Array> {
     const digest = skipsDigest ? undefined : DigestCheck.of(content, from, to);
-    const seen = piecesSeenOf(content);
+    const seen = bodySeenOf(content);
     if (!seen) await this.refresh();
     for (let position = from; ; ) {
       const manifest = this.known;
       try {
-        const isListed = seen?.every(({ pack }) => manifest.packs.some((each) => isSamePack(each, pack)));
-        const pieces = isListed ? seen : await this.piecesOf(manifest, content);
-        const chunks = pieces
-          ? this.packs.read(content, pieces, position, to - position, { digest })
-          : this.readLost(content, position, to);
+        const body = seen && isListedIn(manifest, seen) ? seen : await this.bodyOf(manifest, content);
+        const pieces = isDelta(body) ? await this.layoutsOf(manifest).piecesOf(body) : body;
+        const chunks =
+          pieces !== "lost"
+            ? this.packs.read(content, pieces, position, to - position, { digest })
+            : this.readLost(content, position, to);
         for await (const chunk of chunks) {
           position += chunk.length;
           yield chunk;
@@ -341,7 +357,7 @@ export class Archive implements Packed, PackedContents {
 
   private async piecesOf(manifest: Manifest, content: StoredBytes): Promise<readonly Piece[] | undefined> {
     const body = await this.bodyOf(manifest, content);
-    const pieces = isDelta(body) ? await new Layouts(this.packs, manifest).piecesOf(body) : body;
+    const pieces = isDelta(body) ? await this.layoutsOf(manifest).piecesOf(body) : body;
     return pieces === "lost" ? undefined : pieces;
   }
 

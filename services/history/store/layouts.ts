@@ -9,11 +9,13 @@ import { Cache } from "../../memory/cache.js";
 import type { Content, Digested } from "../../model/content.js";
 import { composeAll, isFromBase, keyOf, type RevisionId, type Run } from "../../model/delta.js";
 import { type Manifest, spanning } from "../manifest/manifest.js";
+import type { WantedChange } from "../packs/change-search.js";
 import { firstOf, isPackDamage } from "../packs/failures.js";
 import { isDelta, type PackedBody, type PackRef, type Piece } from "../packs/pack.js";
 import { heldIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 import type { StoredChange } from "../packs/stored-change.js";
+import { findChanges } from "./window.js";
 
 /** Where a run's bytes are: in a block or an object. Without `pack`, it stands for a delta base that is missing. */
 export interface ByteSource extends Pick<Piece, "object" | "deltaBase"> {
@@ -31,6 +33,8 @@ export interface RevisionLayout {
   readonly deltaBases: readonly RevisionId[];
   /** The unresolved runs of the revision, then those of each base. */
   readonly steps: readonly (readonly Run<ByteSource>[])[];
+  /** Where the record of each base lies; undefined for one that was not found. */
+  readonly places: readonly (RevisionPlace | undefined)[];
   /** Set if the chain ends early because the pack with the next base is damaged. */
   readonly damage: Error | undefined;
 }
@@ -41,15 +45,26 @@ export interface PackedRevision {
   readonly body: PackedBody;
 }
 
+/** The pack that has the record of a revision, and the digest of its content. */
+export interface RevisionPlace {
+  readonly pack: PackRef;
+  readonly sha256: Uint8Array;
+  readonly isLost: boolean;
+}
+
 interface Step {
+  readonly place?: RevisionPlace | undefined;
   readonly deltaBase: RevisionId | undefined;
   readonly runs: readonly Run<ByteSource>[];
   readonly damage?: Error;
 }
 
+/** Longer chains are rare, and are followed one by one from there. */
+const HOPS_AHEAD_MAX = 8;
+
 /** Resolves delta chains through the packs of one manifest. */
 export class Layouts {
-  private readonly steps = new Cache<string, Step>("layouts", { unitsOf: ({ runs }) => 8 + runs.length });
+  private readonly steps = new Cache<string, Step>("layouts", { unitsOf: ({ runs }) => 10 + runs.length });
 
   constructor(
     readonly packs: Packs,
@@ -59,7 +74,7 @@ export class Layouts {
   /** Undefined if no pack has that revision with a content. Throws pack errors. */
   async find(id: RevisionId): Promise<PackedRevision | undefined> {
     const found = await this.findStored(id);
-    const held = found && heldIn(found.decode(true)).find(({ revision }) => revision === id.revision);
+    const held = found && heldIn(found.decode()).find(({ revision }) => revision === id.revision);
     return held && { pack: found.pack, content: held.content, body: held.body };
   }
 
@@ -77,8 +92,21 @@ export class Layouts {
     return await this.from(stepOf(body, content));
   }
 
-  async at(id: RevisionId): Promise<RevisionLayout> {
-    return await this.from(await this.stepAt(id));
+  /** `place` is that of the revision itself, and undefined if no pack has it with a content. */
+  async at(id: RevisionId): Promise<RevisionLayout & { readonly place: RevisionPlace | undefined }> {
+    const step = await this.stepAt(id);
+    return { place: step.place, ...(await this.from(step)) };
+  }
+
+  /** Reads the delta chains of a batch of revisions together, for the calls that follow. */
+  async readAhead(ids: readonly RevisionId[]): Promise<void> {
+    const take = (stored: StoredChange, { revision }: WantedChange) => foundStepOf(stored, revision as number);
+    for (let open = ids, hops = 0; open.length > 0 && hops < HOPS_AHEAD_MAX; hops++) {
+      const wanted = open.filter((id) => !this.steps.has(stepKeyOf(id)));
+      const found = await findChanges(this.packs, this.manifest, wanted, take);
+      for (const [at, step] of found.entries()) if (step) this.steps.set(stepKeyOf(wanted[at]!), step);
+      open = found.flatMap((step) => step?.deltaBase ?? []);
+    }
   }
 
   /** The pieces of a body; "lost" if any of its bytes are lost. Throws pack errors. */
@@ -93,31 +121,47 @@ export class Layouts {
   private async from(first: Step): Promise<RevisionLayout> {
     const deltaBases: RevisionId[] = [];
     const chain = [first.runs];
+    const places: (RevisionPlace | undefined)[] = [];
     let step = first;
     while (step.deltaBase) {
       deltaBases.push(step.deltaBase);
-      step = await this.stepAt(step.deltaBase);
+      step = this.steps.get(stepKeyOf(step.deltaBase)) ?? (await this.stepAt(step.deltaBase));
+      places.push(step.place);
       chain.push(step.runs);
     }
-    return { runs: composeAll(chain), deltaBases, steps: chain, damage: step.damage };
+    return { runs: composeAll(chain), deltaBases, steps: chain, places, damage: step.damage };
   }
 
+  /** Only a step that was found is cached, since a repair may bring back a damaged pack under the same manifest. */
   private async stepAt(id: RevisionId): Promise<Step> {
-    const key = keyOf(id);
-    const known = this.steps.get(key);
+    const known = this.steps.get(stepKeyOf(id));
     if (known) return known;
-    const source = { key, pack: undefined, block: 0 };
-    let step: Step = { deltaBase: undefined, runs: [{ source, offset: 0, length: Number.MAX_SAFE_INTEGER }] };
     try {
-      const found = (await this.findStored(id))?.revisions.find(({ revision }) => revision === id.revision);
-      if (found?.content && found.body !== "lost") step = stepOf(found.body, found.content);
+      const stored = await this.findStored(id);
+      const step = stored && foundStepOf(stored, id.revision);
+      if (step) this.steps.set(stepKeyOf(id), step);
+      return step ?? missingStepOf(id);
     } catch (error) {
       if (!isPackDamage(error)) throw error;
-      step = { ...step, damage: error };
+      return { ...missingStepOf(id), damage: error };
     }
-    this.steps.set(key, step);
-    return step;
   }
+}
+
+/** The operation is part of the key, because a path that was purged uses its revision numbers again. */
+const stepKeyOf = (id: RevisionId): string => `${id.operation} ${keyOf(id)}`;
+
+const missingStepOf = (id: Omit<RevisionId, "operation">): Step => ({
+  deltaBase: undefined,
+  runs: [{ source: { key: keyOf(id), pack: undefined, block: 0 }, offset: 0, length: Number.MAX_SAFE_INTEGER }],
+});
+
+/** Undefined if the revision has no content. */
+function foundStepOf(stored: StoredChange, revision: number): Step | undefined {
+  const { content, body } = stored.revisions.find((each) => each.revision === revision) ?? {};
+  if (!content || !body) return undefined;
+  const { deltaBase, runs } = body === "lost" ? missingStepOf({ path: stored.path, revision }) : stepOf(body, content);
+  return { deltaBase, runs, place: { pack: stored.pack, sha256: content.sha256, isLost: body === "lost" } };
 }
 
 /** The runs of a body, of which those from its delta base are not resolved yet. */
@@ -132,8 +176,9 @@ export function stepOf(body: Exclude<PackedBody, "lost">, deltaBase?: Digested):
     return { deltaBase: undefined, runs };
   }
   const runs = body.runs.map((run) => ({
-    ...run,
     source: isFromBase(run) ? undefined : locationOf(body.pack, run.source!),
+    offset: run.offset,
+    length: run.length,
   }));
   return { deltaBase: body.deltaBase, runs };
 }
@@ -169,6 +214,7 @@ export function isScattered(
 ): boolean {
   const runsMax = Math.min(4096 + sizeBytes / 1024, RUNS_MAX + sizeBytes / (128 * 1024));
   if (deltaBases.length >= HOPS_MAX || runs.length > runsMax) return true;
+  if (runs.length <= HOPS_MAX) return false;
   const kept = new LRUCache<string, true>({ max: BLOCKS_KEPT });
   let loads = 0;
   for (const { source } of runs) {

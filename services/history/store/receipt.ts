@@ -4,7 +4,7 @@
  */
 
 import { NO_OPERATION } from "../../model/operation.js";
-import type { OperationRecord } from "../../model/record.js";
+import type { OperationRecord, PathChange } from "../../model/record.js";
 import type { PackedReceipt } from "../../storage/journal/packed.js";
 
 /**
@@ -46,33 +46,33 @@ export const outlineOf = (record: OperationRecord): OperationRecord => ({
   requestSha256: new Uint8Array(),
   labels: {},
   traceId: "",
-  changes: record.changes.map(({ path, kind, revision, baseRevision, captured, inPlace }) => ({
-    ...BLANK,
-    path,
-    kind,
-    revision,
-    // Keep `baseRevision` for a large transaction. Such a transaction has no journal record, so a Redis index that lags
-    // behind catches up from this receipt, and needs the field for that.
-    ...(record.large && { baseRevision }),
-    // An append in place may still wait to be published, and must not pass for a deletion.
-    ...(inPlace && { inPlace: { offset: 0, mtimeNs: 0n } }),
-    ...(captured && (captured.isMinor ? MINOR : CAPTURED)),
-  })),
+  // A large transaction has no journal record, so a Redis index that lags behind catches up from this receipt, and
+  // needs `baseRevision` for that.
+  changes: record.changes.map((change) => outlineOfChange(change, record.large ? change.baseRevision : 0)),
 });
 
+export function outlineOfChange({ path, kind, revision, captured, inPlace }: PathChange, baseRevision: number) {
+  const outline: PathChange = {
+    path,
+    kind,
+    epoch: 0,
+    baseOperation: NO_OPERATION,
+    baseRevision,
+    external: undefined,
+    revision,
+    content: undefined,
+    createOnly: false,
+    inode: 0n,
+    mtimeNs: 0n,
+    sourceRevision: 0,
+    backupRevision: 0,
+    directoryMode: 0,
+  };
+  // An append in place may still wait to be published, and must not pass for a deletion.
+  if (inPlace) Object.assign(outline, IN_PLACE);
+  return captured ? Object.assign(outline, captured.isMinor ? MINOR : CAPTURED) : outline;
+}
+
+const IN_PLACE = { inPlace: { offset: 0, mtimeNs: 0n } };
 const CAPTURED = { captured: { sinceMs: 0, ctimeNs: 0n } };
 const MINOR = { captured: { ...CAPTURED.captured, isMinor: true as const } };
-
-const BLANK = {
-  epoch: 0,
-  baseOperation: NO_OPERATION,
-  baseRevision: 0,
-  external: undefined,
-  content: undefined,
-  createOnly: false,
-  inode: 0n,
-  mtimeNs: 0n,
-  sourceRevision: 0,
-  backupRevision: 0,
-  directoryMode: 0,
-};

@@ -11,12 +11,12 @@ import { cancellable } from "../../volume/cancellation.js";
 import type { BackupCheck, BackupChecks } from "../../write/pipeline/backup-check.js";
 import { BlockKind } from "../packs/block.js";
 import { keysOf } from "../packs/key-order.js";
-import { isSamePack, type PackRef, type Piece } from "../packs/pack.js";
-import { piecesSeenOf } from "../packs/packed-change.js";
+import { isDelta, type PackRef, type Piece } from "../packs/pack.js";
+import { bodySeenOf, isListedIn } from "../packs/packed-change.js";
 import { blocksWith } from "../packs/table.js";
 import type { Archive } from "./archive.js";
 import { CheckedBlocks } from "./checked-blocks.js";
-import { Layouts, piecesIn } from "./layouts.js";
+import { piecesIn } from "./layouts.js";
 import { readsBack } from "./reads-back.js";
 
 /** A read this shortly before an operation counts for it. The page cache would answer a second read anyway. */
@@ -43,7 +43,6 @@ interface Reading {
 export class StoredHeads implements BackupChecks {
   readonly damaged = new Emitter<[head: RevisionId]>();
   private readonly blocks: CheckedBlocks;
-  private layouts: Layouts | undefined;
   /** When this replica last found damage. An earlier verification no longer stands for a read. */
   private damagedMs = 0;
 
@@ -97,10 +96,10 @@ export class StoredHeads implements BackupChecks {
   private async isChainSound(head: RevisionId, content: Content, reading: Reading): Promise<boolean> {
     const { archive, journals } = this;
     const { manifest } = archive.manifests.known;
-    const seen = piecesSeenOf(content);
-    const isListed = ({ pack, object }: Piece) => !object && manifest.packs.some((each) => isSamePack(each, pack));
-    if (seen?.[0] && seen.every(isListed))
-      return (await this.isRecordSound(seen[0].pack, head, reading)) && (await this.arePiecesSound(seen, reading));
+    const seen = bodySeenOf(content);
+    const pieces = seen && !isDelta(seen) && isListedIn(manifest, seen) ? seen : [];
+    if (pieces[0] && !pieces.some(({ object }) => object))
+      return (await this.isRecordSound(pieces[0].pack, head, reading)) && (await this.arePiecesSound(pieces, reading));
     const journaled: OperationId[] = [];
     for (let [id, sha256] = [head, content.sha256]; ; ) {
       // The pack comes first: a journal's record stays in the cache after its segment is gone.
@@ -124,18 +123,13 @@ export class StoredHeads implements BackupChecks {
 
   /** Undefined if no pack has the revision. */
   private async isPackedSound(id: RevisionId, sha256: Uint8Array, reading: Reading): Promise<boolean | undefined> {
-    const { manifest } = this.archive.manifests.known;
-    if (this.layouts?.manifest !== manifest) this.layouts = new Layouts(this.archive.packs, manifest);
-    const { layouts } = this;
-    const found = await layouts.find(id);
-    if (!found) return undefined;
-    if (found.body === "lost" || !sameBytes(found.content.sha256, sha256)) return false;
-    if (!(await this.isRecordSound(found.pack, id, reading))) return false;
-    const { runs, deltaBases } = await layouts.of(found.body, found.content);
-    for (const deltaBase of deltaBases) {
-      const base = await layouts.find(deltaBase);
-      if (!base || !(await this.isRecordSound(base.pack, deltaBase, reading))) return false;
-    }
+    const { place, runs, deltaBases, places, damage } = await this.archive.layoutsOf().at(id);
+    if (damage) throw damage;
+    if (!place) return undefined;
+    if (place.isLost || !sameBytes(place.sha256, sha256)) return false;
+    if (!(await this.isRecordSound(place.pack, id, reading))) return false;
+    for (const [at, base] of places.entries())
+      if (!base || !(await this.isRecordSound(base.pack, deltaBases[at]!, reading))) return false;
     const pieces = piecesIn(runs);
     return pieces !== undefined && (await this.arePiecesSound(pieces, reading));
   }

@@ -1,10 +1,17 @@
-import { eachOf } from "../../model/async/each.js";
-import { byText } from "../../model/async/event-loop.js";
+import { firstOfEach } from "../../model/async/first-of-each.js";
+import { asHint } from "../../model/async/hint.js";
 import { extendedBytesOf } from "../../model/attributes/file-metadata.js";
-import type { RevisionId } from "../../model/delta.js";
-import { pathHash } from "../../model/paths/path.js";
+import { memoized } from "../../model/memoized.js";
+import type { OperationId } from "../../model/operation.js";
 import type { PathChange } from "../../model/record.js";
-import type { Archive } from "./archive.js";
+import type { ChangeKey } from "../../storage/journal/packed.js";
+import { type ListedPack, type Manifest, spanning } from "../manifest/manifest.js";
+import type { Manifests } from "../manifest/manifests.js";
+import type { WantedChange } from "../packs/change-search.js";
+import type { PackedChange } from "../packs/pack.js";
+import { changeIn, recordOf } from "../packs/packed-change.js";
+import type { Packs } from "../packs/packs.js";
+import type { StoredChange } from "../packs/stored-change.js";
 
 /**
  * The size of a "window": the batch of records that a tree walk reads and holds at once. Decoded, they take about 2 MiB
@@ -13,35 +20,53 @@ import type { Archive } from "./archive.js";
 export const WINDOW = 1024;
 /** The most bytes of extended attributes in one window. They can make a record a hundred times its usual size. */
 const ATTRIBUTES_BYTES_MAX = 1024 * 1024;
-/** How many records are read concurrently. On a network volume, each uncached block costs a round trip. */
-const PARALLEL = 8;
+const PACKS_PARALLEL = 4;
 
-export type WindowChange = Omit<NonNullable<Awaited<ReturnType<Archive["changeAt"]>>>, "body">;
+/** A packed change with the location of its bytes. */
+export type WindowChange = ReturnType<typeof windowChangeOf>;
+
+export function windowChangeOf(packed: PackedChange) {
+  const record = recordOf(packed);
+  return { record, change: changeIn({ record }), body: packed.body, generation: packed.generation };
+}
 
 /**
- * Reads the packed changes of up to `WINDOW` revisions. The lookups are made in the order of the path hashes, so that
- * packs in that order are read sequentially. This does not hurt packs that are sorted by path, since the blocks for one
- * window fit into the cache.
+ * Reads up to `WINDOW` packed changes, block by block, whatever the order of the pack. It bypasses the cache of records.
  *
  * A result is undefined if the change is not packed, is unreadable, or comes after ATTRIBUTES_BYTES_MAX was reached.
  * The caller then looks that change up by itself, which reports any error (I18).
  */
 export async function readWindow(
-  archive: Pick<Archive, "changeAt">,
-  ids: readonly (RevisionId | undefined)[],
+  { packs, manifests }: { readonly packs: Packs; readonly manifests: Manifests },
+  keys: readonly (ChangeKey | undefined)[],
 ): Promise<(WindowChange | undefined)[]> {
-  const changes: (WindowChange | undefined)[] = ids.map(() => undefined);
-  const wanted = ids.flatMap((id, at) => (id ? { id, at, hash: pathHash(id.path) } : []));
-  wanted.sort((left, right) => byText(left.hash, right.hash));
   let sizeBytes = 0;
-  await eachOf(wanted, PARALLEL, async ({ id, at }) => {
-    const found = sizeBytes < ATTRIBUTES_BYTES_MAX && (await archive.changeAt(id).catch(() => undefined));
-    if (!found) return;
-    const { record, change, generation } = found;
-    changes[at] = { record, change, generation };
-    sizeBytes += attributeBytesOf(change);
-  });
-  return changes;
+  const take = (stored: StoredChange): WindowChange | null => {
+    // Null ends the search for this change.
+    if (sizeBytes >= ATTRIBUTES_BYTES_MAX) return null;
+    const found = windowChangeOf(stored.decode());
+    sizeBytes += attributeBytesOf(found.change);
+    return found;
+  };
+  return (await findChanges(packs, manifests.known.manifest, keys, take)).map((found) => found ?? undefined);
+}
+
+/**
+ * Searches the packs for a batch of changes, and returns what `take` makes of each. A result is undefined if the change
+ * is not packed or is unreadable.
+ */
+export function findChanges<Taken>(
+  packs: Packs,
+  manifest: Manifest,
+  keys: readonly (ChangeKey | undefined)[],
+  take: (stored: StoredChange, key: WantedChange) => Taken,
+): Promise<(Taken | undefined)[]> {
+  const filterOf = memoized((operation: OperationId) => asHint(() => spanning(operation)));
+  const packsOf = (key: ChangeKey | undefined): readonly ListedPack[] => {
+    const filter = key && filterOf(key.operation);
+    return filter ? packs.hints.likeliest(manifest.packs, key.path, filter) : [];
+  };
+  return firstOfEach(keys, packsOf, PACKS_PARALLEL, (pack, some) => packs.findAll(pack, some as ChangeKey[], take));
 }
 
 function attributeBytesOf({ content, external, directoryRights }: PathChange): number {

@@ -19,7 +19,9 @@ export interface TableDependencies extends Pick<HistoryDependencies, "volume" | 
  */
 export const DRAFT = "draft";
 
-export const rowsOf = (entries: Iterable<HeadEntry>): Rows => [Array.from(entries, toRow).sort(byKey)];
+export const rowsOf = (entries: Iterable<HeadEntry>): Rows => [
+  Array.from(entries, (entry) => toRow(entry)).sort(byKey),
+];
 
 /** Writes a head table (an index of paths' newest changes), to be committed on top of `generation`, or as a draft. */
 export async function newTable(

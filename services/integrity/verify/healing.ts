@@ -1,7 +1,7 @@
 /** Fills the zeros of salvaged files from their originals, for verification and repair (docs/internals/damage.md). */
 import { incarnationBytes, isIncarnationId } from "../../model/operation.js";
 import { decodeFrame, FrameType, frameBytesAt } from "../../storage/journal/frame.js";
-import { decodeOperation } from "../../storage/journal/record.js";
+import { decodeOperation } from "../../storage/journal/record-decoder.js";
 import { readWhole } from "../../volume/network/stale-names.js";
 import { shownName } from "../../volume/store/history-root.js";
 import { type Original, originalsIn, regainedBlocks } from "../../volume/store/originals.js";

@@ -2,7 +2,8 @@ import { type IncarnationId, incarnationBytes, isIncarnationId } from "../../mod
 import type { OperationRecord } from "../../model/record.js";
 import { decodeFrame, FRAME_HEADER_BYTES, type Frame, FrameType, frameBytesAt } from "../../storage/journal/frame.js";
 import { JOURNAL_START, journalDirectory, type Mark, segmentName, segmentOf } from "../../storage/journal/position.js";
-import { decodeAbort, decodeOperation } from "../../storage/journal/record.js";
+import { decodeAbort } from "../../storage/journal/record.js";
+import { decodeOperation } from "../../storage/journal/record-decoder.js";
 import type { Scanned } from "../../storage/journal/scans.js";
 import { checkpointName } from "../../storage/protocol/names.js";
 import { untilFresh } from "../../volume/network/stale-names.js";

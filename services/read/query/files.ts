@@ -1,6 +1,7 @@
 import { heavyReads } from "../../admission/heavy-reads.js";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/async/each.js";
+import { asHint } from "../../model/async/hint.js";
 import {
   completedBy,
   type FileMetadata,
@@ -135,10 +136,13 @@ export class Files {
     const open: [at: number, path: FilePath, found: Surveyed | undefined][] = [];
     const lists = surveyed?.map((each) => (each?.stat.type === "file" ? each.names : undefined));
     const batons = lists ? await this.batons.inLists(paths, locations, lists) : [];
+    const cold = paths.filter((_, at) => isCold(batons[at]));
+    const entries = (cold.length > 0 ? await asHint(this.heads.packed.headsOf(cold)) : undefined)?.values();
     for (const [at, path] of paths.entries()) {
+      const entry = isCold(batons[at]) ? entries?.next().value : undefined;
       const stat = surveyed?.[at]?.stat;
       const found = stat && { stat, baton: batons[at] };
-      infos[at] = found && (withoutHistory(path, found) ?? (await this.byEntry(path, found)));
+      infos[at] = found && (withoutHistory(path, found) ?? byEntry(entry, found));
       if (!infos[at]) open.push([at, path, found]);
     }
     await eachOf(open, PEEK_PARALLEL, async ([at, path, found]) => {
@@ -150,18 +154,6 @@ export class Files {
   /** Like `peek`, but through the batched calls of `peekAll`. */
   async peekAnyway(path: FilePath): Promise<FileInfo | undefined> {
     return (await this.peekAll([path]))[0];
-  }
-
-  /**
-   * Identifies a file's revision without reading its record. It uses the head tables, which list the newest packed
-   * revision of each path. That revision is certain to be current only for a cold path, which has no baton on disk.
-   * Returns undefined for other paths, and if the stat does not match the table's entry.
-   */
-  private async byEntry(path: FilePath, { stat, baton }: Surveyed): Promise<FileInfo | undefined> {
-    if (typeof baton !== "object" || !baton.isCold) return undefined;
-    const entry = await this.heads.packed.headOf(path).catch(ignoreDamage);
-    const isHead = entry?.type === "file" && entry.operation === baton.last;
-    return isHead && isProven(entry, stat) ? untouchedFile(entry, stat) : undefined;
   }
 
   /**
@@ -397,6 +389,17 @@ function withoutHistory(path: FilePath, { stat, baton }: Surveyed): FileInfo | u
   // "none" cannot be the result of a race with the file's first write. The service creates the baton before the file,
   // and the baton was looked up after the stat had found the file.
   return baton === "none" ? noRevisionOf(path, stat, false) : undefined;
+}
+
+const isCold = (baton: Surveyed["baton"]): baton is Baton => typeof baton === "object" && baton.isCold === true;
+
+/**
+ * Identifies a file's revision without reading its record, by its entry in the head tables. That is certain to be
+ * current only for a cold path, which has no baton on disk. Undefined for other paths, and if the stat does not match.
+ */
+function byEntry(entry: HeadEntry | undefined, { stat, baton }: Surveyed): FileInfo | undefined {
+  const isHead = isCold(baton) && entry?.type === "file" && entry.operation === baton.last;
+  return isHead && isProven(entry, stat) ? untouchedFile(entry, stat) : undefined;
 }
 
 const revisionOf = ({ change: { revision, content }, record: { operation } }: Head) => ({

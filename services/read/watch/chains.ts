@@ -5,7 +5,7 @@ import { until } from "../../model/async/waiting.js";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import type { ChangeKey } from "../../storage/journal/journals.js";
+import type { ChangeKey } from "../../storage/journal/packed.js";
 import { gapAt, NOTHING_PACKED, type Packed } from "../../storage/journal/packed.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Revisions } from "../query/revisions.js";

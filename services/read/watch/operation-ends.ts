@@ -4,7 +4,7 @@ import { SingleFlights } from "../../model/async/serial.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
-import type { ChangeKey } from "../../storage/journal/journals.js";
+import type { ChangeKey } from "../../storage/journal/packed.js";
 import type { ChangeChains } from "./chains.js";
 import { isInScope, type WatchScope } from "./scope.js";
 

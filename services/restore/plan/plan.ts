@@ -1,5 +1,4 @@
-import { BATCH, inBatches, mapBatches } from "../../model/async/batches.js";
-import { batchesOf } from "../../model/async/each.js";
+import { inBatches, mapBatches } from "../../model/async/batches.js";
 import { chained, flattened, type Items, mapped, repeatable } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { FoundDirectories } from "../../past/found-directories.js";
@@ -8,6 +7,7 @@ import { PastTree } from "../../past/past-tree.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
 import { restorePointOf } from "../admission.js";
+import type { ArchiveEntry } from "../archives.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { directoriesOf, isReachable, statesBefore } from "../directory-states.js";
 import { timesAfter } from "../directory-times.js";
@@ -209,11 +209,11 @@ export class Planner {
     const { archives } = this.dependencies;
     const { request } = this.job;
     if (!archives) throw new Error("an import was started without a reader of archives");
-    const selected = mapped(archives.select(request), ({ target, sha256, ...entry }): SelectedPath => {
+    const selectedOf = ({ target, sha256, ...entry }: ArchiveEntry): SelectedPath => {
       this.onPath();
       return { target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } };
-    });
-    using wanted = await this.stepsOf(this.compare(batchesOf(selected, BATCH)));
+    };
+    using wanted = await this.stepsOf(this.compare(mapped(archives.select(request), (batch) => batch.map(selectedOf))));
     // An archive need not have the directories above its entries.
     const last = new RecordedParents(this.dependencies);
     const { topMode: mode } = request.archive ?? {};

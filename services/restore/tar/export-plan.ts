@@ -6,7 +6,7 @@ import { pause } from "../../model/async/waiting.js";
 import { CLOSED_MODE, UNKNOWN_RIGHTS } from "../../model/attributes/directory-access.js";
 import { hasContent } from "../../model/link.js";
 import type { OperationId } from "../../model/operation.js";
-import { ancestorsOf, type FilePath, isBelow, isWithin } from "../../model/paths/path.js";
+import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
 import { UnsteadyFiles } from "../../model/unsteady-files.js";
 import { Warnings } from "../../model/warnings.js";
 import type { PastParts } from "../../past/dependencies.js";
@@ -202,7 +202,8 @@ export class ExportPlan {
     for await (const each of found) {
       if (last && last.from !== "directory" && isBelow(each.path, last.path)) continue;
       if (superseded.size > 0 && (await superseded.has(each.path))) continue;
-      for (const parent of ancestorsOf(each.path).reverse())
+      const isSibling = last !== undefined && parentOf(last.path) === parentOf(each.path);
+      for (const parent of isSibling ? [] : ancestorsOf(each.path).reverse())
         if (parent.length >= this.request.path.length && !(last && isWithin(last.path, parent))) yield parent;
       yield each;
       last = each;

@@ -1,3 +1,4 @@
+import { inBatches } from "../../model/async/batches.js";
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -20,6 +21,7 @@ const precondition = { etag: undefined, ifRevision: undefined };
 /** Stores each uploaded archive in a spool file on the volume, so that any replica can resume its import job. */
 export class Imports implements Archives {
   private readonly volume: Volume;
+  private readonly opened = new Map<string, { readers: number; readonly spool: Promise<ImportSpool> }>();
 
   constructor(
     private readonly parts: { readonly volume: Volume; readonly incarnation: Incarnation },
@@ -76,35 +78,37 @@ export class Imports implements Archives {
     for (const name of left) await this.discard(name);
   }
 
-  async *select(request: RestoreRequest): AsyncGenerator<ArchiveEntry> {
-    await using spool = await this.open(request);
-    for (const at of await spool.positions()) {
+  async *select(request: RestoreRequest): AsyncGenerator<ArchiveEntry[]> {
+    await using reader = await this.open(request);
+    const { spool } = reader;
+    yield* inBatches(await spool.positions(), async (at): Promise<ArchiveEntry> => {
       const entry = await spool.entryAt(at);
       const { target, type, sizeBytes, mode, mtimeNs, sha256, isStripped } = entry;
       const content = type === "directory" ? { sizeBytes: 0 } : { sizeBytes, sha256: Buffer.from(sha256, "hex") };
-      const link = type === "symlink" && asLink(await bytesOf(spool, entry));
+      const link = type === "symlink" && asLink(await spool.bytesOf(entry));
       const hardLinkId = type === "file" ? String(entry.contentAt) : undefined;
-      yield { target, type, mode, mtimeNs: BigInt(mtimeNs), at, hardLinkId, isStripped, ...content, ...link };
-    }
+      return { target, type, mode, mtimeNs: BigInt(mtimeNs), at, hardLinkId, isStripped, ...content, ...link };
+    });
   }
 
   async intent(request: RestoreRequest, path: FilePath, at: number): Promise<Intent> {
-    await using spool = await this.open(request);
+    await using reader = await this.open(request);
+    const { spool } = reader;
     const entry = await spool.entryAt(at);
     const { owner, ...xattrs } = attributesOf(request, entry);
     const plain = { path, mode: entry.mode, owner, precondition };
     if (entry.type === "directory") return { ...plain, kind: "MAKE_DIRECTORY", source: undefined, ...xattrs };
     const written = { ...plain, kind: "WRITE" as const, mtimeNs: BigInt(entry.mtimeNs) };
     if (entry.type === "symlink")
-      return { ...written, isLink: true, source: { from: "link", target: await bytesOf(spool, entry) } };
+      return { ...written, isLink: true, source: { from: "link", target: await spool.bytesOf(entry) } };
     const source =
       entry.sizeBytes <= this.limits.inlineBytesMax ? await inMemory(spool, entry) : this.streamed(request, entry);
     return { ...written, source, hasDigest: true, replacesLink: true, ...xattrs };
   }
 
   async attributes(request: RestoreRequest, at: number): Promise<Pick<Intent, "owner" | "xattrs">> {
-    await using spool = await this.open(request);
-    return attributesOf(request, await spool.entryAt(at));
+    await using reader = await this.open(request);
+    return attributesOf(request, await reader.spool.entryAt(at));
   }
 
   private streamed(request: RestoreRequest, entry: SpooledEntry): Source {
@@ -113,12 +117,31 @@ export class Imports implements Archives {
   }
 
   private async *read(request: RestoreRequest, entry: SpooledEntry): AsyncGenerator<Uint8Array> {
-    await using spool = await this.open(request);
-    yield* spool.contentOf(entry);
+    await using reader = await this.open(request);
+    yield* reader.spool.contentOf(entry);
   }
 
-  private async open({ archive }: RestoreRequest): Promise<ImportSpool> {
-    const handle = archive && (await unless(["ENOENT"], this.volume.openRead(this.volume.control(archive.name))));
+  /** Calls that overlap share one open file, so that a batch of entries costs one `open`. */
+  private async open({ archive }: RestoreRequest): Promise<AsyncDisposable & { readonly spool: ImportSpool }> {
+    if (!archive) throw new SpoolDamagedError();
+    const { name } = archive;
+    const shared = this.opened.get(name) ?? { readers: 0, spool: this.openSpool(name) };
+    this.opened.set(name, shared);
+    shared.readers += 1;
+    const spool = await shared.spool.catch((error: unknown) => {
+      if (this.opened.get(name) === shared) this.opened.delete(name);
+      throw error;
+    });
+    const close = async (): Promise<void> => {
+      if (--shared.readers > 0) return;
+      this.opened.delete(name);
+      await spool[Symbol.asyncDispose]();
+    };
+    return { spool, [Symbol.asyncDispose]: close };
+  }
+
+  private async openSpool(name: string): Promise<ImportSpool> {
+    const handle = await unless(["ENOENT"], this.volume.openRead(this.volume.control(name)));
     if (!handle) throw new SpoolDamagedError();
     return new ImportSpool(handle);
   }
@@ -131,11 +154,5 @@ function attributesOf({ archive }: RestoreRequest, entry: SpooledEntry): Pick<In
 }
 
 async function inMemory(spool: ImportSpool, entry: SpooledEntry): Promise<Source> {
-  return { from: "bytes", bytes: await bytesOf(spool, entry), sha256: Buffer.from(entry.sha256, "hex") };
-}
-
-async function bytesOf(spool: ImportSpool, entry: SpooledEntry): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of spool.contentOf(entry)) chunks.push(chunk);
-  return Buffer.concat(chunks);
+  return { from: "bytes", bytes: await spool.bytesOf(entry), sha256: Buffer.from(entry.sha256, "hex") };
 }

@@ -7,7 +7,7 @@
  *
  * A frame is a length and a CRC-32C, both u32, followed by that many bytes of JSON. Numbers are little endian.
  */
-import { createHash } from "node:crypto";
+import { createHash, hash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
 import type { FilePath } from "../../model/paths/path.js";
 import { readHandle } from "../../storage/objects/store.js";
@@ -40,7 +40,8 @@ export interface SpooledEntry extends SpooledContent, Pick<TarEntry, "type" | "m
 }
 
 export class ImportSpool implements AsyncDisposable {
-  private readonly held: Uint8Array[] = [];
+  /** The bytes from `writtenBytes` on. */
+  private held: Buffer | undefined;
   private writtenBytes = 0;
   private sizeBytes = 0;
 
@@ -82,8 +83,15 @@ export class ImportSpool implements AsyncDisposable {
   }
 
   async entryAt(at: number): Promise<SpooledEntry> {
-    if (this.held.length > 0) await this.write();
+    if (this.sizeBytes > this.writtenBytes) await this.write();
     return (await this.frameAt(at)) as SpooledEntry;
+  }
+
+  /** As `contentOf`, in one piece. */
+  async bytesOf({ contentAt, sizeBytes, sha256 }: SpooledContent): Promise<Buffer> {
+    const bytes = await this.read(contentAt, sizeBytes);
+    if (hash("sha256", bytes, "hex") !== sha256) throw new SpoolDamagedError();
+    return bytes;
   }
 
   /** Throws after the last chunk when the digest differs. */
@@ -101,20 +109,28 @@ export class ImportSpool implements AsyncDisposable {
   }
 
   private async append(bytes: Uint8Array): Promise<void> {
-    // Copy the bytes: a small view into a large chunk would keep the whole chunk in memory.
-    this.held.push(Buffer.from(bytes));
-    this.sizeBytes += bytes.length;
-    if (this.sizeBytes - this.writtenBytes >= WRITE_BYTES) await this.write();
+    this.held ??= Buffer.allocUnsafeSlow(WRITE_BYTES);
+    for (let at = 0; at < bytes.length; ) {
+      const heldBytes = this.sizeBytes - this.writtenBytes;
+      const part = bytes.subarray(at, at + WRITE_BYTES - heldBytes);
+      this.held.set(part, heldBytes);
+      this.sizeBytes += part.length;
+      at += part.length;
+      if (heldBytes + part.length === WRITE_BYTES) await this.write();
+    }
   }
 
   private async write(): Promise<void> {
-    await appendWithHoles(this.handle, Buffer.concat(this.held.splice(0)), this.writtenBytes);
-    this.writtenBytes = this.sizeBytes;
+    const { held, sizeBytes, writtenBytes } = this;
+    if (held && sizeBytes > writtenBytes)
+      await appendWithHoles(this.handle, held.subarray(0, sizeBytes - writtenBytes), writtenBytes);
+    this.writtenBytes = sizeBytes;
   }
 
   private async frameAt(at: number): Promise<unknown> {
     const first = await this.read(at, FIRST_READ_BYTES);
     const end = HEAD_BYTES + first.readUInt32LE(0);
+    if (end > FRAME_BYTES_MAX) throw new SpoolDamagedError();
     const json = (end <= first.length ? first : await this.read(at, end)).subarray(HEAD_BYTES, end);
     if (json.length === 0 || crc32c(json) !== first.readUInt32LE(4)) throw new SpoolDamagedError();
     return JSON.parse(json.toString());
@@ -122,7 +138,7 @@ export class ImportSpool implements AsyncDisposable {
 
   /** Reads `sizeBytes` at `at`. If the file ends earlier, the rest of the result is zeros. */
   private async read(at: number, sizeBytes: number): Promise<Buffer> {
-    if (!Number.isSafeInteger(at) || at < 0 || sizeBytes > FRAME_BYTES_MAX) throw new SpoolDamagedError();
+    if (!Number.isSafeInteger(at) || at < 0) throw new SpoolDamagedError();
     const bytes = Buffer.alloc(sizeBytes);
     await this.handle.read(bytes, at);
     return bytes;

@@ -33,6 +33,8 @@ const NO_ID = 2 ** 32 - 1;
 /** Tar's default record size, in multiples of which it writes. */
 const RECORD_BYTES = 20 * BLOCK_BYTES;
 const SPELLED_BYTES_MAX = 16 * 1024;
+/** The number of pax records after which the reader may yield to the event loop. */
+const SLICE_RECORDS = 16;
 const SHOWN_LENGTH_MAX = 200;
 /** Where a header has its type flag. */
 const TYPE_AT = 156;
@@ -181,7 +183,8 @@ async function* upTo(reader: ByteReader, end: number): AsyncGenerator<Uint8Array
 }
 
 async function skipTo(reader: ByteReader, end: number): Promise<void> {
-  for await (const _ of upTo(reader, end));
+  await reader.skip(Math.max(0, end - reader.position));
+  if (reader.position < end) throw cutOff(reader);
 }
 
 async function nextHeader(reader: ByteReader): Promise<Header | "end mark" | "open end"> {
@@ -211,6 +214,7 @@ async function readRecords(reader: ByteReader, typeKey: string, sizeBytes: numbe
 async function decodeRecords(bytes: Buffer): Promise<PaxRecords | undefined> {
   const records: PaxRecords = new Map();
   const regions: string[] = [];
+  let count = 0;
   for (const record of paxRecordsIn(bytes)) {
     if (!record) return undefined;
     const [key, value] = record;
@@ -218,7 +222,7 @@ async function decodeRecords(bytes: Buffer): Promise<PaxRecords | undefined> {
     // Sparse format 0.0 repeats these two keys for each region. Collect them into the single map record of later
     // versions.
     if (key === "GNU.sparse.offset" || key === "GNU.sparse.numbytes") regions.push(String(value));
-    await yieldIfDue();
+    if (++count % SLICE_RECORDS === 0) await yieldIfDue();
   }
   if (regions.length > 0) records.set(SPARSE_MAP, Buffer.from(regions.join()));
   return records;

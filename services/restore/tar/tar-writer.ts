@@ -75,16 +75,18 @@ export async function* writeTar(batches: AsyncIterable<readonly WrittenEntry[]>)
       const records = Buffer.from(recordsOf(entry), "latin1");
       // Clamp the mtime to the range of the header field. The pax records have the exact time.
       const mtime = new Date(Math.min(Math.max(0, Number(mtimeNs / 1_000_000n)), HEADER_MS_MAX));
-      const fields = { mode: mode | specialBits, ...owner, mtime };
-      hold(blockOf(new Header({ ...fields, path: "PaxHeader", type: "ExtendedHeader", size: records.length })));
+      // The library's constructor copies its argument field by field, which takes longer than the encoding.
+      const header = Object.assign(new Header(), { mode: mode | specialBits, uid: owner.uid, gid: owner.gid, mtime });
+      hold(blockOf(Object.assign(header, { path: "PaxHeader", type: "ExtendedHeader", size: records.length })));
       for (const chunk of pass(records)) yield chunk;
       hold(ZEROS.subarray(0, paddingOf(records.length)));
       // The plain header gets an ASCII fallback name, for programs that ignore pax records.
       const path = ascii(nameOf(entry));
-      const linkpath = ascii(Buffer.from(linkOf(entry) ?? []).toString("latin1"));
+      const link = linkOf(entry);
+      const linkpath = link ? ascii(Buffer.from(link).toString("latin1")) : "";
       hold(
         blockOf(
-          new Header({ ...fields, path, linkpath, type: entry.hardLinkOf ? "Link" : TYPES[type], size: sizeBytes }),
+          Object.assign(header, { path, linkpath, type: entry.hardLinkOf ? "Link" : TYPES[type], size: sizeBytes }),
         ),
       );
       for await (const data of entry.read?.() ?? []) for (const chunk of pass(data)) yield chunk;
@@ -98,7 +100,7 @@ const linkOf = ({ link, hardLinkOf }: WrittenEntry) => (hardLinkOf ? bytesOfSpel
 const ascii = (name: string): string => name.replace(/[^ -~]/g, "_");
 
 function blockOf(header: Header): Uint8Array {
-  const block = Buffer.alloc(BLOCK_BYTES);
+  const block = Buffer.allocUnsafe(BLOCK_BYTES).fill(0);
   header.encode(block);
   return block;
 }
@@ -108,12 +110,14 @@ function recordsOf(entry: WrittenEntry): string {
   const { mtimeNs, sizeBytes: size, owner, sha256, xattrs, systemXattrs = NO_XATTRS, acl, defaultAcl } = entry;
   const path = bytesOfSpelling(nameOf(entry));
   const link = linkOf(entry);
-  const plain = { mtime: encodeTime(mtimeNs), size, uid: owner.uid, gid: owner.gid };
   const records = [
     // Without this record, bsdtar fails for a name that is not UTF-8. GNU tar warns about it, but extracts correctly.
     ...(isUtf8(path) && (!link || !entry.hardLinkOf || isUtf8(link)) ? [] : [encodeRecord("hdrcharset", "BINARY")]),
     encodeRecord("path", path),
-    ...Object.entries(plain).map(([key, value]) => encodeRecord(key, String(value))),
+    encodeRecord("mtime", encodeTime(mtimeNs)),
+    encodeRecord("size", String(size)),
+    encodeRecord("uid", String(owner.uid)),
+    encodeRecord("gid", String(owner.gid)),
   ];
   if (link) records.push(encodeRecord("linkpath", link));
   if (sha256) records.push(encodeRecord("comment", DIGEST + Buffer.from(sha256).toString("hex")));

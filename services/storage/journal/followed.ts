@@ -4,7 +4,7 @@ import type { Volume } from "../../volume/volume.js";
 import { FrameType } from "./frame.js";
 import { JOURNAL_START, journalDirectory, segmentOf } from "./position.js";
 import { JournalCorruptError, JournalReader, type LocatedFrame } from "./reader.js";
-import { decodeOperation } from "./record.js";
+import { decodeOperation } from "./record-decoder.js";
 import { type RecordLocation, Table } from "./table.js";
 
 /** The most that the volume's thread reads in one call. */

@@ -2,10 +2,13 @@
  * Each incarnation (one run of a replica process) writes its own journal of operation records. Compaction later moves
  * the records into packs, immutable files that are listed in the volume's manifest.
  */
+
 import { LRUCache } from "lru-cache";
 import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
+import { asHint } from "../../model/async/hint.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
+import { memoized } from "../../model/memoized.js";
 import { type IncarnationId, type OperationId, operationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { memoryOf, type OperationRecord, withOwnBytes } from "../../model/record.js";
@@ -16,10 +19,12 @@ import { FrameType } from "./frame.js";
 import { FrameReads } from "./frame-reads.js";
 import { Holes } from "./holes.js";
 import { statMember } from "./members.js";
+import type { ChangeKey } from "./packed.js";
 import { HistoryDamagedError, NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
 import type { Position } from "./position.js";
 import { JournalCorruptError } from "./reader.js";
-import { type Checkpoint, decodeOperation, encodeAbort } from "./record.js";
+import { type Checkpoint, encodeAbort } from "./record.js";
+import { decodeOperation } from "./record-decoder.js";
 import { encodeInPieces } from "./record-pieces.js";
 import { type Scanned, Scans } from "./scans.js";
 import { Table } from "./table.js";
@@ -28,13 +33,6 @@ import type { Appended, JournalWriter } from "./writer.js";
 
 /** More than the operations that usually run at once. A read that is dropped early is only made again. */
 const OPEN_READS_MAX = 1024;
-
-/** Identifies the change of one path by one operation. `revision` is optional, and speeds up the lookup in packs. */
-export interface ChangeKey {
-  readonly operation: OperationId;
-  readonly path: FilePath;
-  readonly revision?: number;
-}
 
 export interface JournalsLimits {
   readonly recordBytesMax: number;
@@ -211,16 +209,20 @@ export class Journals {
    * `passing`, so the caller must not keep them. An unreadable record yields undefined; call `find` to get its error.
    */
   async findAll(wanted: readonly ChangeKey[]): Promise<(OperationRecord | undefined)[]> {
-    const reads = new Map<OperationId, Promise<OperationRecord | undefined>>();
-    const records = wanted.map(({ operation, path, revision }) => {
-      const known = this.cached(operation, path) ?? reads.get(operation);
-      if (known) return known;
-      if (this.packed.mayHave(operation)) return this.find(operation, path, revision).catch(() => undefined);
-      const read = this.readPassing(operation);
-      reads.set(operation, read);
-      return read;
-    });
-    return await Promise.all(records);
+    const records = wanted.map(({ operation, path }) => this.cached(operation, path));
+    const open = () => [...records.keys()].filter((at) => !records[at]);
+    const isPacked = memoized((operation: OperationId) => this.packed.mayHave(operation));
+    const packed = open().filter((at) => isPacked(wanted[at]!.operation));
+    const found = packed.length > 0 ? await this.packed.findAll(packed.map((at) => wanted[at]!)) : [];
+    for (const [index, at] of packed.entries()) records[at] = found[index];
+    const readOnce = memoized((operation: OperationId) => this.readPassing(operation));
+    await Promise.all(
+      open().map(async (at) => {
+        const { operation, path, revision } = wanted[at]!;
+        records[at] = await (isPacked(operation) ? asHint(this.find(operation, path, revision)) : readOnce(operation));
+      }),
+    );
+    return records;
   }
 
   /**

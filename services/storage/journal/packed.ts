@@ -78,6 +78,13 @@ export interface HeadEntry extends PackedHead {
   readonly wasChanging?: true | undefined;
 }
 
+/** Identifies the change of one path by one operation. `revision` is optional, and speeds up the lookup in packs. */
+export interface ChangeKey {
+  readonly operation: OperationId;
+  readonly path: FilePath;
+  readonly revision?: number;
+}
+
 /**
  * The records that compaction has moved from journals into packs. The manifest, which lists the packs, is cached, and
  * `refresh` reloads it. Calls throw HistoryDamagedError.
@@ -108,6 +115,8 @@ export interface Packed {
    * only the time, the paths and the revision numbers.
    */
   find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined>;
+  /** As `find` for a batch. For an undefined item, `find` has the record or the error. */
+  findAll(wanted: readonly ChangeKey[]): Promise<(OperationRecord | undefined)[]>;
   /** All parts of the receipt of `operation`, in any order. Only a large transaction has more than one. */
   partsOf(operation: OperationId): AsyncIterable<OperationRecord>;
   /**
@@ -119,6 +128,8 @@ export interface Packed {
   at(path: FilePath, revision: number): Promise<OperationRecord | undefined>;
   /** The newest packed revision of `path` as of the last refresh; undefined if it has none. */
   headOf(path: FilePath): Promise<HeadEntry | undefined>;
+  /** As `headOf` for a batch. Throws if one of the paths cannot be looked up. */
+  headsOf(paths: readonly FilePath[]): Promise<(HeadEntry | undefined)[]>;
   /**
    * The newest revision number that `path` had in manifest `generation`; 0 for none. That revision may since have been
    * removed or lost. The cached manifest must be at least as new as `generation`. `onDoubt` is called if damage
@@ -167,10 +178,12 @@ export const NOTHING_PACKED: Packed = {
   incarnations: () => [],
   mayHave: () => false,
   find: async () => undefined,
+  findAll: async (wanted) => wanted.map(() => undefined),
   partsOf: nothing,
   largeSince: nothing,
   at: async () => undefined,
   headOf: async () => undefined,
+  headsOf: async (paths) => paths.map(() => undefined),
   revisionAt: async () => 0,
   headsIn: nothing,
   below: async () => ({ record: undefined, covered: 0 }),

@@ -1,17 +1,14 @@
 /**
- * Converts journal records and checkpoints between their in-memory types and the protobuf messages of storage.proto.
+ * Converts journal records and checkpoints to the protobuf messages of storage.proto; record-decoder.ts reads records.
  * Each journal belongs to one incarnation (one run of a replica process).
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
-import { type DirectoryRights, NO_ACL } from "../../model/attributes/acl.js";
-import { hasAnyXattr, NO_XATTRS, type Xattrs } from "../../model/attributes/xattrs.js";
+import type { DirectoryRights } from "../../model/attributes/acl.js";
+import type { Xattrs } from "../../model/attributes/xattrs.js";
 import type { Content } from "../../model/content.js";
-import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/paths/path.js";
 import type {
-  Captured,
   ChangeKind,
   ExternalChange,
   MoveEnd,
@@ -21,7 +18,7 @@ import type {
 } from "../../model/record.js";
 import { toWire } from "../../model/wire.js";
 import type { Mark } from "./position.js";
-import { decodeDelta, encodeDelta } from "./stored-delta.js";
+import { encodeDelta } from "./stored-delta.js";
 
 /** What a checkpoint says of one journal (storage.proto). */
 export interface Checkpoint {
@@ -45,7 +42,7 @@ export interface Checkpoint {
   readonly instant?: { readonly id: number; readonly sequence: number } | undefined;
 }
 
-const KINDS: Record<ChangeKind, stored.ChangeKind> = {
+export const KINDS: Record<ChangeKind, stored.ChangeKind> = {
   WRITE: stored.ChangeKind.WRITE,
   DELETE: stored.ChangeKind.DELETE,
   ROLLBACK: stored.ChangeKind.ROLLBACK,
@@ -58,11 +55,6 @@ const KINDS: Record<ChangeKind, stored.ChangeKind> = {
   MAKE_DIRECTORY: stored.ChangeKind.MAKE_DIRECTORY,
   REMOVE_DIRECTORY: stored.ChangeKind.REMOVE_DIRECTORY,
 };
-const kindOf = (kind: stored.ChangeKind): ChangeKind => {
-  const found = (Object.keys(KINDS) as ChangeKind[]).find((name) => KINDS[name] === kind);
-  if (!found) throw new RangeError(`the record has a change of kind ${kind}, which this version does not know`);
-  return found;
-};
 
 const NO_BYTES = new Uint8Array();
 
@@ -73,15 +65,6 @@ function encodeBody(body: Content["body"]): stored.Content["body"] {
 
 const encodeSystemXattrs = (values: Xattrs | undefined): stored.SystemXattrs | undefined =>
   values && { $typeName: "safefile.storage.v1.SystemXattrs", values };
-
-/**
- * Copies the values, because a view into the decoded buffer would keep the whole record in memory. On hosts where every
- * file has a security label, that would affect every record.
- */
-function decodeSystemXattrs(found: stored.SystemXattrs | undefined): Xattrs | undefined {
-  if (!found || !hasAnyXattr(found.values)) return found && NO_XATTRS;
-  return Object.fromEntries(Object.entries(found.values).map(([name, value]) => [name, new Uint8Array(value)]));
-}
 
 export function encodeContent(content: Content): stored.Content {
   const { body } = content;
@@ -108,49 +91,11 @@ export function encodeContent(content: Content): stored.Content {
 }
 
 /**
- * Decodes an ACL; undefined if none was recorded. An ACL without entries is replaced by the constant NO_ACL, because
- * `acl` is a view that would keep the whole read buffer in memory.
- */
-function decodeAcl(acl: Uint8Array): Uint8Array | undefined {
-  if (acl.length === 0) return undefined;
-  return acl.length === NO_ACL.length ? NO_ACL : acl;
-}
-
-/**
- * Decodes where a content's bytes are stored. `of` returns the id of the content's revision, which only a delta needs.
- */
-function decodeBody({ body, loan, blockBytes, blockCrc32c }: stored.Content, of: () => RevisionId): Content["body"] {
-  if (body.case === "inline") return { inline: body.value };
-  if (body.case === "own" && loan) return { own: body.value, delta: decodeDelta(loan), of: of() };
-  if (body.case !== "object") throw new RangeError("the record has a content without a body");
-  const sums = blockBytes > 0 && { sums: { blockBytes, crcs: blockCrc32c } };
-  return { object: body.value, ...sums, ...(loan && { delta: decodeDelta(loan) }) };
-}
-
-function decodeContent(content: stored.Content, of: () => RevisionId): Content {
-  return {
-    sha256: content.sha256,
-    sizeBytes: Number(content.sizeBytes),
-    mode: content.mode,
-    specialBits: content.specialBits,
-    ...(content.unsteady && { isUnsteady: true }),
-    ...(content.hardLink !== 0n && { hardLink: content.hardLink }),
-    owner: { uid: content.uid, gid: content.gid },
-    xattrs: content.xattrs,
-    acl: decodeAcl(content.acl),
-    systemXattrs: decodeSystemXattrs(content.systemXattrs),
-    // A copy: a view would keep the whole record in memory.
-    ...(content.linkTarget.length > 0 && { link: new Uint8Array(content.linkTarget) }),
-    body: decodeBody(content, of),
-  };
-}
-
-/**
  * File times can overflow 64 bits of nanoseconds, so a record stores the low 64 bits and an "era" with the high bits.
  */
 const withinEra = (timeNs: bigint): bigint => BigInt.asIntN(64, timeNs);
 const eraOf = (timeNs = 0n): bigint => (timeNs - withinEra(timeNs)) >> 64n;
-const inEra = (timeNs: bigint, era: bigint): bigint => timeNs + (era << 64n);
+export const inEra = (timeNs: bigint, era: bigint): bigint => (era ? timeNs + (era << 64n) : timeNs);
 
 const encodeExternal = (external: ExternalChange): stored.ExternalChange => ({
   $typeName: "safefile.storage.v1.ExternalChange",
@@ -161,89 +106,11 @@ const encodeExternal = (external: ExternalChange): stored.ExternalChange => ({
   mtimeEra: external.deleted ? 0n : eraOf(external.mtimeNs),
 });
 
-function decodeExternal(external: stored.ExternalChange, of: RevisionId): ExternalChange {
-  if (external.deleted) return { deleted: true };
-  if (!external.content) throw new RangeError("the record has an external change without content");
-  const { timeMs } = external;
-  const mtimeNs = external.mtimeNs === undefined ? undefined : inEra(external.mtimeNs, external.mtimeEra);
-  return { deleted: false, content: decodeContent(external.content, () => of), timeMs: Number(timeMs), mtimeNs };
-}
-
-const decodeChange = (change: stored.PathChange, operation: OperationId): PathChange => ({
-  path: change.path as FilePath,
-  kind: kindOf(change.kind),
-  epoch: Number(change.epoch),
-  baseOperation: change.baseOperationId as OperationId,
-  baseRevision: Number(change.baseRevision),
-  external:
-    change.external &&
-    decodeExternal(change.external, {
-      operation,
-      path: change.path as FilePath,
-      revision: Number(change.revision) - 1,
-    }),
-  revision: Number(change.revision),
-  content:
-    change.content &&
-    decodeContent(change.content, () => ({
-      operation,
-      path: change.path as FilePath,
-      revision: Number(change.revision),
-    })),
-  createOnly: change.createOnly,
-  inode: change.inode,
-  mtimeNs: inEra(change.mtimeNs, change.mtimeEra),
-  sourceRevision: Number(change.sourceRevision),
-  backupRevision: Number(change.backupRevision),
-  directoryMode: change.directoryMode,
-  directoryRights: change.directoryRights && decodeRights(change.directoryRights),
-  ...(change.directoryRightsBefore && {
-    directoryBefore: { mode: change.directoryModeBefore, rights: decodeRights(change.directoryRightsBefore) },
-  }),
-  ...(change.movedFrom && { movedFrom: decodeMoveEnd(change.movedFrom) }),
-  ...(change.movedTo && { movedTo: decodeMoveEnd(change.movedTo) }),
-  ...(change.captured && { captured: decodeCaptured(change.captured) }),
-  ...(change.inPlace && { inPlace: { offset: Number(change.inPlace.offset), mtimeNs: change.inPlace.mtimeNs } }),
-  // A copy: a view would keep the whole record in memory.
-  ...(change.parents.length > 0 && { parents: new Uint8Array(change.parents) }),
-});
-
-const decodeCaptured = ({ sinceMs, ctimeNs, minor }: stored.Captured): Captured => ({
-  sinceMs: Number(sinceMs),
-  ctimeNs,
-  ...(minor && { isMinor: true }),
-});
-
-const decodeMoveEnd = ({ path, revision, depth }: stored.MoveEnd): MoveEnd => ({
-  path: path as FilePath,
-  revision: Number(revision),
-  depth,
-});
-
 const encodeMoveEnd = ({ path, revision, depth }: MoveEnd): stored.MoveEnd => ({
   $typeName: "safefile.storage.v1.MoveEnd",
   path,
   revision: BigInt(revision),
   depth,
-});
-
-export const decodeRights = ({
-  uid,
-  gid,
-  setgid,
-  acl,
-  defaultAcl,
-  sticky,
-  xattrs,
-  systemXattrs,
-}: stored.DirectoryRights): DirectoryRights => ({
-  owner: { uid, gid },
-  setgid,
-  acl: decodeAcl(acl) ?? NO_ACL,
-  defaultAcl: decodeAcl(defaultAcl) ?? NO_ACL,
-  systemXattrs: decodeSystemXattrs(systemXattrs),
-  ...(sticky && { sticky }),
-  ...(Object.keys(xattrs).length > 0 && { xattrs }),
 });
 
 export const encodeRights = ({
@@ -304,18 +171,8 @@ export const encodeChange = (change: PathChange): stored.PathChange => ({
 const encodePart = ({ part, changeCount, sizeBytes, trees }: ReceiptPart): stored.ReceiptPart =>
   create(stored.ReceiptPartSchema, { part, changeCount, sizeBytes: BigInt(sizeBytes), trees: [...trees] });
 
-const decodePart = ({ part, changeCount, sizeBytes, trees }: stored.ReceiptPart): ReceiptPart => ({
-  part,
-  changeCount,
-  sizeBytes: Number(sizeBytes),
-  trees,
-});
-
 export const rightsToText = (rights: DirectoryRights): string =>
   Buffer.from(toBinary(stored.DirectoryRightsSchema, encodeRights(rights))).toString("base64");
-
-export const rightsFromText = (text: string): DirectoryRights =>
-  decodeRights(fromBinary(stored.DirectoryRightsSchema, Buffer.from(text, "base64")));
 
 /**
  * Encodes the payload of an operation frame. The messages are built as object literals, because the protobuf library's
@@ -335,23 +192,6 @@ export const encodeOperation = (record: OperationRecord): Uint8Array =>
     large: record.large && encodePart(record.large),
     carrierOperationId: record.leader ?? "",
   });
-
-/** Throws RangeError for a value that only a newer version of Safefile knows. */
-export function decodeOperation(payload: Uint8Array): OperationRecord {
-  const record = fromBinary(stored.OperationRecordSchema, payload);
-  return {
-    operation: record.operationId as OperationId,
-    requestId: record.requestId,
-    identity: record.identity,
-    requestSha256: record.requestSha256,
-    timeMs: Number(record.timeMs),
-    changes: record.changes.map((change) => decodeChange(change, record.operationId as OperationId)),
-    labels: record.labels,
-    traceId: Buffer.from(record.traceId).toString("hex"),
-    ...(record.large && { large: decodePart(record.large) }),
-    ...(record.carrierOperationId && { leader: record.carrierOperationId as OperationId }),
-  };
-}
 
 export const encodeAbort = (operation: OperationId, reason: string): Uint8Array =>
   toBinary(stored.AbortRecordSchema, create(stored.AbortRecordSchema, { operationId: operation, reason }));

@@ -7,7 +7,8 @@ import type { Holes } from "./holes.js";
 import type { Packed, PackedReceipt } from "./packed.js";
 import { JOURNAL_START, journalDirectory, type Mark, type Position, segmentOf } from "./position.js";
 import { JournalCorruptError, type JournalRange, JournalReader, type ReadMode, readFrameAt } from "./reader.js";
-import { type Checkpoint, decodeAbort, decodeOperation } from "./record.js";
+import { type Checkpoint, decodeAbort } from "./record.js";
+import { decodeOperation } from "./record-decoder.js";
 
 const FINAL_WINDOW_BYTES = 64 * 1024;
 

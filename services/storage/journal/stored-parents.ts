@@ -2,15 +2,17 @@
  * The rights of the directories above a path, as each change stores them. They hold no name, and go wherever their
  * revision goes: into packs and the mirror, and away with retention or a purge.
  */
-import { fromBinary } from "@bufbuild/protobuf";
-import { type ParentRun, ParentsSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
+
+import { type ParentRun, ParentRunSchema, ParentsSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
 import { hasEntries } from "../../model/attributes/acl.js";
 import type { DirectoryAccess } from "../../model/attributes/directory-access.js";
 import { recordsAllOf, sameDirectoryRights } from "../../model/attributes/file-metadata.js";
 import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
 import type { PathChange } from "../../model/record.js";
 import { toWire } from "../../model/wire.js";
-import { decodeRights, encodeRights } from "./record.js";
+import { WireFields } from "../../model/wire-fields.js";
+import { encodeRights } from "./record.js";
+import { decodeRights } from "./record-decoder.js";
 
 /** The most bytes for one change. Only large ACLs on many levels reach that. */
 export const PARENTS_BYTES_MAX = 64 * 1024;
@@ -50,8 +52,12 @@ export function encodeParents(
 }
 
 export function decodeParents(bytes: Uint8Array): DirectoryAccess[] {
-  return fromBinary(ParentsSchema, bytes).runs.flatMap(({ count, mode, rights }) =>
-    Array<DirectoryAccess>(count).fill({ mode, rights: decodeRights(rights!) }),
+  const { count, mode, rights } = ParentRunSchema.field;
+  return new WireFields(Buffer.from(bytes)).messages(ParentsSchema.field.runs).flatMap((run) =>
+    Array<DirectoryAccess>(run.number(count)).fill({
+      mode: run.number(mode),
+      rights: decodeRights(run.message(rights)!),
+    }),
   );
 }
 

@@ -189,11 +189,7 @@ export class Batons {
     lists: readonly (readonly string[] | undefined)[],
   ) {
     await this.cold.refresh();
-    const found = locations.map(async ({ hash }, at): Promise<Baton | "none" | undefined> => {
-      const names = lists[at];
-      return names && (await this.hot.inList(hash, names, paths[at] as FilePath));
-    });
-    return await Promise.all(found);
+    return await this.hot.inLists(paths, locations, lists);
   }
 
   /** Updates the caches after this replica has renamed a baton to the state `baton`. */

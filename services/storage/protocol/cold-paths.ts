@@ -57,6 +57,8 @@ export interface ColdPaths {
   refresh(): Promise<unknown>;
   /** The path's newest packed operation, for a reader. */
   headOf(path: FilePath): Promise<ColdHead>;
+  /** As `headOf` for a batch. Throws if one of the paths cannot be looked up. */
+  headsOf(paths: readonly FilePath[]): Promise<ColdHead[]>;
   /**
    * As `headOf`, for a writer that is creating the path's baton. The writer calls this after a placeholder baton has
    * reserved the path. The new revision will build on the result, so this reads the current manifest instead of the

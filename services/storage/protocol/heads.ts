@@ -13,7 +13,8 @@ import { changeOf, leavesNothing, type OperationRecord, type PathChange, without
 import { untilFresh } from "../../volume/network/stale-names.js";
 import { isSameWrite } from "../../volume/unchanged.js";
 import { ignoreNotPlain, type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
-import type { ChangeKey, Journals } from "../journal/journals.js";
+import type { Journals } from "../journal/journals.js";
+import type { ChangeKey } from "../journal/packed.js";
 import { type Gap, gapAt, HistoryDamagedError, type Packed, type RevisionPeriod } from "../journal/packed.js";
 import { JournalCorruptError } from "../journal/reader.js";
 import { digestOf } from "../objects/store.js";
@@ -159,7 +160,7 @@ export class Heads {
     return record && headIn(record);
   }
 
-  get packed(): Pick<Packed, "revisionAt" | "headOf"> {
+  get packed(): Pick<Packed, "revisionAt" | "headsOf"> {
     return this.journals.packed;
   }
 

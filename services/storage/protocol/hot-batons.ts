@@ -1,10 +1,12 @@
 import { LRUCache } from "lru-cache";
+import { asHint } from "../../model/async/hint.js";
 import { coalesced } from "../../model/async/serial.js";
 import { pause } from "../../model/async/waiting.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/paths/path.js";
 import { unless, type Volume } from "../../volume/volume.js";
+import type { ColdHead } from "./baton.js";
 import { type Baton, coldBaton, type Hint, isPathHash, newestBaton } from "./baton.js";
 import { BatonFiles, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
@@ -68,13 +70,24 @@ export class HotBatons {
     // The path has no baton, so reload the manifest. Compaction adds a path's newest revision to the manifest before it
     // removes the baton. So a manifest that is read now has that revision, while the cached one may not.
     await this.refresh();
-    const cold = await this.coldOf(hash, path);
+    const cold = coldOf(hash, await this.cold.headOf(path));
     return (await this.repairIfLost(path, cold?.last ?? NO_OPERATION, hint)) ? await this.probe(hash, path) : cold;
   }
 
-  async inList(hash: PathHash, names: readonly string[], path: FilePath) {
-    const orNone = (cold: Baton | undefined) => cold ?? "none";
-    return newestBaton({ hash }, names) ?? (await this.coldOf(hash, path).then(orNone, () => undefined));
+  /** See `Batons.inLists`. */
+  async inLists(
+    paths: readonly FilePath[],
+    locations: readonly { readonly hash: PathHash }[],
+    lists: readonly (readonly string[] | undefined)[],
+  ): Promise<(Baton | "none" | undefined)[]> {
+    const batons: (Baton | "none" | undefined)[] = locations.map(({ hash }, at) =>
+      lists[at]?.length ? newestBaton({ hash }, lists[at]) : undefined,
+    );
+    const cold = [...batons.keys()].filter((at) => lists[at] && !batons[at]);
+    const heads = cold.length > 0 ? await asHint(this.cold.headsOf(cold.map((at) => paths[at]!))) : [];
+    for (const [index, at] of heads ? cold.entries() : [])
+      batons[at] = coldOf(locations[at]!.hash, heads![index]!) ?? "none";
+    return batons;
   }
 
   async *below(shard: string): AsyncGenerator<Baton> {
@@ -83,11 +96,6 @@ export class HotBatons {
       const baton = newestBaton({ hash }, await list(`${shard}/${hash}`));
       if (baton) yield baton;
     }
-  }
-
-  private async coldOf(hash: PathHash, path: FilePath): Promise<Baton | undefined> {
-    const head = await this.cold.headOf(path);
-    return head.last === NO_OPERATION ? undefined : coldBaton(hash, head);
   }
 
   /**
@@ -102,3 +110,6 @@ export class HotBatons {
     return true;
   }
 }
+
+const coldOf = (hash: PathHash, head: ColdHead): Baton | undefined =>
+  head.last === NO_OPERATION ? undefined : coldBaton(hash, head);

@@ -11,11 +11,11 @@ import { piecesOf } from "../../../services/storage/journal/frame.js";
 import {
   decodeAbort,
   decodeCheckpoint,
-  decodeOperation,
   encodeAbort,
   encodeCheckpoint,
   encodeOperation,
 } from "../../../services/storage/journal/record.js";
+import { decodeOperation } from "../../../services/storage/journal/record-decoder.js";
 import { encodeInPieces } from "../../../services/storage/journal/record-pieces.js";
 
 const CONTENT: Content = {

@@ -35,6 +35,10 @@ export class MemoryManifest implements ColdPaths {
     return { last: this.heads.get(path)?.operation ?? NO_OPERATION, epochFloor: this.epochFloor };
   }
 
+  headsOf(paths: readonly FilePath[]) {
+    return Promise.all(paths.map((path) => this.headOf(path)));
+  }
+
   headForWriter(path: FilePath) {
     return this.headOf(path);
   }

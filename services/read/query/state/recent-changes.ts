@@ -9,7 +9,7 @@ import { FrameType } from "../../../storage/journal/frame.js";
 import type { Journals } from "../../../storage/journal/journals.js";
 import { JOURNAL_START, type Mark } from "../../../storage/journal/position.js";
 import { JournalCorruptError, JournalReader } from "../../../storage/journal/reader.js";
-import { decodeOperation } from "../../../storage/journal/record.js";
+import { decodeOperation } from "../../../storage/journal/record-decoder.js";
 import type { Volume } from "../../../volume/volume.js";
 
 /** Most polls find few records or none, so they use a small buffer. */
