@@ -2,6 +2,7 @@ import type { MutationResult } from "#gen/common_pb.js";
 import { drawFor } from "../admission/call-memory.js";
 import type { Config } from "../config/config.js";
 import { ContentRejectedError, DrainingError, LockEndedError, type SafeOperationError } from "../errors/index.js";
+import { type JobRequest, locksOfJob } from "../jobs/job.js";
 import type { ClientLocks, NamedLocks } from "../locks/client-locks/client-locks.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
 import type { WholeChange } from "../locks/client-locks/passed-locks.js";
@@ -83,7 +84,7 @@ export class Mutations {
     readonly files: Files,
     private readonly gate: ChangeGate,
     private readonly leases: Leases,
-    private readonly locks: Pick<ClientLocks, "assertLasts" | "using" | "passed">,
+    private readonly locks: Pick<ClientLocks, "assertLasts" | "admitJob" | "using" | "passed">,
     /** Checks file contents against the configured content rules. Undefined if there are no rules. */
     readonly contents?: Contents,
   ) {}
@@ -186,6 +187,14 @@ export class Mutations {
     { caller, facts }: Pick<CallContext, "caller" | "facts">,
   ): Promise<void> {
     return this.locks.assertLasts({ ...locks, identity: caller.identity }, facts.get("path") ?? "");
+  }
+
+  /** As `assertLocks`, before a job starts. */
+  assertLocksOfJob(
+    locks: Pick<JobRequest, "lockId" | "fencingLocks">,
+    { caller, facts }: Pick<CallContext, "caller" | "facts">,
+  ): Promise<void> {
+    return this.locks.admitJob(locksOfJob({ ...locks, identity: caller.identity }), facts.get("path") ?? "");
   }
 
   private async carryOut(change: RequestedChange, options: Options, context: CallContext): Promise<Finished> {

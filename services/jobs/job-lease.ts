@@ -28,7 +28,8 @@ export async function jobLease(
 ): Promise<TreeLease> {
   const { lockId, priority } = request;
   const [first = ""] = trees;
-  const lock = await clientLocks.using(locksOfJob(request), first);
+  // A job under no lock waits as a stranger does. Each of its changes checks the caller's other locks.
+  const lock = lockId === undefined ? undefined : await clientLocks.using(locksOfJob(request), first);
   const wanted = { ...passing, waitMs: limits.lockWaitMs, priority, traceId, signal, lock, read, isJob: true as const };
   return await leasePassingLocks({ leases, clientLocks }, trees.map(subtreeTarget), wanted).catch((error: unknown) => {
     throw endedUnder(lockId, error, first);

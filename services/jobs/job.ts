@@ -17,16 +17,21 @@ export interface JobRequest {
   readonly labels: Readonly<Record<string, string>>;
   /** The lock of the caller under which the job acts. */
   readonly lockId?: LeaseId | undefined;
-  /** Further locks of the caller. They count only with `lockId`: a job that acts under no lock may outlast them. */
+  /** Further locks of the caller. The job fails when one is lost, and with `lockId` also when one is released. */
   readonly fencingLocks?: readonly LeaseId[] | undefined;
   /** The caller's umask, for the missing parents that the job makes. */
   readonly umask?: number | undefined;
 }
 
 /** The locks on which each change of a job depends. */
-export const locksOfJob = ({ lockId, fencingLocks, identity }: JobRequest) => ({
+export const locksOfJob = ({
+  lockId,
+  fencingLocks,
+  identity,
+}: Pick<JobRequest, "lockId" | "fencingLocks" | "identity">) => ({
   underLock: lockId,
-  fencingLocks: lockId === undefined ? undefined : fencingLocks,
+  fencingLocks,
+  outlastsRelease: lockId === undefined,
   identity,
 });
 

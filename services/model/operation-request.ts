@@ -236,6 +236,8 @@ export interface Operation extends ModeOptions {
    * operation change the paths that they lock.
    */
   readonly fencingLocks?: readonly LeaseId[] | undefined;
+  /** A step of a job that its caller has left to run. It fails if one of `fencingLocks` was lost, but not if released. */
+  readonly outlastsRelease?: boolean | undefined;
   /** Without these rights, the operation cannot create a symbolic link. */
   readonly linkRights?: LinkRights | undefined;
   /** A step of a restore, an undo or an import. */
@@ -267,6 +269,9 @@ const makesLink = ({ source, isLink }: Intent): boolean => isLink === true || so
  */
 const stagesLink = (intent: Intent): boolean =>
   makesLink(intent) || intent.hardLink?.of !== undefined || intent.source?.from === "base";
+
+/** The most locks in `Operation.fencingLocks`. */
+export const FENCING_LOCKS_MAX = 64;
 
 /** After this many disturbances, a file counts as one that never rests. */
 export const DISTURBANCES_MAX = 2;

@@ -14,7 +14,12 @@ async function begun(times: number, underLock?: LeaseId, source?: Source): Promi
   const { submit, operations } = failingSubmit((attempt) => attempt <= times && new LockLostError({ path: "f" }));
   const none = {} as never;
   const gate = { refusal: () => undefined };
-  const locks = { assertLasts: async () => undefined, using: async () => undefined, passed: async () => undefined };
+  const locks = {
+    admitJob: async () => undefined,
+    assertLasts: async () => undefined,
+    using: async () => undefined,
+    passed: async () => undefined,
+  };
   const mutations = new Mutations("v", none, { submit, carryPolicies: none }, none, none, gate, none, locks);
   const intent = toWrite("f", "x");
   const change = { intents: [{ ...intent, source: source ?? intent.source }] };

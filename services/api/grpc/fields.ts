@@ -11,7 +11,7 @@ import {
 import type { ModeOptions } from "../../model/attributes/umask.js";
 import { sameBytes } from "../../model/content.js";
 import type { LeaseId } from "../../model/operation.js";
-import { isConditional, type Precondition } from "../../model/operation-request.js";
+import { FENCING_LOCKS_MAX, isConditional, type Precondition } from "../../model/operation-request.js";
 import { type FilePath, problemOfPath, spellingOf } from "../../model/paths/path.js";
 import {
   deepened,
@@ -41,7 +41,6 @@ export interface Options extends ModeOptions {
 
 const REQUEST_ID = /^[A-Za-z0-9._:-]{0,128}$/;
 const LOCK_ID = /^[A-Za-z0-9._-]{1,64}$/;
-const FENCING_LOCKS_MAX = 64;
 const LABELS_MAX = 16;
 const LABEL_KEY_MAX = 64;
 const LABEL_VALUE_MAX = 256;

@@ -89,7 +89,7 @@ async function start(
         groups: caller.groups,
       },
       rights.permit(caller),
-      () => mutations.assertLocks({ fencingLocks }, context),
+      () => mutations.assertLocksOfJob({ lockId, fencingLocks }, context),
     );
     context.audit?.starts(view);
     const { job } = view;

@@ -85,7 +85,7 @@ export const startRestore =
       rights.permit(caller),
       async () => {
         if (request.planId) await restores.assertUnapplied(request.planId, requestId);
-        await mutations.assertLocks({ fencingLocks }, context);
+        await mutations.assertLocksOfJob({ lockId, fencingLocks }, context);
       },
     );
     context.audit?.starts(view);

@@ -40,7 +40,7 @@ export const startTreeJob =
     const view = await treeJobs.start(
       { request, asked, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
-      () => mutations.assertLocks({ fencingLocks }, { caller, facts }),
+      () => mutations.assertLocksOfJob({ lockId, fencingLocks }, { caller, facts }),
     );
     audit?.starts(view);
     return { job: toTreeJob(mutations.volumeName, view, rights) };

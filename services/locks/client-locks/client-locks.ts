@@ -56,7 +56,7 @@ export interface ClientLockRequest extends Pick<LockRecord, "ttlMs" | "firstTtlM
  * The client locks that a change depends on. It fails unless all of them are still held. `underLock` also lets the
  * change write to the locked paths, while `fencingLocks` do not.
  */
-export type NamedLocks = Pick<Operation, "underLock" | "fencingLocks" | "identity">;
+export type NamedLocks = Pick<Operation, "underLock" | "fencingLocks" | "outlastsRelease" | "identity">;
 
 export const lockIdsOf = ({ underLock, fencingLocks = [] }: NamedLocks): readonly LeaseId[] =>
   underLock === undefined ? fencingLocks : [underLock, ...fencingLocks];
@@ -262,7 +262,12 @@ export class ClientLocks {
   /** Releases the lock. Returns false when it had ended before. */
   async release(id: LeaseId, identity: string): Promise<boolean> {
     const record = await this.records.recordOf(id);
-    if (record) return record.identity === identity && (await this.end(record, "releases"));
+    if (record) {
+      if (record.identity !== identity) return false;
+      // The mark goes before the file, or a job would take the lock for lost. That of an expired lock stays.
+      if ((await this.records.isUnreleased(id)) && (await this.find(id))) await this.records.markReleased(id);
+      return await this.end(record, "releases");
+    }
     // The lock has no file, but may still be in Redis: a replica may have died halfway through an earlier release.
     // Finish that release.
     const { entry } = (isLockId(id) && (await getLease(this.quorum, id, ""))) || { entry: undefined };
@@ -313,6 +318,19 @@ export class ClientLocks {
     }
   }
 
+  /** Throws LOCK_LOST unless the locks of a new job are held. Marks those that it may outlast, for `unreleased`. */
+  async admitJob(named: NamedLocks, path: string): Promise<void> {
+    const { identity, fencingLocks = [] } = named;
+    await this.assertLasts({ identity, fencingLocks }, path);
+    if (named.outlastsRelease) for (const id of fencingLocks) await this.records.markUnreleased(id);
+  }
+
+  /** Those of a job's locks that are still held, or were lost. */
+  async unreleased(lockIds: readonly LeaseId[]): Promise<LeaseId[]> {
+    const marks = await allOf(lockIds.map((id) => this.records.isUnreleased(id)));
+    return lockIds.filter((_, at) => marks[at]);
+  }
+
   /**
    * Returns the first lock that a change names, so that deadlock detection can attribute the change's wait to that
    * lock's owner. Throws LOCK_LOST if a named lock is known to have ended. The expiry of `underLock` is not checked
@@ -323,6 +341,8 @@ export class ClientLocks {
     if (lockId === undefined) return undefined;
     const { identity, fencingLocks, underLock = "" } = named;
     await this.assertLasts({ identity, fencingLocks }, path);
+    // The holder need not wait for such a job, so the job's wait for one of the holder's locks is no deadlock.
+    if (named.outlastsRelease) return undefined;
     const record = await this.records.recordOf(lockId);
     if (record?.identity !== identity) throw new LockEndedError({ lockId, path });
     return { id: underLock, owner: record.entry.owner };

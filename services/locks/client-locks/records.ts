@@ -12,6 +12,9 @@ import { fromText, isLeaseId, isLockId, type LockRecord, toText } from "./record
 const DIRECTORY = "locks";
 const DRAFT = "draft.";
 const BROKEN = ".broken";
+const UNRELEASED = ".unreleased";
+/** How long a lost lock stops its jobs. A job checks before each change, so only one without a runner can miss that. */
+const UNRELEASED_MS_MAX = 30 * 24 * 3_600_000;
 const TERM = /^(.+\.[0-9]+)\.([0-9]+)$/;
 /** The age at which a draft (a temporary file not yet renamed into place) counts as left behind by a dead replica. */
 const DRAFT_MS_MAX = 3_600_000;
@@ -115,8 +118,29 @@ export class LockRecords {
 
   /** As `isThere`, and also right where a host's cache still shows a file that another host has removed. */
   async isInForce(id: LeaseId): Promise<boolean> {
-    if (!this.volume.keepsOldNames) return await this.isThere(id);
-    return (await this.leaves()).includes(id);
+    return isLockId(id) && (await this.has(id));
+  }
+
+  private async has(leaf: string): Promise<boolean> {
+    if (!this.volume.keepsOldNames) return (await this.volume.stat(this.name(leaf))) !== undefined;
+    return (await this.leaves()).includes(leaf);
+  }
+
+  /** Gives a lock a mark that only its release removes. By that a job tells a released lock from a lost one. */
+  async markUnreleased(id: LeaseId): Promise<void> {
+    const leaf = `${id}${UNRELEASED}`;
+    // The age of the mark counts from the start of the newest job.
+    if (await succeeded(this.volume.touch(this.name(leaf)), ["ENOENT"])) return;
+    await this.create(leaf, Promise.resolve({ text: "" }));
+  }
+
+  isUnreleased(id: LeaseId): Promise<boolean> {
+    return this.has(`${id}${UNRELEASED}`);
+  }
+
+  /** Removes that mark. `remove` makes this durable. */
+  async markReleased(id: LeaseId): Promise<void> {
+    await succeeded(this.volume.unlink(this.name(`${id}${UNRELEASED}`)), ["ENOENT"]);
   }
 
   /**
@@ -238,15 +262,17 @@ export class LockRecords {
   }
 
   /**
-   * Removes the time-to-live markers of ended locks, expired results of BreakLock, and temporary files of dead
-   * replicas.
+   * Removes the time-to-live markers of ended locks, old marks of lost locks, expired results of BreakLock, and
+   * temporary files of dead replicas.
    */
   async removeRest(brokenKeepMs: number, nowMs: number): Promise<void> {
     const leaves = await this.leaves();
     const ids = new Set(leaves.filter(isLockId));
     for (const leaf of leaves) {
       const [, of = ""] = TERM.exec(leaf) ?? [];
-      const keepMs = leaf.startsWith(DRAFT) ? DRAFT_MS_MAX : leaf.endsWith(BROKEN) ? brokenKeepMs : undefined;
+      const isOfLost = leaf.endsWith(UNRELEASED) && !ids.has(leaf.slice(0, -UNRELEASED.length) as LeaseId);
+      const resultKeepMs = leaf.endsWith(BROKEN) ? brokenKeepMs : isOfLost ? UNRELEASED_MS_MAX : undefined;
+      const keepMs = leaf.startsWith(DRAFT) ? DRAFT_MS_MAX : resultKeepMs;
       const stats = keepMs === undefined ? undefined : await this.volume.stat(this.name(leaf));
       const isOld = stats !== undefined && nowMs - Number(stats.ctimeNs / 1_000_000n) > (keepMs ?? 0);
       if ((isLockId(of) && !ids.has(of)) || isOld) await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);

@@ -10,7 +10,6 @@ import { BATCH } from "../../model/async/batches.js";
 import { eachOf } from "../../model/async/each.js";
 import { filterInSlices, groupInSlices, inSlices } from "../../model/async/event-loop.js";
 import { repeatable } from "../../model/async/sequences.js";
-import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { enterPhase, nextStage } from "../../monitoring/telemetry/stage-span.js";
 import { unlessFull } from "../../volume/reserve/reserve-use.js";
@@ -32,6 +31,8 @@ import { RestoreRecorder, UNLOGGED_MAX, workOf } from "./recorder.js";
 import { doneBy, StepExecutor } from "./step-executor.js";
 import { revisionsBy, TransactionExecutor } from "./transaction-executor.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
+
+const NO_LOCKS = { lockId: undefined, fencingLocks: undefined };
 
 /** Small files are restored with this many times the concurrency that the setting `restoreParallel` gives. */
 const SMALL_FILES = 32;
@@ -133,8 +134,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     if (error instanceof JobDamagedError || fruitless > CRASHES_WITHOUT_PROGRESS_MAX) return "FAILED";
     if (state === "CANCELLED" ? this.plan || !plan : isLockOver(error)) {
       await this.reconcile();
-      await this.fillCleared(isLockOver(error) ? undefined : this.job.request.lockId).catch((cause: unknown) =>
-        isLockOver(cause) ? this.fillCleared(undefined) : Promise.reject(cause),
+      await this.fillCleared(isLockOver(error) ? NO_LOCKS : {}).catch((cause: unknown) =>
+        isLockOver(cause) ? this.fillCleared(NO_LOCKS) : Promise.reject(cause),
       );
       return state;
     }
@@ -361,12 +362,12 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
    * Replacing an entry may take two steps: a removal and a restore. If the job ends early between the two, this runs
    * the second step, so that the path is not left empty (I16).
    */
-  private async fillCleared(lockId: LeaseId | undefined): Promise<void> {
+  private async fillCleared(locks: Partial<typeof NO_LOCKS>): Promise<void> {
     const steps = this.job.request.dryRun ? [] : (this.plan?.steps ?? []);
     using cleared = this.spill.set<FilePath>();
     const executor = new StepExecutor(
       this.dependencies,
-      { ...this.job, request: { ...this.job.request, lockId } },
+      { ...this.job, request: { ...this.job.request, ...locks } },
       undefined,
       true,
       this.spill,

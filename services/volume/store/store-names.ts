@@ -62,7 +62,7 @@ const UNFILTERED = [
   [`${JOBS}/requests`, "[0-9a-f]+"],
   ["captures/schedules", `[0-9a-f]{64}(\\.(\\d+|removed))?|${DRAFT}`],
   ["incidents", `${ID}(\\.resolved)?|suspects\\..+|${DRAFT}`],
-  ["locks", `[\\w-]{12,32}\\.[pv]?\\d+(\\.(\\d+|broken))?|${DRAFT}`],
+  ["locks", `[\\w-]{12,32}\\.[pv]?\\d+(\\.(\\d+|broken|unreleased))?|${DRAFT}`],
   ["dependents", `[\\w-]{12,32}\\.\\d+\\.${OPERATION}\\.(${HASH}|claim|manifest)`],
   ["redis", "(connected|index)\\..+"],
   ["clock", `trusted|${ID}\\.draft`],

@@ -6,13 +6,16 @@ import {
   ChangedMeanwhileError,
   DeltaBaseRemovedError,
   IndexUnavailableError,
+  LockEndedError,
   LockLostError,
+  LockSupersededError,
   OpenForWritingError,
   SafeOperationError,
   VolumeUnavailableError,
 } from "../../errors/index.js";
+import type { ClientLocks } from "../../locks/client-locks/client-locks.js";
 import { pause } from "../../model/async/waiting.js";
-import { DISTURBANCES_MAX, type Intent, isShortLived } from "../../model/operation-request.js";
+import { DISTURBANCES_MAX, FENCING_LOCKS_MAX, type Intent, isShortLived } from "../../model/operation-request.js";
 import { isRefusedByMove } from "../../redis/moves.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import { RECLAIMS_MAX, type Reclaimer } from "../../volume/reserve/reclaimer.js";
@@ -32,6 +35,7 @@ export interface RestartParts {
   readonly reserve: Pick<Reserve, "isShort">;
   readonly reclaimer: Pick<Reclaimer, "removals" | "reclaim">;
   readonly contents: Contents | undefined;
+  readonly clientLocks: Pick<ClientLocks, "unreleased">;
   /** Compacts the journals, which frees the space that deletes have taken from the reserve. */
   compact(): Promise<void>;
 }
@@ -83,7 +87,8 @@ type Cause =
   | "reserve used up"
   | "no space"
   | "link met"
-  | "lease ran out";
+  | "lease ran out"
+  | "lock released";
 
 /** The pauses after which an append begins again that may have failed by a rotation. */
 const ROTATION_PAUSES_MS = [0, 10, 100];
@@ -193,7 +198,23 @@ const RESTARTS: Readonly<Record<Cause, Restart>> = {
     remedy: ({ wanted }) => wanted.renew && { wanted: { ...wanted, ...wanted.renew() } },
     timesMax: 1,
   },
+  // The caller of a job has released a lock while one of the job's changes was under way.
+  "lock released": {
+    applies: ({ error }) => error instanceof LockEndedError || error instanceof LockSupersededError,
+    remedy: async (failure, parts) => {
+      const wanted = await withoutReleased(failure.wanted, parts);
+      return wanted === failure.wanted ? undefined : { wanted };
+    },
+    timesMax: FENCING_LOCKS_MAX,
+  },
 };
+
+/** Drops the released locks from a change that outlasts them. Returns `wanted` itself if there are none. */
+export async function withoutReleased(wanted: Submission, { clientLocks }: RestartParts): Promise<Submission> {
+  const { outlastsRelease, fencingLocks: named = [] } = wanted;
+  const fencingLocks = outlastsRelease ? await clientLocks.unreleased(named) : named;
+  return fencingLocks.length < named.length ? { ...wanted, fencingLocks } : wanted;
+}
 
 export function firstAttempt(wanted: Submission, { reclaimer, contents }: RestartParts): Attempt {
   const attempt = { wanted, restarts: [], removals: reclaimer.removals };

@@ -13,7 +13,7 @@ import { explained } from "./in-place/append-way.js";
 import { runMarked } from "./named-locks.js";
 import type { Finished, Pipeline } from "./pipeline.js";
 import { notPublished } from "./published.js";
-import { type Attempt, firstAttempt, nextAttempt, type RestartParts } from "./restarts.js";
+import { type Attempt, firstAttempt, nextAttempt, type RestartParts, withoutReleased } from "./restarts.js";
 import { isFreeing, type Submission, toOperation } from "./submission.js";
 
 /** Carries out a change. `onBegin` receives each of its operations, with the ids, before that changes anything. */
@@ -28,7 +28,7 @@ export interface SubmitParts extends RestartParts {
   };
   readonly incarnation: Pick<Incarnation, "nextOperation">;
   readonly resolver: Pick<Resolver, "publishAll" | "warningsOf">;
-  readonly clientLocks: Pick<ClientLocks, "dependents" | "assertLasts">;
+  readonly clientLocks: Pick<ClientLocks, "dependents" | "assertLasts" | "unreleased">;
   readonly reserve: Pick<Reserve, "isShort" | "admission" | "doubt">;
   readonly reclaimer: Pick<Reclaimer, "removals" | "reclaim" | "expect">;
 }
@@ -47,7 +47,8 @@ export const submitTo =
         uploads.reduce((sum, each) => sum + each),
         wanted.signal,
       );
-    for (let attempt = firstAttempt(wanted, parts); ; )
+    const fenced = wanted.outlastsRelease && namesLocks(wanted) ? await withoutReleased(wanted, parts) : wanted;
+    for (let attempt = firstAttempt(fenced, parts); ; )
       try {
         const run = () => runAttempt(parts, attempt, onBegin);
         return await (attempt.usesReserve ? fromReserve(run) : run());

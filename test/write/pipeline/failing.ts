@@ -28,7 +28,11 @@ export function failingSubmit(errorAt: (attempt: number) => unknown) {
     },
     compact: async () => void events.push("compact"),
     resolver: unused,
-    clientLocks: { dependents: { begin() {}, end() {} } as never, assertLasts: async () => undefined },
+    clientLocks: {
+      dependents: { begin() {}, end() {} } as never,
+      assertLasts: async () => undefined,
+      unreleased: unused,
+    },
     contents: undefined,
   });
   return { submit, operations, events };
