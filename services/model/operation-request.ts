@@ -128,6 +128,8 @@ export interface Intent {
    * parent, as with mkdir(2).
    */
   readonly like?: FilePath | undefined;
+  /** The copy gives an entry a valid name, so it keeps the rights of that entry, as a move does. */
+  readonly isAdopted?: boolean | undefined;
   /**
    * The source of a file or directory that moves here as part of a tree. `depth` is the number of levels below the
    * moved directory.

@@ -25,7 +25,7 @@ import type { StageStep } from "../volume/fill/job.js";
 import type { Attributes, Handle, Stat } from "../volume/volume.js";
 import { stepAttributesOf } from "../volume/xattr-writes.js";
 import { writeChunks } from "../write/pipeline/filling.js";
-import { lastRightsOf, takesLastRights } from "../write/pipeline/last-rights.js";
+import { lastRightsOf, needsLastRights } from "../write/pipeline/last-rights.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
 import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
 import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
@@ -219,7 +219,8 @@ export class Staging {
 
   private async wantedFor(unit: Unit, { attributes }: FileSource): Promise<Wanted> {
     const { intent, base, isNoDump } = unit;
-    const isMadeAgain = !attributes && !base.stat && base.entry && takesLastRights(intent, this.operation);
+    const isMadeAgain =
+      (!attributes || intent.kind === "COPY") && !base.stat && base.entry && needsLastRights(intent, this.operation);
     const last = isMadeAgain ? await this.lastRightsAt(base) : undefined;
     const circumstances = { options: this.operation, last, present: base.stat };
     const rights = await this.targetDirs.permissions.ofFile(asIntent(intent), attributes, intent.mode, circumstances);

@@ -22,7 +22,12 @@ import { peekAnew } from "../read/query/tree.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { volumeUser } from "../volume/user.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
-import { type LastDirectory, type LastDirectoryOf, takesLastRights } from "../write/pipeline/last-rights.js";
+import {
+  type LastDirectory,
+  type LastDirectoryOf,
+  needsLastRights,
+  takesLastRights,
+} from "../write/pipeline/last-rights.js";
 import { parentsFor } from "../write/pipeline/parent-rights.js";
 import { FilePermissions, isUnowned } from "../write/pipeline/rights.js";
 import type { TreeDependencies } from "./dependencies.js";
@@ -170,7 +175,7 @@ export class TargetDirectories {
   ): Promise<{ last?: LastDirectory | undefined; isNew: boolean }> {
     const { index, ownDirectoryOf } = this.dependencies;
     if (parent.isNew) return { isNew: true };
-    if (!this.workDir || !takesLastRights(intent ?? PARENT, this.operation)) return { isNew: false };
+    if (!this.workDir || !needsLastRights(intent ?? PARENT, this.operation)) return { isNew: false };
     // The head tables are not enough: the paths that the transaction does not name may have unpacked changes.
     const [own, mayHaveBelow] = await Promise.all([ownDirectoryOf(path), index.mayHaveBelow(path)]);
     const last = own ?? (mayHaveBelow ? await this.seenOf(path) : undefined);

@@ -272,3 +272,49 @@ for (const [way, copy] of Object.entries(COPIES))
     await copy(source, target);
     assert.deepEqual(await rightsAt(over), { ...plain, mode: "600" });
   });
+
+for (const [way, copy] of Object.entries(COPIES))
+  test(`${way}: a copy onto a deleted file is as a copy over that file`, async () => {
+    const [source, target] = [`fresh-${way}`, `deleted-${way}`];
+    for (const [old, mode, expected] of [
+      [0o600, 0o644, "600"],
+      [0o644, 0o600, "600"],
+      [0o640, 0o755, "750"],
+    ] as const) {
+      await world.client.write(source, "new", { mode });
+      await world.client.write(target, "old", { mode: old });
+      await world.client.remove(target);
+      await copy(source, target);
+      assert.equal(modes(target), expected);
+    }
+    await world.client.write(source, "new", { mode: 0o644 });
+    await setAcl(`${world.volume}/${target}`, "access", ONE_READER);
+    const before = await rightsAt(`${world.volume}/${target}`);
+    await world.client.remove(target);
+    await copy(source, target);
+    assert.deepEqual(await rightsAt(`${world.volume}/${target}`), before);
+  });
+
+test("the copy of a tree opens no deleted directory or file, while a move keeps its own rights", async () => {
+  const { client, volume } = world;
+  shell(volume, "mkdir -p open/in open/new; touch open/in/a open/b; chmod -R u=rwX,go=rX open");
+  const ways = {
+    transaction: (target: string) => client.changeTree([{ action: "copy", path: "open", target }]),
+    job: (target: string) => client.treeJobs.run({ action: "copy", path: "open", target }),
+    move: (target: string) => client.move("open", target),
+  };
+  for (const [way, make] of Object.entries(ways)) {
+    const top = `shut-${way}`;
+    shell(
+      volume,
+      `mkdir -p ${top}/in; touch ${top}/in/a; chmod 700 ${top}; chmod 750 ${top}/in; chmod 600 ${top}/in/a`,
+    );
+    await client.remove(top, { recursive: true });
+    await make(top);
+    const paths = ["", "/in", "/in/a", "/new", "/b"].map((each) => top + each);
+    assert.equal(modes(...paths), way === "move" ? "755 755 644 755 644" : "700 750 600 755 644");
+    shell(volume, `rm -r ${top}`);
+    await client.write(`${top}/in/later`, "x");
+    assert.equal(modes(top, `${top}/in`), way === "move" ? "755 755" : "700 750", "the history has those rights");
+  }
+});

@@ -92,7 +92,7 @@ export class AdoptFile {
     const make = async (
       intent: Pick<Intent, "kind" | "source" | "mode" | "mtimeNs" | "owner">,
     ): Promise<MutationResult> => {
-      const intents = [{ ...intent, path: target, createOnly: true, precondition: UNCONDITIONAL }];
+      const intents = [{ ...intent, path: target, createOnly: true, precondition: UNCONDITIONAL, isAdopted: true }];
       try {
         return await this.mutations.runAbout(target, { intents, asked, standing }, options, context);
       } catch (error) {

@@ -41,7 +41,7 @@ import { capture } from "./capture.js";
 import type { GroupFollower } from "./group.js";
 import type { ExternalDelta, ExternalDeltas } from "./in-place/external-deltas.js";
 import { checkWriters } from "./in-place/writers.js";
-import { lastRightsOf, takesLastRights } from "./last-rights.js";
+import { lastRightsOf, needsLastRights } from "./last-rights.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { checkCondition, checkPreconditions, foundOf } from "./preconditions.js";
@@ -344,7 +344,7 @@ export class Backup {
     }
     if (!isStored && !delta && content && !(await this.store.holds(content)))
       throw new BackupStorageError({ path }, new Error("the base revision is not in the store"));
-    const isMadeAgain = head && !content && intent.source && takesLastRights(intent, locked.plan.operation);
+    const isMadeAgain = head && !content && intent.source && needsLastRights(intent, locked.plan.operation);
     const lastRights = isMadeAgain ? await this.lastRightsAt(head) : undefined;
     locked.assertHeld();
     const { mtimeNs = 0n, ctimeNs = 0n, inode = 0n } = seen.stat ?? {};

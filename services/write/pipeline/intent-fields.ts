@@ -28,6 +28,7 @@ export const INTENT_FIELDS = {
   mtimeNs: { group: "unset", digest: "hashed" },
   xattrs: { group: "unset", digest: "hashed" },
   like: { group: "unset", digest: "derived" },
+  isAdopted: { group: "unset", digest: "derived" },
   movedFrom: { group: "unset", digest: "derived" },
   rights: { group: "unset", digest: "derived" },
   directoryTimeNs: { group: "unset", digest: "derived" },

@@ -18,14 +18,26 @@ export interface LastDirectory {
 /** Finds the mode and rights that the history last recorded for a directory. */
 export type LastDirectoryOf = (path: FilePath) => Promise<LastDirectory | undefined>;
 
+type Asked = Pick<Intent, "kind" | "mode" | "like" | "rights" | "movedFrom" | "isAdopted">;
+
 /** Whether the request leaves the rights of what it creates to the service. */
 export const takesLastRights = (
-  { kind, mode, like, rights }: Pick<Intent, "kind" | "mode" | "like" | "rights">,
+  { kind, mode, like, rights }: Asked,
   { keepRights, isRestore }: Pick<Operation, "keepRights" | "isRestore">,
 ): boolean =>
   (kind === "WRITE" || kind === "APPEND" || kind === "MAKE_DIRECTORY") &&
   (mode === undefined || keepRights === true) &&
   !(isRestore || like || rights);
+
+/** Whether the change makes a copy, which must open its path no wider than that was (`copiedOver`). */
+const isBoundCopy = (
+  { kind, mode, like, movedFrom, isAdopted }: Asked,
+  { isRestore }: Pick<Operation, "isRestore">,
+): boolean => (kind === "COPY" ? mode === undefined : like !== undefined) && !(isRestore || movedFrom || isAdopted);
+
+/** Whether the last rights of a path that is made again have a say in its new ones. */
+export const needsLastRights = (intent: Asked, operation: Pick<Operation, "keepRights" | "isRestore">): boolean =>
+  takesLastRights(intent, operation) || isBoundCopy(intent, operation);
 
 /**
  * The mode, owner, ACL and label of the file that was last at a path. `head` is the change that took the file away, or

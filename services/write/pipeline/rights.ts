@@ -4,6 +4,7 @@ import { type DirectoryRights, NO_ACL, permissionsIn, withMode } from "../../mod
 import {
   completedBy,
   copiedOver,
+  directoryMetadataOf,
   type FileMetadata,
   hasOnlyModeAndOwner,
   isWhollyRecorded,
@@ -103,6 +104,15 @@ export interface NewDirectory {
   readonly before?: Omit<NewDirectory, "before"> | undefined;
 }
 
+/** `copiedOver` for the copy of a directory, at a path that has had one. */
+function copiedOverDirectory(source: NewDirectory, last: LastDirectory): NewDirectory {
+  const before = last.rights ?? source.rights;
+  const copy = copiedOver(directoryMetadataOf(source.mode, source.rights), directoryMetadataOf(last.mode, before));
+  const { setgid, defaultAcl } = before;
+  const acl = withMode(copy.acl ?? NO_ACL, copy.mode);
+  return { mode: copy.mode, rights: { ...source.rights, owner: copy.owner, acl, setgid, defaultAcl } };
+}
+
 /**
  * Gives new files and directories the owner, mode and ACL that they would get if created at their final path. The
  * kernel cannot apply that inheritance, because they are staged (created) below `.safefile/` and then renamed.
@@ -125,8 +135,11 @@ export class FilePermissions {
     const { chosen, copied } = request;
     const like = source ?? last;
     let known = like && (await this.completed(intent, like));
-    if (known && intent.kind === "COPY" && chosen === undefined && present?.type === "file")
-      known = copiedOver(known, metadataOf(present, (await this.extendedAt(intent.path)) ?? NO_ATTRIBUTES));
+    if (known && intent.kind === "COPY" && chosen === undefined) {
+      const isOver = present?.type === "file";
+      const replaced = isOver ? metadataOf(present, (await this.extendedAt(intent.path)) ?? NO_ATTRIBUTES) : last;
+      if (replaced) known = copiedOver(known, replaced);
+    }
     const bits =
       chosen ?? (known && (source ? keptMode(known.mode, copied) : lastModeFor(intent, known.mode, request)));
     // Keep setuid bits and capabilities only if the mode is unchanged, too. Otherwise a caller could make a privileged
@@ -207,7 +220,7 @@ export class FilePermissions {
 
   /**
    * Computes the rights of a new directory. Uses `intent.rights` if set, or else the rights of the source directory
-   * `intent.like`. Without either, it gets its `last` rights, or else inherits from the parent.
+   * `intent.like`, as far as its `last` rights allow. Without either, it gets those, or else inherits from the parent.
    */
   async ofDirectory(
     intent: Pick<Intent, "path" | "mode" | "like" | "rights" | "xattrs">,
@@ -216,6 +229,7 @@ export class FilePermissions {
   ): Promise<NewDirectory> {
     const { path, mode, like } = intent;
     const moved = intent.rights ?? (like && (await this.volume.rights(like)));
+    if (moved && last) return copiedOverDirectory({ mode: mode as number, rights: moved }, last);
     if (moved) return { mode: mode as number, rights: { ...moved, acl: withMode(moved.acl, mode as number) } };
     const request = modeRequestOf(mode, options);
     // The directory is made to be filled, even if it was read-only.
