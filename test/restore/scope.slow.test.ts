@@ -148,3 +148,30 @@ test("retention refuses a glob in place of a path, and a path that it does not k
     ["", "logs/[id]", "to-come"],
   );
 });
+
+test("an include that may be meant for deeper files is refused where there are some", async () => {
+  for (const name of ["a.txt", "css/a.css", "css/old/b.css", "sub/b.txt"]) await write(`deep/${name}`, "old");
+  const { operationId } = await write("deep/c.md", "old");
+  for (const name of ["a.txt", "css/a.css", "sub/b.txt"]) await client.write(`deep/${name}`, "new", { labels });
+  const asOf = { operation: operationId };
+  const exported = async (include: string[], exclude: string[] = []) => {
+    const archive = await buffer(await client.exportTree("deep", { include, exclude }));
+    return ["a.txt", "b.txt", "c.md", "a.css", "b.css"].filter((name) => archive.includes(name));
+  };
+  for (const [glob, advice] of [
+    ["*.txt", /"\*\*\/\*\.txt".*"\/\*\.txt"/],
+    ["css/*", /"css\/\*\*".*"shallow:\/\/css\/\*"/],
+  ] as const) {
+    const include = [glob];
+    await assert.rejects(exported(include), advice);
+    await assert.rejects(client.runRestore("deep", { tree: true, asOf, include, deleteExtra: true }), advice);
+  }
+  await assert.rejects(client.runUndo("deep", { labels }, { include: ["*.txt"] }), /ARGUMENT_INVALID|any depth/);
+  assert.deepEqual(texts("deep/a.txt", "deep/css/a.css", "deep/sub/b.txt"), ["new", "new", "new"]);
+
+  assert.deepEqual(await exported(["**/*.txt", "css/**"]), ["a.txt", "b.txt", "a.css", "b.css"]);
+  assert.deepEqual(await exported(["/*.txt", "shallow://css/*"]), ["a.txt", "a.css"]);
+  assert.deepEqual(await exported(["*.md", "b.txt"]), ["c.md"], "both readings agree, and a plain name is a path");
+  assert.deepEqual(await exported(["*.txt"], ["sub"]), ["a.txt"]);
+  assert.deepEqual(await exported(["*.txt", "sub"]), ["a.txt", "b.txt"]);
+});

@@ -21,7 +21,7 @@ async function selectedBy(globs: TreeGlobs, paths = PATHS): Promise<string[]> {
 
 test("a glob that names or matches a directory selects all below it, however it is typed", async () => {
   for (const [glob, ...selected] of [
-    ["*", "a.txt"],
+    ["shallow://*", "a.txt"],
     [".", ...PATHS],
     ["/app", "app/[id]/page"],
     ["./app/", "app/[id]/page"],
@@ -32,7 +32,7 @@ test("a glob that names or matches a directory selects all below it, however it 
     ["cafe\u0301", "café/menu"],
     ["photos (2020)", "photos (2020)/a.txt"],
     ["**/*.txt", "a.txt", "photos (2020)/a.txt"],
-    ["[!a-c]*", "photos (2020)/a.txt"],
+    ["/[!a-c]*", "photos (2020)/a.txt"],
     ["build-{1..12}", "build-1/x/y"],
     ["!{app,b*,c*}", "a.txt", "photos (2020)/a.txt"],
   ] as [string, ...string[]][]) {

@@ -130,11 +130,11 @@ test("I16: delete_extra with a glob touches only the selected files", async () =
 });
 
 const GLOBS: readonly (readonly [glob: string, selected: readonly string[]])[] = [
-  ["*", ["a.txt", "b.md", ".dot"]],
-  ["*.txt", ["a.txt"]],
+  ["shallow://*", ["a.txt", "b.md", ".dot"]],
+  ["/*.txt", ["a.txt"]],
   ["**/*.txt", ["a.txt", "d/c.txt", "d/e/f.txt"]],
   ["d/**", ["d/c.txt", "d/e/f.txt"]],
-  ["d/*", ["d/c.txt"]],
+  ["shallow://d/*", ["d/c.txt"]],
   ["?.md", ["b.md"]],
   ["[ab].*", ["a.txt", "b.md"]],
   ["{a,b}.*", ["a.txt", "b.md"]],

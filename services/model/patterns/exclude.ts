@@ -65,6 +65,16 @@ export function deepened(entry: string): string {
   return !body.includes("://") && isShallow(body) ? withBody(entry, DEEP + body) : entry;
 }
 
+/**
+ * If an include has a wildcard, and selects less than the same line of a .gitignore, returns a way to write each meaning.
+ * A name without a wildcard is a path.
+ */
+export function meaningsOf(include: string): { deep: string; shallow: string } | undefined {
+  if (include.includes("://") || !/[*?]/.test(include) || !isShallow(include)) return undefined;
+  if (/(^|\/)\*$/.test(include)) return { deep: `${include}*`, shallow: SHALLOW + include };
+  return { deep: `**/${include}`, shallow: `/${include}` };
+}
+
 export function isPlainGlob(entry: string): boolean {
   const { tree, isGitignore } = parseExclude(entry);
   return tree === undefined && !isGitignore;

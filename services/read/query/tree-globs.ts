@@ -2,7 +2,7 @@ import { ArgumentInvalidError } from "../../errors/index.js";
 import { mapInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { isBelow, isWithin } from "../../model/paths/path.js";
 import { comparable } from "../../model/paths/spelling.js";
-import { DEEP, globIn, isOfName, splitExclude } from "../../model/patterns/exclude.js";
+import { DEEP, globIn, isOfName, meaningsOf, splitExclude } from "../../model/patterns/exclude.js";
 import type { Gitignore } from "../../model/patterns/gitignore.js";
 import { Glob, GlobError } from "../../model/patterns/glob.js";
 import { gitignoreIn } from "./parsed-gitignores.js";
@@ -101,6 +101,8 @@ export interface PathScope {
  */
 export class TreeGlobs {
   private readonly matchers: { include?: Promise<Matcher[]>; exclude?: Promise<Matcher[]> } = {};
+  /** For each include with two meanings, the globs that read it as a .gitignore would. */
+  private deeper: readonly (readonly [glob: string, TreeGlobs])[] | undefined;
 
   constructor(private readonly scope: PathScope) {}
 
@@ -133,7 +135,28 @@ export class TreeGlobs {
 
   private async matches(path: string, asked: Asked): Promise<boolean> {
     const isIncluded = this.scope.include.length === 0 || (await this.some("include", path, asked));
+    if (!isIncluded) await this.refuseTwoMeanings(path, asked);
     return isIncluded && !(await this.some("exclude", path, asked));
+  }
+
+  /**
+   * A shell matches `*.txt` at the top only, and a .gitignore at any depth. The first reading may leave files out of an
+   * archive or a restore, and the second may expose, overwrite or delete more than was meant. So this throws if the
+   * reading decides about `path`. The error does not name it, since the caller may have no right to read it.
+   */
+  private async refuseTwoMeanings(path: string, asked: Asked): Promise<void> {
+    const { scope } = this;
+    this.deeper ??= scope.include
+      .filter(meaningsOf)
+      .map((glob) => [glob, new TreeGlobs({ ...scope, include: [DEEP + glob] })]);
+    for (const [glob, globs] of this.deeper) {
+      if (!(await globs.matches(path, asked))) continue;
+      const { deep, shallow } = meaningsOf(glob) ?? {};
+      throw new ArgumentInvalidError({
+        field: "include",
+        problem: `has the glob "${glob}", which may or may not be meant for deeper paths that this tree has: write "${deep}" for any depth, or "${shallow}" for one level`,
+      });
+    }
   }
 
   private async some(field: "include" | "exclude", path: string, asked: Asked): Promise<boolean> {
