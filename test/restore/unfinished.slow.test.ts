@@ -73,3 +73,19 @@ test("a cancelled job counts what it has not restored, and prints the command fo
   assert.equal((await command(rest!)).code, 0);
   assert.equal(await readFile(path.join(volume, "half/c"), "utf8"), "good");
 });
+
+test("the command for the rest of a program's restore selects no more than its globs did", async () => {
+  await client.write("part/deep/b", "good");
+  await ruined("part");
+  await client.write("part/deep/b", "work");
+  const release = await hold("part/c");
+  const options = { tree: true, asOf: { snapshot: "part" }, include: ["b", "c"], allowWriters: true };
+  const { restoreId } = await client.startRestore("part", options);
+  await until(async () => (await progressOf(restoreId)).filesRestored === 1n);
+  const { stdout } = await command(`jobs cancel ${restoreId}`);
+  await release();
+  const [, rest] = /`safefile (restore .*)` does the rest/.exec(stdout) ?? assert.fail(stdout);
+  assert.equal((await command(rest!)).code, 0);
+  const texts = await Promise.all(["c", "deep/b"].map((name) => readFile(path.join(volume, "part", name), "utf8")));
+  assert.deepEqual(texts, ["good", "work"]);
+});

@@ -1,5 +1,6 @@
 import { OverwritePolicy, type Restore, type RestoreProgress, RestoreState } from "@safefile/client";
 import { asHint } from "#services/model/async/hint.js";
+import { isOfName } from "#services/model/patterns/exclude.js";
 import type { CommandContext } from "../command-context.js";
 import { msOf } from "../shown.js";
 
@@ -31,11 +32,13 @@ export async function finishLines({ client, output, signal }: CommandContext, re
     point,
     ...(request.targetPath ? [["to", request.targetPath] as const] : []),
     ...(policy ? [["overwrite", policy] as const] : []),
-    ...request.include.map((glob) => ["include", glob] as const),
+    // As a glob, a name is a path. The option would match it at any depth.
+    ...request.include.map((glob) => ["include", isOfName(glob) ? `/${glob}` : glob] as const),
     ...request.exclude.map((glob) => ["exclude", glob] as const),
   ];
-  // The lines of an ignore file, and a glob that looks like an option, cannot be spelled on a command line.
-  if ([...request.include, ...request.exclude].some((glob) => /^(-|\w+:\/\/)/.test(glob))) return [];
+  // The lines of an ignore file, and a glob that looks like an option, cannot be spelled on a command line. There, `!`
+  // makes an exception, and braces and groups are refused.
+  if ([...request.include, ...request.exclude].some((glob) => /^([-!]|\w+:\/\/)|[{(]/.test(glob))) return [];
   const { tree, deleteExtra, keepTimes, allowWriters } = request;
   const switches = Object.entries({
     tree,
