@@ -10,6 +10,7 @@ import { excludesFor } from "../model/patterns/exclude.js";
 import { withoutLongLists } from "../model/patterns/long-excludes.js";
 import { pointsMaxOf } from "../model/restore-points.js";
 import type { Deployment } from "../read/query/link-above.js";
+import { withoutContradiction } from "../read/query/negated-globs.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
 import { shownName } from "../volume/store/history-root.js";
 import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
@@ -89,7 +90,7 @@ export class ScheduleStore {
       if (name === "" || ofName.every(([, , run]) => run)) continue;
       const runs = ofName.flatMap(([, , run]) => (run ? Number(run) : [])).sort((left, right) => left - right);
       try {
-        const schedule = await files.find<Schedule>(`${DIRECTORY}/${name}`);
+        const schedule = await this.read(name);
         if (schedule) found.push({ name, schedule, runs });
       } catch (error) {
         if (!(error instanceof JobDamagedError)) throw error;
@@ -99,15 +100,22 @@ export class ScheduleStore {
     return found.sort(byPath);
   }
 
+  private async read(name: string): Promise<Schedule | undefined> {
+    const found = await this.jobs.files.find<Schedule>(`${DIRECTORY}/${name}`);
+    return (
+      found && { ...found, request: { ...found.request, exclude: await withoutContradiction(found.request.exclude) } }
+    );
+  }
+
   /** Returns the schedule of `path`. Undefined if there is none, or if its file is damaged. */
   of(path: string): Promise<Schedule | undefined> {
-    return this.jobs.files.find<Schedule>(`${DIRECTORY}/${nameOf(path)}`).catch(ignoreDamagedJob);
+    return this.read(nameOf(path)).catch(ignoreDamagedJob);
   }
 
   /** Like `of`, but throws if the file is damaged: a change would then drop excludes that nobody knows. */
   async toChange(path: string): Promise<Schedule | undefined> {
     try {
-      return await this.jobs.files.find<Schedule>(`${DIRECTORY}/${nameOf(path)}`);
+      return await this.read(nameOf(path));
     } catch (error) {
       if (!(error instanceof JobDamagedError)) throw error;
       throw new ArgumentInvalidError({

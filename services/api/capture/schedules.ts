@@ -7,7 +7,7 @@ import { withoutLongLists } from "../../model/patterns/long-excludes.js";
 import { KEEP_RULES, type Keep, pointsMaxOf } from "../../model/restore-points.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory, checkGlobs, checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkGlobs, checkVolume, refuse, refuseContradiction } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
 import { overview } from "../verdict/overview.js";
 import { coverageAt, schedulesFor } from "./coverage.js";
@@ -79,7 +79,10 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
 async function withEarlier(sent: readonly string[], earlier: readonly string[]): Promise<readonly string[]> {
   if (sent.length === 0) return earlier;
   const kept = unnamedExcludes(earlier, sent);
-  return kept.length > 0 ? await checkGlobs([...kept, ...sent], "exclude") : sent;
+  if (kept.length === 0) return sent;
+  const all = await checkGlobs([...kept, ...sent], "exclude");
+  await refuseContradiction(all);
+  return all;
 }
 
 /**

@@ -23,6 +23,7 @@ import {
   plainExclude,
 } from "../../model/patterns/exclude.js";
 import { withoutLongLists } from "../../model/patterns/long-excludes.js";
+import { contradictionIn } from "../../read/query/negated-globs.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
 
 // Each function here reads a field that several requests have. It throws INVALID_ARGUMENT for what the protos forbid.
@@ -223,28 +224,18 @@ export async function checkGlobs(globs: readonly string[], field: string): Promi
 /** Validates the excludes of a request, and returns them in their stored form. */
 export async function readExcludes(exclude: readonly string[]): Promise<readonly string[]> {
   const stored = (await checkGlobs(exclude, "exclude")).map(deepened);
-  await refuseExceptions(stored.filter(isPlainGlob));
+  await refuseContradiction(stored);
   return stored;
 }
 
-/**
- * In a .gitignore, `!a.key` is an exception to `*.key`. As a glob it leaves out all but `a.key`, so the two together would
- * leave out everything, and a schedule with them would protect no file.
- */
-async function refuseExceptions(globs: readonly string[]): Promise<void> {
-  const isNegated = (glob: string): boolean => /^![^!(]/.test(glob);
-  const others = new TreeGlobs({
-    path: "",
-    tree: true,
-    include: [],
-    exclude: globs.filter((glob) => !isNegated(glob)),
-  });
-  for (const glob of globs.filter(isNegated))
-    if (!(await others.selects(glob.replace(/^!(\.?\/)*|\/+$/g, ""))))
-      refuse(
-        "exclude",
-        `has the glob ${JSON.stringify(glob)}, which makes no exception, and with the others leaves out everything. For exceptions, send the patterns as the lines of one entry that begins with ${GITIGNORE}`,
-      );
+/** Refuses excludes in their stored form that together leave out everything. */
+export async function refuseContradiction(exclude: readonly string[]): Promise<void> {
+  const glob = await contradictionIn(exclude);
+  if (glob !== undefined)
+    refuse(
+      "exclude",
+      `has the glob ${JSON.stringify(glob)}, which makes no exception, and with the others leaves out everything. For exceptions, send the patterns as the lines of one entry that begins with ${GITIGNORE}`,
+    );
 }
 
 export const readLockId = (lockId: string, field: string) => (lockId === "" ? undefined : checkLockId(lockId, field));
