@@ -45,6 +45,15 @@ test("the repeat of a purge that has forgotten its path still names the copy", a
   }
 });
 
+test("a purge that finds nothing does not say that nothing was changed, since it may be a repeat", async () => {
+  await write("twice", "a secret of its own");
+  await client.remove("twice");
+  assert.equal((await run("purge", "twice", "--yes")).code, 0);
+  const { stderr } = await run("purge", "twice", "--yes");
+  assert.match(stderr, /nothing to purge.*an earlier attempt/);
+  assert.doesNotMatch(stderr, /Nothing was changed/);
+});
+
 test("many revisions that remain for one reason share a line", async () => {
   for (const name of "abcd") await write(`many/${name}`, name);
   assert.match((await run("purge", "-r", "many", "--yes")).stdout, /^4 revisions \(.*\) remain: /m);

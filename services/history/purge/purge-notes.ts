@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { type Items, mapped } from "../../model/async/sequences.js";
 import { readWhole } from "../../volume/network/stale-names.js";
-import { isFull } from "../../volume/reserve/reserve-use.js";
+import { fromReserve, isFull } from "../../volume/reserve/reserve-use.js";
 import { succeeded } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { asKey } from "../packs/table.js";
@@ -13,6 +13,10 @@ const PREFIX = "purged.";
 /** A note stays no longer, since a short content can be guessed from its digest. */
 const KEEP_MS = 7 * 24 * 3_600_000;
 const LINE = /^([0-9a-f]{64}) (SAME_CONTENT|SHARED_BYTES)$/gm;
+/** The most digests of a note that takes its space from the reserve, which the removal needs, too. */
+const RESERVE_LINES_MAX = 500;
+/** The last line of a note that lacks digests. */
+const PARTIAL = "PARTIAL\n";
 
 type Parts = Pick<HistoryDependencies, "volume" | "incarnation">;
 
@@ -22,6 +26,8 @@ type Parts = Pick<HistoryDependencies, "volume" | "incarnation">;
  * kill or a lost answer would not know what to look for, and would call itself complete.
  */
 export class PurgeNotes {
+  /** Whether `readEarlier` has met a note that lacks digests. */
+  isPartial = false;
   private readonly written: string[] = [];
 
   private constructor(
@@ -50,28 +56,44 @@ export class PurgeNotes {
 
   async *readEarlier(): AsyncGenerator<Sought> {
     const { volume } = this.parts;
-    for (const name of this.earlier)
-      for (const [, digest, relation] of String((await readWhole(volume, volume.control(name))) ?? "").matchAll(LINE))
+    for (const name of this.earlier) {
+      const text = String((await readWhole(volume, volume.control(name))) ?? "");
+      this.isPartial ||= text.endsWith(PARTIAL);
+      for (const [, digest, relation] of text.matchAll(LINE))
         yield [asKey(Buffer.from(digest!, "hex")), relation as Sought[1]];
+    }
   }
 
-  /** Writes nothing on a full volume, which must not stop a purge (I20). */
+  /**
+   * A full volume must not stop a purge (I20). It gets a short note from the reserve, or none if that is used up, too.
+   * `sought` may be read twice.
+   */
   async write(sought: Items<Sought>): Promise<void> {
+    const lines = () =>
+      mapped(sought, ([digest, relation]) => `${Buffer.from(digest, "latin1").toString("hex")} ${relation}\n`);
+    if (await this.writeUnlessFull(purgePartsOf(lines()))) return;
+    const first: string[] = [];
+    for await (const line of lines()) {
+      first.push(first.length < RESERVE_LINES_MAX ? line : PARTIAL);
+      if (first.length > RESERVE_LINES_MAX) break;
+    }
+    await fromReserve(() => this.writeUnlessFull([first]));
+  }
+
+  private async writeUnlessFull(parts: Items<readonly string[]>): Promise<boolean> {
     const { volume, incarnation } = this.parts;
-    const lines = mapped(
-      sought,
-      ([digest, relation]) => `${Buffer.from(digest, "latin1").toString("hex")} ${relation}\n`,
-    );
     try {
-      for await (const part of purgePartsOf(lines)) {
+      for await (const part of parts) {
         const name = this.prefix + incarnation.nextOperation();
         this.written.push(name);
         await volume.createWith(volume.control(name), part.join(""), true);
       }
       if (this.written.length > 0) await volume.syncDirectory(volume.control("."));
+      return true;
     } catch (error) {
       if (!isFull(error)) throw error;
       for (const name of this.written.splice(0)) await removeNote(this.parts, name);
+      return false;
     }
   }
 

@@ -5,7 +5,7 @@
  */
 
 import { ArgumentInvalidError, PathNotFoundError, SafeOperationError } from "../../errors/index.js";
-import { type Items, mapped } from "../../model/async/sequences.js";
+import { type Items, mapped, repeatable } from "../../model/async/sequences.js";
 import type { KeptName } from "../../model/paths/kept-name.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
@@ -62,10 +62,9 @@ interface Result {
 
 /** A library repeats a purge whose answer was lost, so this may be the answer to a call that has removed everything. */
 export const nothingToPurge = (path: FilePath): PathNotFoundError =>
-  new PathNotFoundError(
-    { path },
-    "it has no revisions either, so there is nothing to purge. Check the path. If it is right, an earlier attempt whose answer was lost may have removed them.",
-  );
+  Object.assign(new PathNotFoundError({ path }), {
+    message: `There is no file at ${path}, and it has no revisions either, so there is nothing to purge. Check the path. If it is right, an earlier attempt whose answer was lost may have removed them.`,
+  });
 
 export interface PurgeSteps {
   /** Runs a barrier: packs all changes begun so far, and deletes their journal segments and content files. */
@@ -149,7 +148,7 @@ export class Purge implements AsyncDisposable {
     const edit = await this.editOf(heads);
     const survey = await this.survey(heads, edit);
     this.memory.isRemoving = true;
-    await this.notes.write(survey.sought());
+    await this.notes.write(repeatable(() => survey.sought()));
     await this.commit(edit);
     await this.erase(heads, survey);
     await this.forget(survey);
@@ -276,7 +275,7 @@ export class Purge implements AsyncDisposable {
     if (!(await unless(["ENOENT", "ENOTDIR"], this.dependencies.volume.peek(path)))) throw nothingToPurge(path);
     throw new ArgumentInvalidError({
       field: "path",
-      problem: "has no revisions, and a purge changes no live file",
+      problem: "has no revisions, and a purge changes no live file. An earlier attempt may have removed them",
       lacks: "revisions",
     });
   }
@@ -317,7 +316,11 @@ export class Purge implements AsyncDisposable {
     const warnings = await transfersOf(dependencies);
     if (this.target.keepsLive)
       warnings.push("The live files stay, unprotected. Exclude them, or the next capture stores them again.");
-    if (notes.hasEarlier)
+    if (notes.isPartial)
+      warnings.push(
+        "A full volume kept an earlier purge of this path from noting all that it removed. Copies of the rest were not looked for.",
+      );
+    else if (notes.hasEarlier)
       warnings.push("The copies of what an earlier purge of this path has removed were looked for, too.");
     else if (selection.hasGaps)
       warnings.push("Retention or another purge has removed some revisions before. Their copies were not looked for.");
@@ -325,12 +328,12 @@ export class Purge implements AsyncDisposable {
     if (unsearched > 0)
       warnings.push(`Check the later revisions: ${unsearched} were too large or too damaged to be searched.`);
     if (isDoubtful) warnings.push("A damaged pack may have more revisions. Run `safefile verify`, then purge again.");
+    const mayHideCopies = isDoubtful || unsearched > 0 || notes.isPartial;
     return {
       removed,
       ...(await remaining.list()),
-      unreached: [...new Set([...kept, ...leftovers, ...(isDoubtful || unsearched > 0 ? ["history/packs"] : [])])].map(
-        (name) =>
-          this.dependencies.volume.roots && isHistoryName(name) ? shownName(this.dependencies.volume, name) : name,
+      unreached: [...new Set([...kept, ...leftovers, ...(mayHideCopies ? ["history/packs"] : [])])].map((name) =>
+        this.dependencies.volume.roots && isHistoryName(name) ? shownName(this.dependencies.volume, name) : name,
       ),
       warnings,
       formerPaths: await this.formerPathsOf(named),

@@ -4,6 +4,8 @@ import { readdir, rm } from "node:fs/promises";
 import { test } from "node:test";
 import type { Purged } from "../../../services/history/purge/purge.js";
 import { PurgeNotes } from "../../../services/history/purge/purge-notes.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
+import { mayUseReserve } from "../../../services/volume/reserve/reserve-use.js";
 import { type Core, ioError, type Tamper, World } from "../../support/core.js";
 import { Edits } from "../deltas/edits.js";
 import { FAST, filesWith, purge } from "./fixture.js";
@@ -62,6 +64,34 @@ test("a purge that is repeated after a failure or a lost answer names the copies
   await purge(core, "copy");
   assert.deepEqual([leftOf(await purge(core, "env")), await notesIn(world)], [[], []]);
   await assert.rejects(purge(core, "env"), /nothing to purge/);
+});
+
+/** A volume that has room for a purge's note only in its reserve. */
+const NOTES_NEED_RESERVE: Tamper = {
+  createWith: (real, name, ...rest) =>
+    name.at.includes("purged.") && !mayUseReserve()
+      ? Promise.reject(ioError("ENOSPC"))
+      : real.createWith(name, ...rest),
+};
+
+test("a purge that is repeated on a full volume names the copies, too", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ ...FAST, tamper: NOTES_NEED_RESERVE });
+  for (const file of ["env", "copy"]) await core.write(file, SECRET);
+  await core.write("env", "harmless");
+  for (const attempt of ["first", "repeated"])
+    assert.deepEqual(leftOf(await purge(core, "env", { revision: 1 })), ["copy 1"], attempt);
+});
+
+test("a repeated purge is not complete if a full volume had room for only a part of its note", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ ...FAST, tamper: NOTES_NEED_RESERVE });
+  for (const content of [SECRET, "harmless"]) await core.write("env", content);
+  const notes = await PurgeNotes.of(core, { path: "env" as FilePath, revision: 1 });
+  await notes.write(Array.from({ length: 2_000 }, (_, at) => [String(at).padStart(32), "SAME_CONTENT"] as const));
+  const { unreached, warnings } = await purge(core, "env", { revision: 1 });
+  assert.deepEqual(unreached, ["history/packs"]);
+  assert.match(String(warnings), /full volume/);
 });
 
 test("a purge is not complete while a pack that may have a copy cannot be read", async (t) => {
