@@ -2120,7 +2120,7 @@ type CopyFileRequest struct {
 	TargetPath string `protobuf:"bytes,4,opt,name=target_path,json=targetPath,proto3" json:"target_path,omitempty"`
 	// Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
 	// exists. A copy over a file keeps that file's owner, group and POSIX ACL, and gives the group and others only what both
-	// files gave them.
+	// files gave them. So does a copy to the path of a deleted file, with the rights that it last had.
 	Overwrite bool `protobuf:"varint,5,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	// Condition on the target. Unset means no check.
 	TargetPrecondition *Precondition `protobuf:"bytes,6,opt,name=target_precondition,json=targetPrecondition,proto3" json:"target_precondition,omitempty"`

@@ -1549,6 +1549,9 @@ type StartRestoreRequest struct {
 	// characters. A glob that can match no path is INVALID_ARGUMENT. Empty means everything. Only with `tree`.
 	// An entry may also be `gitignore://` and lines, as in `exclude`. Of the lines that match a path or a directory above
 	// it, the last one for the deepest of these decides, so `!` can take a file out of a selected directory.
+	// A glob with a wildcard and no slash, or one that ends in `/*`, would also match deeper paths as such a line. If the
+	// tree has such a path, the job fails with ARGUMENT_INVALID and changes nothing. Write `**/*.txt` or `css/**` for any
+	// depth, and `/*.txt` or `shallow://css/*` for one level.
 	Include []string `protobuf:"bytes,7,rep,name=include,proto3" json:"include,omitempty"`
 	// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits,
 	// but reach as deep as in a .gitignore: `*.key` and `cache` match at any depth, `/cache` only at the top, and `a/*`
@@ -1582,7 +1585,7 @@ type StartRestoreRequest struct {
 	// If it ends later, the job ends as FAILED, and the files that it had not reached are as they were.
 	LockId string `protobuf:"bytes,19,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
+	// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
 	FencingLockIds []string `protobuf:"bytes,21,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	// For the missing parents of `target_path`, as in MutationOptions. Also allowed with `plan_id`.
 	Umask uint32 `protobuf:"varint,22,opt,name=umask,proto3" json:"umask,omitempty"`
@@ -5097,7 +5100,7 @@ type ImportHeader struct {
 	// As in StartRestoreRequest.
 	LockId string `protobuf:"bytes,11,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
+	// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
 	FencingLockIds []string `protobuf:"bytes,12,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	// For the missing directories that the archive does not list, as in MutationOptions.
 	Umask         uint32 `protobuf:"varint,13,opt,name=umask,proto3" json:"umask,omitempty"`

@@ -1241,7 +1241,7 @@ type StartTreeJobRequest struct {
 	// Stored with the revisions, as in MutationOptions. The job adds "tree-job" with its id, by which an undo selects them.
 	Labels map[string]string `protobuf:"bytes,9,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-	// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
+	// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
 	FencingLockIds []string `protobuf:"bytes,10,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	// For the missing parents of `target_path`, as in MutationOptions.
 	Umask         uint32 `protobuf:"varint,11,opt,name=umask,proto3" json:"umask,omitempty"`

@@ -3359,7 +3359,7 @@ pub struct CopyFileRequest {
     pub target_path: ::prost::alloc::string::String,
     /// Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
     /// exists. A copy over a file keeps that file's owner, group and POSIX ACL, and gives the group and others only what both
-    /// files gave them.
+    /// files gave them. So does a copy to the path of a deleted file, with the rights that it last had.
     #[prost(bool, tag="5")]
     pub overwrite: bool,
     /// Condition on the target. Unset means no check.
@@ -5030,6 +5030,9 @@ pub struct StartRestoreRequest {
     /// characters. A glob that can match no path is INVALID_ARGUMENT. Empty means everything. Only with `tree`.
     /// An entry may also be `gitignore://` and lines, as in `exclude`. Of the lines that match a path or a directory above
     /// it, the last one for the deepest of these decides, so `!` can take a file out of a selected directory.
+    /// A glob with a wildcard and no slash, or one that ends in `/*`, would also match deeper paths as such a line. If the
+    /// tree has such a path, the job fails with ARGUMENT_INVALID and changes nothing. Write `**/*.txt` or `css/**` for any
+    /// depth, and `/*.txt` or `shallow://css/*` for one level.
     #[prost(string, repeated, tag="7")]
     pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits,
@@ -5074,7 +5077,7 @@ pub struct StartRestoreRequest {
     #[prost(string, tag="19")]
     pub lock_id: ::prost::alloc::string::String,
     /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
+    /// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
     #[prost(string, repeated, tag="21")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// For the missing parents of `target_path`, as in MutationOptions. Also allowed with `plan_id`.
@@ -5971,7 +5974,7 @@ pub struct ImportHeader {
     #[prost(string, tag="11")]
     pub lock_id: ::prost::alloc::string::String,
     /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
+    /// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
     #[prost(string, repeated, tag="12")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// For the missing directories that the archive does not list, as in MutationOptions.
@@ -7030,7 +7033,7 @@ pub struct StartTreeJobRequest {
     #[prost(map="string, string", tag="9")]
     pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
     /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-    /// not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
+    /// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
     #[prost(string, repeated, tag="10")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// For the missing parents of `target_path`, as in MutationOptions.

@@ -1236,7 +1236,7 @@ export type CopyFileRequest = Message<"safefile.v1.CopyFileRequest"> & {
   /**
    * Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
    * exists. A copy over a file keeps that file's owner, group and POSIX ACL, and gives the group and others only what both
-   * files gave them.
+   * files gave them. So does a copy to the path of a deleted file, with the rights that it last had.
    *
    * @generated from field: bool overwrite = 5;
    */

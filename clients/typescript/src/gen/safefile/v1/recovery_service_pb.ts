@@ -789,6 +789,9 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
    * characters. A glob that can match no path is INVALID_ARGUMENT. Empty means everything. Only with `tree`.
    * An entry may also be `gitignore://` and lines, as in `exclude`. Of the lines that match a path or a directory above
    * it, the last one for the deepest of these decides, so `!` can take a file out of a selected directory.
+   * A glob with a wildcard and no slash, or one that ends in `/*`, would also match deeper paths as such a line. If the
+   * tree has such a path, the job fails with ARGUMENT_INVALID and changes nothing. Write `**\/*.txt` or `css/**` for any
+   * depth, and `/*.txt` or `shallow://css/*` for one level.
    *
    * @generated from field: repeated string include = 7;
    */
@@ -877,7 +880,7 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
 
   /**
    * Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-   * not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
+   * not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
    *
    * @generated from field: repeated string fencing_lock_ids = 21;
    */
@@ -2934,7 +2937,7 @@ export type ImportHeader = Message<"safefile.v1.ImportHeader"> & {
 
   /**
    * Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-   * not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
+   * not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
    *
    * @generated from field: repeated string fencing_lock_ids = 12;
    */

@@ -637,7 +637,7 @@ export type StartTreeJobRequest = Message<"safefile.v1.StartTreeJobRequest"> & {
 
   /**
    * Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
-   * not pass them. With `lock_id` it fails when one of them ends, and without it may outlast them.
+   * not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
    *
    * @generated from field: repeated string fencing_lock_ids = 10;
    */
