@@ -92,7 +92,9 @@ test("I18: a tree of several windows needs no baton and no index, and damage cos
   for (const { mock } of asked) assert.equal(mock.callCount(), 0);
 
   const { packs } = core.archive;
-  const find = packs.find.bind(packs);
+  const [find, findAll] = [packs.find.bind(packs), packs.findAll.bind(packs)];
+  packs.findAll = (ref, wanted, take) =>
+    findAll(ref, wanted, (found, key) => (key.path === "t/1/1" ? assert.fail("a block") : take(found, key)));
   packs.find = (...given) =>
     given[1] === "t/1/1" ? Promise.reject(new HistoryDamagedError("a block")) : find(...given);
   core.journals.emptyCaches();

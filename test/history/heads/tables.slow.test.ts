@@ -80,8 +80,12 @@ for (const seed of seeds(SEEDS))
         heads.push(await write([heads.length > 0 ? rows : rows.filter((row) => !isForgotten(row))]));
       }
       const manifest = { ...EMPTY, heads };
-      for (const path of Array.from({ length: 100 }, anyPath))
-        assert.deepEqual(await tables.find(manifest, path), model.get(path));
+      const asked = Array.from({ length: 100 }, anyPath);
+      for (const path of asked) assert.deepEqual(await tables.find(manifest, path), model.get(path));
+      assert.deepEqual(
+        await tables.findAll(manifest, asked),
+        asked.map((path) => model.get(path)),
+      );
       const order = (left: string, right: string) => Buffer.compare(Buffer.from(left), Buffer.from(right));
       const top = NAMES[below(NAMES.length)]!;
       for (const [tree, after] of [

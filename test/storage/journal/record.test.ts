@@ -6,7 +6,7 @@ import { NO_ACL } from "../../../services/model/attributes/acl.js";
 import type { Content } from "../../../services/model/content.js";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
-import type { ExternalChange, OperationRecord } from "../../../services/model/record.js";
+import type { ExternalChange, OperationRecord, PathChange } from "../../../services/model/record.js";
 import { piecesOf } from "../../../services/storage/journal/frame.js";
 import {
   decodeAbort,
@@ -75,6 +75,46 @@ test("a record is read back as it was written, whatever was at the path before",
       { deleted: false, content: object, timeMs: 7, mtimeNs: undefined } as const,
     ])
       assert.deepEqual(decodeOperation(encodeOperation(recordOf(content, external))), recordOf(content, external));
+});
+
+test("each optional field of a record is read back, with times and names at their limits", () => {
+  const operation = "01ARZ3NDEKTSV4RRFFQ69G5FA1.7" as OperationId;
+  const path = "\ufeffp" as FilePath;
+  const odd = <Value>(value: Value) =>
+    Object.fromEntries([
+      ["__proto__", value],
+      ["", value],
+    ]);
+  const runs = [
+    { source: undefined, offset: 2 ** 40, length: 1 },
+    { source: "own" as const, offset: 0, length: 2 },
+  ];
+  const delta = { deltaBase: { operation, path, revision: 1 }, baseSha256: CONTENT.sha256, runs };
+  const marked = { ...CONTENT, isUnsteady: true as const, hardLink: 2n ** 64n - 1n, specialBits: 0o4000 };
+  const own = { ...marked, body: { own: new Uint8Array([1, 2]), delta, of: { operation, path, revision: 2 } } };
+  const sums = { blockBytes: 4096, crcs: new Uint8Array(100).fill(3) };
+  const found = {
+    ...marked,
+    link: new Uint8Array([97]),
+    xattrs: odd(new Uint8Array([1])),
+    body: { object: "o", sums, delta },
+  };
+  for (const mtimeNs of [-1n, 2n ** 63n, -(2n ** 70n), 1_799_999_999_123_456_789n]) {
+    const plain = recordOf(own, { deleted: false, content: found, timeMs: -5, mtimeNs });
+    const rights = { ...plain.changes[0]!.directoryRights!, sticky: true as const, xattrs: CONTENT.xattrs };
+    const change: PathChange = {
+      ...plain.changes[0]!,
+      ...{ path, mtimeNs, createOnly: true, sourceRevision: 2 ** 53 - 1, parents: new Uint8Array([8]) },
+      directoryBefore: { mode: 0o700, rights },
+      movedFrom: { path, revision: 4, depth: 1 },
+      movedTo: { path, revision: 5, depth: 0 },
+      captured: { sinceMs: 6, ctimeNs: -7n, isMinor: true },
+      inPlace: { offset: 2 ** 33, mtimeNs: 9n },
+    };
+    const large = { part: 1, changeCount: 2, sizeBytes: 2 ** 40, trees: ["", "ä"] };
+    const record = { ...plain, identity: "i", labels: odd("v"), leader: operation, large, changes: [change, change] };
+    assert.deepEqual(decodeOperation(encodeOperation(record)), record);
+  }
 });
 
 test("a record in pieces is the same record, and its large contents are not copied", () => {

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { test } from "node:test";
-import { create, type DescField, type DescMessage, ScalarType, toBinary } from "@bufbuild/protobuf";
+import { create, type DescField, type DescMessage, fromBinary, ScalarType, toBinary } from "@bufbuild/protobuf";
 import { PackedChangeSchema, PackedPathSchema } from "../../../services/gen/safefile/storage/v1/pack_pb.js";
 import { OperationRecordSchema, RevisionIdSchema } from "../../../services/gen/safefile/storage/v1/storage_pb.js";
 import { toWire } from "../../../services/model/wire.js";
+import { WireFields } from "../../../services/model/wire-fields.js";
 
 /** Around each step of a varint, and beyond the encoder's own buffer. */
 const LENGTHS = [0, 0, 1, 20, 126, 127, 128, 16_383, 16_384, 70_000];
@@ -45,6 +47,63 @@ test("stored messages get the bytes that the library gives them", () => {
     for (let round = 0; round < 300; round++) {
       const message = filled(schema);
       assert.equal(Buffer.compare(toWire(schema, message), toBinary(schema, message)), 0, `${schema.name} ${round}`);
+    }
+});
+
+/** The value of a field as the library has it, but read by `WireFields`. */
+function read(fields: WireFields, field: DescField): unknown {
+  const { fieldKind, message, scalar } = field;
+  if (fieldKind === "map")
+    return Object.fromEntries(
+      fields
+        .messages(field)
+        .map((entry) => [entry.text({ number: 1 }), read(entry, { number: 2, scalar } as DescField)]),
+    );
+  if (fieldKind === "list" && message) return fields.messages(field).map((each) => readAll(each, message));
+  if (fieldKind === "list") return scalar === ScalarType.STRING ? fields.texts(field) : fields.numbers(field);
+  if (message) return readAll(fields.message(field)!, message);
+  if (scalar === ScalarType.STRING) return fields.text(field);
+  if (scalar === ScalarType.BYTES) return fields.bytes(field);
+  if (scalar === ScalarType.UINT64) return fields.uint64(field);
+  if (scalar === ScalarType.SINT64) return fields.sint64(field);
+  if (scalar !== ScalarType.INT64)
+    return scalar === ScalarType.BOOL ? fields.number(field) === 1 : fields.number(field);
+  assert.equal(fields.number(field), Number(fields.int64(field)));
+  return fields.int64(field);
+}
+
+function readAll(fields: WireFields, schema: DescMessage) {
+  const message: Record<string, unknown> = create(schema);
+  for (const field of schema.fields.filter((each) => fields.has(each))) {
+    const value = read(fields, field);
+    if (field.oneof) message[field.oneof.localName] = { case: field.localName, value };
+    // A list of numbers is exact only up to 2 ** 53.
+    else if (field.fieldKind !== "list" || field.scalar !== ScalarType.UINT64) message[field.localName] = value;
+  }
+  return message;
+}
+
+const withoutLists = (key: string, value: unknown): unknown =>
+  key === "runs" || key === "periods" || key === "repeats"
+    ? undefined
+    : typeof value === "bigint"
+      ? `${value}n`
+      : value;
+const textOf = (message: unknown): string =>
+  JSON.stringify(message, (key, value) =>
+    value instanceof Uint8Array ? hash("md5", value) : withoutLists(key, value),
+  );
+
+test("each field of a stored message reads as the library reads it", () => {
+  for (const schema of [OperationRecordSchema, PackedChangeSchema, PackedPathSchema, RevisionIdSchema])
+    for (let round = 0; round < 100; round++) {
+      const encoded = toBinary(schema, filled(schema));
+      const own = readAll(new WireFields(Buffer.from(encoded)), schema);
+      assert.deepEqual(
+        JSON.parse(textOf(own)),
+        JSON.parse(textOf(fromBinary(schema, encoded))),
+        `${schema.name} ${round}`,
+      );
     }
 });
 
