@@ -35,10 +35,10 @@ export type IndexedStep = readonly [position: number, step: RestoreStep];
 /**
  * Names the phase of a step. A plan runs in rounds, and each round has a phase of deletions ("clear") and then one of
  * creations ("make"). Only steps of the same phase may share a transaction. Undefined for a step that must run
- * individually.
+ * individually. A hard link does so unless `withLinks`.
  */
-export function phaseOf({ change, round = 0 }: RestoreStep): string | undefined {
-  if (!change || change.keepsDirectory || change.hardLink?.of || change.switchText) return undefined;
+export function phaseOf({ change, round = 0 }: RestoreStep, withLinks = false): string | undefined {
+  if (!change || change.keepsDirectory || (change.hardLink?.of && !withLinks) || change.switchText) return undefined;
   return `${round} ${change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY" ? "clear" : "make"}`;
 }
 
@@ -79,7 +79,7 @@ export async function* withTransactions(
 ): AsyncGenerator<RestoreStep> {
   const size = isBulk ? BULK : USUAL;
   let position = 0;
-  for await (const [phase, all] of runsOf(steps, phaseOf)) {
+  for await (const [phase, all] of runsOf(steps, (step) => phaseOf(step, isBulk))) {
     const isSmall = ({ sizeBytes }: RestoreStep) => phase !== undefined && sizeBytes <= size.fileBytes;
     using small = spill.list(orderIn(phase));
     // The steps that run individually. Whether there are enough small steps for a transaction is known only after the

@@ -2,6 +2,7 @@
  * The main loop of a large transaction. Each intent (the requested change of one path) is checked, its new file is
  * staged under a temporary name, and its revision is written into a pack of the history.
  */
+
 import { type MoveTarget, type Rename, seenOf } from "../history/claims/work-dir.js";
 import { eachOf } from "../model/async/each.js";
 import { sortedInSlices } from "../model/async/event-loop.js";
@@ -12,6 +13,7 @@ import type { Identified } from "../storage/protocol/moved-files.js";
 import type { Stat } from "../volume/volume.js";
 import { type Bases, type CurrentFile, isExternal, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
+import { StagedHardLinks } from "./hard-links.js";
 import type { TreeIntents } from "./intents.js";
 import type { Packing, StagedUnit } from "./packing.js";
 import type { StagedEntry, Staging, StagingRequest } from "./staging.js";
@@ -50,6 +52,7 @@ export class Execution {
    */
   readonly forOldNames: Identified[] = [];
   private readonly directories = { clear: [] as Rename[], gone: [] as Rename[] };
+  private readonly hardLinks: StagedHardLinks;
 
   constructor(
     private readonly intents: TreeIntents,
@@ -62,7 +65,9 @@ export class Execution {
       staging: Staging;
       packing: Packing;
     },
-  ) {}
+  ) {
+    this.hardLinks = new StagedHardLinks(dependencies.volume, workDir, steps.targetDirs.unowned);
+  }
 
   /** Processes all intents. `onBatch` is called with the progress before each trip, and may throw to abort. */
   async run(onBatch: (doneCount: number) => Promise<void>): Promise<void> {
@@ -159,7 +164,8 @@ export class Execution {
     return { staged, packed: packed.finally(() => held.disposeAsync()) };
   }
 
-  private async pack(trip: readonly SurveyedUnit[], entries: ReadonlyMap<Unit, StagedEntry>): Promise<void> {
+  private async pack(trip: readonly SurveyedUnit[], entries: Map<Unit, StagedEntry>): Promise<void> {
+    await this.hardLinks.link(entries);
     for (const { unit, external, movedExternal, holding } of trip) {
       const { base, moved, targetDir } = unit;
       const made = entries.get(unit);

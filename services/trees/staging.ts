@@ -59,6 +59,8 @@ export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   /** A packed revision with the same bytes, which the new revision can reference. */
   readonly deltaBase?: RevisionId | undefined;
   readonly chunkList?: ChunkList | undefined;
+  /** For a file that has or is to become a hard link: its staged name, and the attributes that it should have. */
+  readonly linkable?: { readonly name: string; readonly wanted: FileRights } | undefined;
   read(): ByteChunks;
 }
 
@@ -284,9 +286,11 @@ export class Staging {
     const content: Content = {
       ...{ sha256: expected, sizeBytes, ...metadata, body: NO_BODY },
       ...unsteadyIn(given.attributes, expected),
-      ...(intent.hardLink && { hardLink: inode }),
+      ...(intent.hardLink && !intent.hardLink.of && { hardLink: inode }),
     };
-    return { content, inode, mtimeNs, ctimeNs: file.keepsCtime ? stat.ctimeNs : undefined, deltaBase, chunkList, read };
+    const ctimeNs = file.keepsCtime ? stat.ctimeNs : undefined;
+    const linkable = intent.hardLink && { name: file.name, wanted };
+    return { content, inode, mtimeNs, ctimeNs, deltaBase, chunkList, linkable, read };
   }
 
   /** Stages one file by individual calls of `Volume`, without the filler. */

@@ -161,3 +161,28 @@ test("a name whose file has changed since the plan comes back as a copy, and say
   const { stderr } = await exitsWith(7, ["jobs", "watch", restoreId], { address });
   assert.match(stderr, /t\/b\/kept.*is a copy now/);
 });
+
+test("hard links share the transaction of their tree, whether their file is staged, live or changed", async () => {
+  const files = ["changed", "live", "lost"];
+  plant(at("l/a"), Object.fromEntries(files.map((name) => [name, name])));
+  plant(at("l/b"), { one: "1", two: "2" });
+  for (const name of files) fs.linkSync(at(`l/a/${name}`), at(`l/b/${name}`));
+  await client.snapshots.create("l", "links");
+  fs.rmSync(at("l/b"), { recursive: true });
+  fs.rmSync(at("l/a/lost"));
+  const point = { case: "asOfSnapshot", value: "links" } as const;
+  const { id } = await run(client, { path: "l", tree: true, point, dryRun: true });
+  fs.writeFileSync(at("l/a/changed"), "CHANGED");
+  const { items, seen } = await run(client, planOf(id));
+  const stats = await Promise.all(["one", ...files].map((name) => client.stat(`l/b/${name}`)));
+  assert.equal(new Set(stats.map(({ operationId }) => operationId)).size, 1);
+  const isLinked = (name: string) => fs.statSync(at(`l/a/${name}`)).ino === fs.statSync(at(`l/b/${name}`)).ino;
+  assert.deepEqual(files.map(isLinked), [false, true, true]);
+  assert.deepEqual(
+    files.map((name) => fs.readFileSync(at(`l/b/${name}`), "utf8")),
+    files,
+  );
+  assert.match(items.find(({ path }) => path === "l/b/changed")?.note ?? "", /is a copy now/);
+  assert.equal(seen.at(-1)?.hardLinksNotKept, 1n);
+  assert.equal(fs.statSync(at("l/a/changed")).nlink, 1);
+});

@@ -29,7 +29,7 @@ import type { RestorePlan, RestoreStep } from "../step.js";
 import { BULK, type IndexedStep, USUAL } from "../transactions.js";
 import { RestoreRecorder, UNLOGGED_MAX, workOf } from "./recorder.js";
 import { doneBy, StepExecutor } from "./step-executor.js";
-import { revisionsBy, TransactionExecutor } from "./transaction-executor.js";
+import { resultsOf, type StepResults, TransactionExecutor } from "./transaction-executor.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
 const NO_LOCKS = { lockId: undefined, fencingLocks: undefined };
@@ -279,19 +279,19 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     const { dependencies, job } = this;
     const { identity } = job.request;
     const firstOpen = (more: number) => this.open.first(UNLOGGED_MAX + PARALLEL_MAX + more);
-    const byTransactions = new Map<number, Map<FilePath, number> | undefined>();
+    const byTransactions = new Map<number, StepResults | undefined>();
     const find = async (transaction: number) => {
       const request = { identity, requestId: transactionIdOf(job, transaction), isRepeatable: true };
       const record = await dependencies.large.earlier(request);
-      return record && (await revisionsBy(dependencies, record));
+      return record && (await resultsOf(dependencies, record));
     };
     for await (const [position, step] of inSlices(await firstOpen(BULK.steps)))
       for (const transaction of [step.group, step.part]) {
         if (transaction === undefined || !this.open.has(position)) continue;
         if (!byTransactions.has(transaction))
           byTransactions.set(transaction, await find(transaction).catch(unlessPassing));
-        const revision = byTransactions.get(transaction)?.get(step.path);
-        if (revision !== undefined) await this.close(position, step, { ...step, revision });
+        const result = await byTransactions.get(transaction)?.(step);
+        if (result) await this.close(position, step, result);
       }
     await eachOf(await firstOpen(USUAL.steps), BATCH, async ([position, step]) => {
       if (!step.change) return;

@@ -5,6 +5,7 @@ import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";
 import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import { filterInSlices } from "../../model/async/event-loop.js";
+import type { Content } from "../../model/content.js";
 import { PART_CHANGES_MAX, type TreeIntent } from "../../model/large-change.js";
 import type { Intent, Lease } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -287,6 +288,11 @@ export function doneBy(planned: RestoreStep, record: OperationRecord | undefined
   // Only a large transaction discards a file. Any other record is from the retry in `afterConflict`, which keeps it.
   const step = planned.discards && !record?.large ? { ...planned, discards: false } : planned;
   const { revision = 0, content } = (record && changeOf(record, step.path)) ?? {};
+  return doneWith(step, revision, content);
+}
+
+/** The result of a step that has made `revision`. It notes a hard link that has become a copy. */
+export function doneWith(step: RestoreStep, revision: number, content: Content | undefined): RestoreStep {
   const other = step.change?.hardLink?.of;
   if (!other || !content || content.hardLink !== undefined) return { ...step, revision };
   const note = `${step.note ? `${step.note} ` : ""}It was a hard link of ${other}, and is a copy now.`;

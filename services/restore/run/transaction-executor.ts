@@ -5,11 +5,12 @@ import type { LargeProgress, TreeIntent } from "../../model/large-change.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { Receipt } from "../../model/receipt.js";
 import type { OperationRecord } from "../../model/record.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { withLosses } from "../attribute-losses.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { type RestoreJob, transactionIdOf } from "../job.js";
 import { failed, isFileState, type RestoreStep } from "../step.js";
-import { isInDoubt, type StepExecutor } from "./step-executor.js";
+import { doneWith, isInDoubt, type StepExecutor } from "./step-executor.js";
 
 /** If one path makes a restore's transaction fail, it is retried without that path. This is the most such retries. */
 const REPEATS_MAX = 2;
@@ -31,17 +32,32 @@ const WAIT_SHARE = 1 / 4;
  */
 const STEP_BYTES = 64 * 1024;
 
-/** The revision of each path that an operation has changed. */
-export async function revisionsBy(
-  { journals }: Pick<RestoreDependencies, "journals">,
-  record: OperationRecord,
-  named = record.changes,
-): Promise<Map<FilePath, number>> {
-  const isWhole = named.length >= (record.large?.changeCount ?? 0);
+/** Gives the result of a step in a committed transaction; undefined if that has not changed the step's path. */
+export type StepResults = (step: RestoreStep) => Promise<RestoreStep | undefined>;
+
+export async function resultsOf(
+  { journals, heads }: Pick<RestoreDependencies, "journals" | "heads">,
+  { operation, large, changes: first }: OperationRecord,
+  named = first,
+): Promise<StepResults> {
+  const isWhole = named.length >= (large?.changeCount ?? 0);
   const revisions = new Map<FilePath, number>();
-  for await (const { changes } of isWhole ? [{ changes: named }] : journals.packed.partsOf(record.operation))
+  for await (const { changes } of isWhole ? [{ changes: named }] : journals.packed.partsOf(operation))
     for (const { path, revision } of changes) revisions.set(path, revision);
-  return revisions;
+  return async (step) => {
+    const revision = revisions.get(step.path);
+    if (!revision) return undefined;
+    const isLink = step.change?.hardLink?.of !== undefined;
+    const made = isLink ? await heads.headAt(step.path, operation, revision).catch(ignoreDamage) : undefined;
+    return doneWith(step, revision, made?.change.content);
+  };
+}
+
+/** Takes out the hard links to files that are restored only after the transaction. They then follow those files. */
+function dropEarlyLinks(intents: Map<FilePath, TreeIntent>, steps: readonly RestoreStep[]): void {
+  const later = new Set(steps.flatMap(({ path, change }) => (change?.hardLink && !intents.has(path) ? path : [])));
+  for (const { path, change } of later.size > 0 ? steps : [])
+    if (change?.hardLink?.of && later.has(change.hardLink.of)) intents.delete(path);
 }
 
 /**
@@ -78,6 +94,7 @@ export class TransactionExecutor {
     const stepsMin = isTight || isLarge ? 1 : restoreGroupMin;
     if (steps.length < stepsMin || (!isTight && (isBulk ? this.rests.left : this.rests.left--) > 0)) return new Map();
     const intents = await this.intentsOf(steps);
+    dropEarlyLinks(intents, steps);
     const counted = steps.filter(({ path, serves }) => !serves && intents.has(path));
     const bytes = counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const onStaged = (share: number) => this.onStaged(Math.round(share * counted.length), Math.round(share * bytes));
@@ -95,7 +112,10 @@ export class TransactionExecutor {
           return new Map(steps.flatMap((step) => (intents.has(step.path) ? [[step, failed(step, error)]] : [])));
         if (isBulk) break;
         const path = error instanceof SafeOperationError && mayPassAfterMs(error) === undefined && error.metadata.path;
-        if (repeats < REPEATS_MAX && intents.delete(path as FilePath)) continue;
+        if (repeats < REPEATS_MAX && intents.delete(path as FilePath)) {
+          dropEarlyLinks(intents, steps);
+          continue;
+        }
         this.rests = { left: this.rests.next, next: Math.min(2 * this.rests.next, RESTS_MAX) };
         break;
       }
@@ -103,11 +123,11 @@ export class TransactionExecutor {
       // Read from the commit's result which paths were changed, rather than assume those in `intents`. The job's
       // previous replica may already have committed this request id with other steps, and the result is then that
       // earlier commit's (I5).
-      const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord, receipt.named);
+      const resultOf = await resultsOf(dependencies, receipt.record as OperationRecord, receipt.named);
       const results = new Map<RestoreStep, RestoreStep>();
       for await (const step of inSlices(steps)) {
-        const revision = revisions.get(step.path);
-        if (revision) results.set(step, { ...(await withLosses(dependencies.volume, step, receipt)), revision });
+        const result = await resultOf(step);
+        if (result) results.set(step, await withLosses(dependencies.volume, result, receipt));
       }
       return results;
     }

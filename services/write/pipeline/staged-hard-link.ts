@@ -4,7 +4,7 @@
  */
 
 import { metadataOf, sameMetadata } from "../../model/attributes/file-metadata.js";
-import { sameBytes } from "../../model/content.js";
+import { type Content, sameBytes } from "../../model/content.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { linkLeaf } from "../../storage/protocol/names.js";
 import { codeOf, type FileOwner, type Name, NotPlainError, succeeded, type Volume } from "../../volume/volume.js";
@@ -31,11 +31,9 @@ export async function stageHardLink(
 ): Promise<StagedFile> {
   const { attempt } = locked;
   const trial = volume.control(`${attempt.stagedAt}/${linkLeaf(part)}`);
-  const inspected = await linkAlike(volume, of, trial, copy, wanted).catch((error: unknown) => {
-    if (!(error instanceof NotPlainError || NO_LINK.includes(codeOf(error) ?? ""))) throw error;
-  });
-  const name = inspected && (await attempt.vacate(part));
-  if (!inspected || !name) {
+  const linked = await linkAlike(volume, of, trial, copy.content, wanted);
+  const name = linked && (await attempt.vacate(part));
+  if (!linked || !name) {
     await succeeded(volume.unlink(trial), ["ENOENT"]);
     return copy;
   }
@@ -45,9 +43,8 @@ export async function stageHardLink(
   // crash recovery there recreates the entry from the journal.
   if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
   const handle = locked.held.use(await volume.openRead(name));
-  const { inode, mtimeNs, owner: given } = inspected.stat;
-  const content = { ...contentFor(given, copy, wanted), owner: given, hardLink: inode };
-  return { ...copy, handle, inspected, content, inode, mtimeNs, isUnowned: isUnowned(wanted.owner, given) };
+  const { inode, mtimeNs, owner } = linked.inspected.stat;
+  return { ...copy, ...linked, handle, inode, mtimeNs, isUnowned: isUnowned(wanted.owner, owner) };
 }
 
 /**
@@ -55,23 +52,31 @@ export async function stageHardLink(
  * those of the copy. But with `isGroupBound`, a copy that could not get its intended group has reduced group
  * permissions. So if the two groups differ, expect the wanted mode and ACL instead of the copy's.
  */
-const contentFor = ({ gid }: FileOwner, { content }: StagedFile, { isGroupBound, mode, acl }: FileRights) =>
+const contentFor = ({ gid }: FileOwner, content: Content, { isGroupBound, mode, acl }: FileRights) =>
   isGroupBound && gid !== content.owner.gid ? { ...content, mode, acl } : content;
 
-/** Hard-links `of` to `trial`. Returns its stat and digest if content and attributes match `copy`. */
-async function linkAlike(volume: Volume, of: FilePath, trial: Name, copy: StagedFile, wanted: FileRights) {
-  const { content } = copy;
-  await volume.refresh(of);
-  await using live = await volume.locate(of);
-  // EEXIST means that a network file system retransmitted a call that had already succeeded.
-  await succeeded(volume.link(live, trial), ["EEXIST"]);
-  await using handle = await volume.openRead(trial);
-  const inspected = await handle.inspect(content.sizeBytes);
-  const { stat, sha256 } = inspected;
-  const isAlike =
-    stat.sizeBytes === content.sizeBytes &&
-    sameBytes(sha256, content.sha256) &&
-    !(isUnowned(content.owner, stat.owner) && isUnowned(wanted.owner ?? content.owner, stat.owner)) &&
-    sameMetadata(contentFor(stat.owner, copy, wanted), metadataOf(stat, await volume.extended(trial)), "owner");
-  return isAlike ? inspected : undefined;
+/**
+ * Hard-links a live or staged file to `trial`. Returns what it is if its bytes and attributes match those of the copy.
+ * Otherwise the caller must remove `trial`.
+ */
+export async function linkAlike(volume: Volume, of: FilePath | Name, trial: Name, copy: Content, wanted: FileRights) {
+  try {
+    if (typeof of === "string") await volume.refresh(of);
+    await using live = typeof of === "string" ? await volume.locate(of) : undefined;
+    // EEXIST means that a network file system retransmitted a call that had already succeeded.
+    await succeeded(volume.link(live ?? (of as Name), trial), ["EEXIST"]);
+    await using handle = await volume.openRead(trial);
+    const inspected = await handle.inspect(copy.sizeBytes);
+    const { stat, sha256 } = inspected;
+    const content = contentFor(stat.owner, copy, wanted);
+    const isAlike =
+      stat.sizeBytes === copy.sizeBytes &&
+      sameBytes(sha256, copy.sha256) &&
+      !(isUnowned(copy.owner, stat.owner) && isUnowned(wanted.owner ?? copy.owner, stat.owner)) &&
+      sameMetadata(content, metadataOf(stat, await volume.extended(trial)), "owner");
+    return isAlike ? { inspected, content: { ...content, owner: stat.owner, hardLink: stat.inode } } : undefined;
+  } catch (error) {
+    if (!(error instanceof NotPlainError || NO_LINK.includes(codeOf(error) ?? ""))) throw error;
+    return undefined;
+  }
 }
