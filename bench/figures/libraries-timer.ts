@@ -29,8 +29,11 @@ export interface Timed {
 /** Makes calls one after the other, and times each. */
 export type Timer = (calls: Calls) => Promise<Timed>;
 
-/** A library, in its conformance driver. Throws LeftOutError if its toolchain is missing. */
-export async function libraryTimer(cleanup: Cleanup, language: Language, address: string): Promise<Timer> {
+/**
+ * A library, in its conformance driver. `more` are further arguments of each call. Throws LeftOutError if its toolchain
+ * is missing.
+ */
+export async function libraryTimer(cleanup: Cleanup, language: Language, address: string, more = {}): Promise<Timer> {
   if (language.missing) throw new LeftOutError(language.missing);
   const env = { SAFEFILE_DRIVER_OPTIMIZED: "1" };
   const [program, ...words] = language.build ?? [];
@@ -44,7 +47,10 @@ export async function libraryTimer(cleanup: Cleanup, language: Language, address
   await tell("open", { addresses: [address] });
   return async (calls) => {
     const startUs = processorUs(driver.pid);
-    return { ...((await tell("time", calls)) as Timed), processorUs: processorUs(driver.pid) - startUs };
+    return {
+      ...((await tell("time", { ...calls, ...more })) as Timed),
+      processorUs: processorUs(driver.pid) - startUs,
+    };
   };
 }
 

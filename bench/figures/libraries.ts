@@ -20,7 +20,7 @@ const LARGE_BYTES = Number(process.env.SAFEFILE_BENCH_LARGE_MIB ?? 256) * MIB;
 const WARM_BYTES = 32 * MIB;
 const SMALL_BYTES = 1_000;
 const LISTED = 1_000;
-const LIBRARIES = ["typescript", "go", "python", "java", "rust"];
+const LIBRARIES = ["typescript", "go", "python", "fsspec", "java", "rust"];
 /** The replica is at rest when it uses no more than a tick of the processor in this time. */
 const REST = { ms: 100, usMax: 10_000, triesMax: 30 };
 
@@ -109,8 +109,10 @@ export async function libraries(cleanup: Cleanup, directory: string): Promise<st
       notes.push(`\n- ${name}: left out: ${error.message}`);
     }
   };
-  for (const language of languages().filter(({ name }) => LIBRARIES.includes(name)))
+  for (const language of languages().filter(({ name }) => LIBRARIES.includes(name))) {
     await add(language.name, libraryTimer(cleanup, language, address));
+    if (language.name === "python") await add("fsspec", libraryTimer(cleanup, language, address, { fsspec: address }));
+  }
   await add("MinIO", minioTimer(cleanup, directory));
   const present = LIBRARIES.filter((name) => timers.has(name));
   const listed = Array.from({ length: LISTED }, (_, at) => `listed/${at}`);
