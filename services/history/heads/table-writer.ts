@@ -44,7 +44,8 @@ export async function writeTable(packs: Packs, options: TableOptions, rows: Rows
     let table: ListedTable;
     {
       await using _open = handle;
-      const writer = new TableWriter(new BlockWriter(handle, packs, { ...options, level: LEVEL }), options.throttle);
+      await using blocks = new BlockWriter(handle, packs, { ...options, level: LEVEL });
+      const writer = new TableWriter(blocks, options.throttle);
       for await (const some of rows) await writer.add(some);
       table = { name: options.name, ...(await writer.end()) };
     }

@@ -8,6 +8,7 @@ import { type PackBlock, PackBlockSchema, PackDirectorySchema } from "../../gen/
 import type { OperationId } from "../../model/operation.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import type { Handle } from "../../volume/volume.js";
+import { WriteBehind } from "../../volume/write-behind.js";
 import { type Block, BlockKind, CONTENTS_BYTES_MAX, type Compressed, type Sealed } from "./block.js";
 import { concatenated, sha256Of, xorOf } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
@@ -19,8 +20,6 @@ import type { PackRef } from "./pack.js";
 import type { KeyRange } from "./table.js";
 import { giveUp, inline, type Work } from "./work.js";
 
-/** The file is fsynced after this many bytes, so that the fsync of a journal never waits behind gigabytes of a pack. */
-const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024;
 /** Blocks are buffered up to this size, so that small blocks share one write call. */
 const UNWRITTEN_BYTES_MAX = 256 * 1024;
 /** Blocks up to this size are compressed on the event loop, which is faster than a round trip to a worker thread. */
@@ -52,8 +51,8 @@ export interface BlockOptions {
   readonly order?: KeyOrder | undefined;
 }
 
-/** Writes a pack from front to end: `addChunk`, then `addTable`, then `end`. */
-export class BlockWriter {
+/** Writes a pack from front to end: `addChunk`, then `addTable`, then `end`. Dispose of it before its file is closed. */
+export class BlockWriter implements AsyncDisposable {
   readonly order: KeyOrder;
   private readonly blocks: PackBlock[] = [];
   /** The blocks whose parity is pending. Parity is written last, physically apart from the blocks that it protects. */
@@ -63,12 +62,12 @@ export class BlockWriter {
   private chunks: Buffer | undefined;
   private chunksBytes = 0;
   private sizeBytes = 0;
-  private syncedBytes = 0;
   private unwritten: Uint8Array[] = [];
   /** The buffers of sealed content blocks, to be freed after the next write. */
   private readonly spent: Uint8Array[] = [];
   private writtenBytes = 0;
   private unlisted = FIRST_UNLISTED;
+  private readonly behind: WriteBehind;
   private readonly header: Buffer;
   private readonly key: Uint8Array | undefined;
 
@@ -78,6 +77,7 @@ export class BlockWriter {
     private readonly options: BlockOptions,
   ) {
     const [key] = packs.keys;
+    this.behind = new WriteBehind(handle);
     this.order = options.order ?? BY_HASH;
     this.header = encodePackHeader(options.volumeId, options.operation, key, this.order);
     this.key = key && keyOfPack(key, this.header);
@@ -131,8 +131,13 @@ export class BlockWriter {
     const trailer = encodeTrailer({ offset, length: stored.length, block: this.blocks.length, sha256 });
     await this.append(trailer);
     await this.write();
+    await this.behind.end();
     await this.handle.sync("expendable");
     return { sizeBytes: this.sizeBytes, sha256: sha256Of(trailer) };
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.behind[Symbol.asyncDispose]();
   }
 
   /**
@@ -208,14 +213,12 @@ export class BlockWriter {
   private async write(): Promise<void> {
     if (this.unwritten.length === 0) return;
     const all = this.unwritten.length === 1 ? undefined : concatenated(this.unwritten);
-    await this.handle.write(all ?? this.unwritten[0]!, this.writtenBytes);
-    if (all) freeBuffer(all);
-    this.spent.splice(0).forEach(freeBuffer);
-    this.unwritten = [];
-    this.writtenBytes = this.sizeBytes;
-    if (this.sizeBytes - this.syncedBytes >= UNSYNCED_BYTES_MAX) {
-      await this.handle.sync("expendable");
-      this.syncedBytes = this.sizeBytes;
-    }
+    const [bytes, position] = [all ?? this.unwritten[0]!, this.writtenBytes];
+    const spent = this.spent.splice(0).concat(all ?? []);
+    [this.unwritten, this.writtenBytes] = [[], this.sizeBytes];
+    await this.behind.begin(bytes.length, async () => {
+      await this.handle.write(bytes, position);
+      spent.forEach(freeBuffer);
+    });
   }
 }

@@ -66,6 +66,7 @@ export class ContentPackWriter implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.hasEnded) return;
     this.hasEnded = true;
+    await this.blocks[Symbol.asyncDispose]();
     // Flush first, since a close that finds no space on a file server ends the process (I10, I11). An error from this
     // cleanup would mask the one that ended the writer. A sweep removes a file that stays.
     await this.handle.sync("expendable").catch(() => undefined);

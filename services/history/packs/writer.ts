@@ -226,6 +226,7 @@ export class PackWriter implements AsyncDisposable {
   private async close(): Promise<void> {
     if (this.state !== "writing") return;
     this.state = "closed";
+    await this.blocks[Symbol.asyncDispose]();
     await this.handle[Symbol.asyncDispose]();
   }
 

@@ -7,6 +7,7 @@ import { spend } from "../../model/spent-buffers.js";
 import { readHandle } from "../../storage/objects/store.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import type { Handle, Volume } from "../../volume/volume.js";
+import { WriteBehind } from "../../volume/write-behind.js";
 
 /** The first `sizeBytes` of a live file. */
 export async function* readLive(volume: Volume, path: FilePath, sizeBytes: number): AsyncGenerator<Uint8Array> {
@@ -27,7 +28,10 @@ interface ChunkWriteOptions {
   onLarge?(): Promise<void>;
 }
 
-/** Writes `chunks` into an empty file, with holes for zeros. A small content is not written, but returned as `held`. */
+/**
+ * Writes `chunks` into an empty file, with holes for zeros. A small content is not written, but returned as `held`. Each
+ * chunk is written while the next one is read, so their buffers must not be reused.
+ */
 export async function writeChunks(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   handle: Handle,
@@ -35,6 +39,7 @@ export async function writeChunks(
 ): Promise<{ sizeBytes: number; held: Uint8Array | undefined }> {
   let small: Uint8Array[] | undefined = [];
   let sizeBytes = 0;
+  await using behind = new WriteBehind(handle);
   for await (const chunk of chunks) {
     const endBytes = sizeBytes + chunk.length;
     onChunk(chunk, endBytes);
@@ -47,11 +52,13 @@ export async function writeChunks(
     }
     if (small) small.push(chunk);
     else {
-      await appendWithHoles(handle, chunk, sizeBytes);
+      const position = sizeBytes;
+      await behind.begin(chunk.length, () => appendWithHoles(handle, chunk, position));
       // A content in one chunk is that of a request, which still holds it.
       if (sizeBytes > 0) spend(chunk.length);
     }
     sizeBytes = endBytes;
   }
+  await behind.end();
   return { sizeBytes, held: small?.length === 1 ? small[0] : small && Buffer.concat(small) };
 }
