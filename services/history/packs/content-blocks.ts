@@ -1,11 +1,13 @@
 import { Cache } from "../../memory/cache.js";
 import { free } from "../../model/spent-buffers.js";
-import { type Block, BlockKind } from "./block.js";
+import { type Block, BlockKind, CONTENTS_BYTES_MAX } from "./block.js";
 import { PackDamagedError, type Piece } from "./pack.js";
 import type { PackFile } from "./pack-file.js";
 
 /** How many blocks of a pack are read ahead. */
 const AHEAD_BLOCKS = 6;
+/** A range that has more than this left will need those blocks. */
+export const AHEAD_BYTES = AHEAD_BLOCKS * CONTENTS_BYTES_MAX;
 /** The most blocks that may be read ahead and still unused, over all readers. That is at most 3/8 of the cache. */
 const UNUSED_BLOCKS_MAX = 12;
 

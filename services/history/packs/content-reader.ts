@@ -1,7 +1,7 @@
 import { ChunkSize } from "../../memory/chunk-size.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { unless, type Volume } from "../../volume/volume.js";
-import { ContentBlocks } from "./content-blocks.js";
+import { AHEAD_BYTES, ContentBlocks } from "./content-blocks.js";
 import { DigestCheck } from "./digest-check.js";
 import { PackDamagedError, type PackRef, type Piece } from "./pack.js";
 import type { PackFile } from "./pack-file.js";
@@ -38,11 +38,11 @@ export class ContentReader {
     if (!digest && pieces.some(({ object }) => object))
       for (const piece of new Map(pieces.flatMap((each) => (each.object ? [[each.object, each]] : []))).values())
         await this.checkLoose(piece, piece.deltaBase ?? { sha256: sha256!, sizeBytes });
-    const readsAhead = end - offset === sizeBytes;
     let index = 0;
     let pieceAt = 0;
     using size = new ChunkSize();
     for (let position = offset; position < end; ) {
+      const readsAhead = end - offset === sizeBytes || end - position > AHEAD_BYTES;
       const part = Buffer.allocUnsafeSlow(size.next(end - position));
       for (let filled = 0; filled < part.length; ) {
         while (pieceAt + pieces[index]!.length <= position + filled) pieceAt += pieces[index++]!.length;

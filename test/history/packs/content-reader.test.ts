@@ -31,6 +31,19 @@ test("a sequential reader has the blocks of the next file read ahead, and each b
   assert.deepEqual(blocksRead(), all);
 });
 
+test("a long range is read ahead, but not beyond its end", async (t) => {
+  const packs = new Packs((await packFixture(t)).volume);
+  const ref = await packOf(packs, { long: [noise("long", 10_000_000)] });
+  const { body, record } = (await packs.find(ref, "long" as FilePath, { revision: 1 }))!;
+  const { mock } = t.mock.method(PackFile.prototype, "read");
+  const blocksRead = () => mock.calls.filter((call) => call.arguments[0]?.kind === BlockKind.contents).length;
+  const parts = packs.read(record.changes[0]!.content!, body as Piece[], 3, 6_000_000);
+  for (let readBytes = 0; readBytes < 1_500_000; ) readBytes += (await parts.next()).value.length;
+  assert(blocksRead() > 6);
+  await listOf(parts);
+  assert(blocksRead() <= 13);
+});
+
 test("I18: damage that the read-ahead meets fails only the content that has it", async (t) => {
   const { packs, ref, file } = await start(t);
   flip(file, 2_000_000);
