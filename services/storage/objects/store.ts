@@ -9,7 +9,7 @@ import { ChunkSize } from "../../memory/chunk-size.js";
 import { type Content, type ObjectBody, sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
-import { spend } from "../../model/spent-buffers.js";
+import { free, spend } from "../../model/spent-buffers.js";
 import { throwIfCancelled } from "../../volume/cancellation.js";
 import { linkOnce } from "../../volume/network/repeats.js";
 import { sparseReader } from "../../volume/sparse-reader.js";
@@ -163,12 +163,12 @@ export class Store {
     return object;
   }
 
-  /** Copies the first `sizeBytes` of `file` into a sealed object. `onChunk` sees them, too. */
+  /** Copies the first `sizeBytes` of `file` into a sealed object. `onChunk` sees them, too, and must not keep them. */
   async copyInto(to: SealedWriter, file: Handle, sizeBytes: number, onChunk?: (chunk: Uint8Array) => void) {
     for await (const chunk of readHandle(sparseReader(this.volume, file), 0, sizeBytes)) {
       onChunk?.(chunk);
       await to.write(chunk);
-      spend(chunk.length);
+      free(chunk);
     }
   }
 

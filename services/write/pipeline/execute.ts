@@ -7,6 +7,7 @@ import { ChecksumMismatchError, RevisionCorruptError } from "../../errors/index.
 import { allOf, eachOf } from "../../model/async/each.js";
 import { lacksAttributes } from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes, unsteadyIn } from "../../model/content.js";
+import type { RevisionId } from "../../model/delta.js";
 import { type Intent, isGuarded, type Source } from "../../model/operation-request.js";
 import { ContentCorruptError, digested, type SealedWriter, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf } from "../../storage/protocol/names.js";
@@ -61,6 +62,8 @@ interface Written {
   readonly crc32c?: StagedFile["crc32c"];
   /** Set if the file has been read back already. */
   readonly read?: ReadBack | undefined;
+  /** The revision that the file is a copy of, if nothing has compared their digests yet. */
+  readonly unverified?: ResolvedSource["known"];
   /**
    * Set if the source was read without a checksum error. Only then may the new content be stored as a delta against the
    * source.
@@ -244,6 +247,7 @@ export class Execute {
     const isShut = !written.body && !(mode & OWNER_READS);
     if (!held) await handle.setAttributes(isShut ? { ...wanted, mode: mode | OWNER_READS } : wanted);
     const { body: kept, read } = await this.settle(locked, handle, part, bases.length, written);
+    if (written.unverified) await this.checkSource(written.unverified, read as ReadBack, locked.plan.operation.signal);
     const body = deltaPlan && "object" in kept ? { ...kept, delta: deltaPlan.delta } : kept;
     if (isShut) await handle.setAttributes({ ...wanted, xattrs: {} }).then(() => handle.sync());
     const stats = filled?.stat ?? (await handle.stat());
@@ -316,9 +320,13 @@ export class Execute {
       isRepeat && content.sizeBytes > inlineBytesMax ? this.store.readUnverified(content) : this.store.read(content);
     const given = await resolveSource(source, base, bases, { read });
     if (given.attributes?.link) return { target: given.attributes.link, source: given.attributes };
-    const written = await this.writeChunks(given, prefill, inlineBytesMax, base.intent, how).then(
-      (written): Written => ({ ...written, from: given }),
-      (error: unknown) => this.copyLive(error, prefill, source, base, bases, inlineBytesMax, how),
+    const copy = async (): Promise<Written> => {
+      const written = { ...(await this.writeChunks(given, prefill, inlineBytesMax, base.intent)), from: given };
+      // `settle` reads a new content while it stores it. That is too late for `copyLive`.
+      return written.body || replacedBy(source, base, bases) ? await this.readCopy(prefill, written, how) : written;
+    };
+    const written = await copy().catch((error: unknown) =>
+      this.copyLive(error, prefill, source, base, bases, inlineBytesMax),
     );
     if (source.from === "patch" && source.sha256 && !sameBytes(source.sha256, written.sha256))
       throw new ChecksumMismatchError({ field: "sha256", path });
@@ -337,7 +345,6 @@ export class Execute {
     base: PathBase,
     bases: readonly PathBase[],
     inlineBytesMax: number,
-    how: Reading,
   ): Promise<Written> {
     const replaced = replacedBy(source, base, bases);
     if (!(error instanceof RevisionCorruptError && replaced)) throw error;
@@ -345,7 +352,7 @@ export class Execute {
       digested(readLive(this.volume, replaced.intent.path, content.sizeBytes), content, "live file");
     await prefill.restart();
     const given = { ...(await resolveSource(source, base, bases, { read })), known: undefined };
-    return await this.writeChunks(given, prefill, inlineBytesMax, base.intent, how).catch((again: unknown) => {
+    return await this.writeChunks(given, prefill, inlineBytesMax, base.intent).catch((again: unknown) => {
       throw again instanceof RevisionCorruptError ? error : again;
     });
   }
@@ -356,16 +363,10 @@ export class Execute {
     prefill: Prefilled,
     inlineBytesMax: number,
     intent: Intent,
-    how: Reading,
-  ) {
+  ): Promise<Written> {
     const rules = this.contents?.rulesOf(intent);
     const digest = new Digests(ends);
     let crc = 0;
-    const corrupt = (error: unknown): never => {
-      if (!(error instanceof ContentCorruptError)) throw error;
-      const { path: of = intent.path, revision = 0 } = known ?? {};
-      throw new RevisionCorruptError({ path: of, revision, where: error.where }, error);
-    };
     const { sizeBytes, held } = await writeChunks(chunks, prefill.handle, {
       heldBytesMax: inlineBytesMax,
       uploadBytesMax: this.limits.uploadBytesMax,
@@ -376,24 +377,36 @@ export class Execute {
         if (!known) crc = crc32c(chunk, crc);
       },
       onLarge: () => prefill.discard(),
-    }).catch(corrupt);
-    const isUnverified = known && known.content.sizeBytes > inlineBytesMax;
-    const read = isUnverified ? await this.readCopy(prefill.handle, known.content, how).catch(corrupt) : undefined;
+    }).catch((error: unknown) => throwAsOf(known ?? { path: intent.path, revision: 0 }, error));
+    const unverified = known && known.content.sizeBytes > inlineBytesMax ? known : undefined;
     const inline = held && { inline: held };
     // A small content is stored inline. A larger one that equals a stored revision shares that revision's object, if
     // any.
     const body = inline ?? (known && (await this.store.objectOf(known.content)));
     const sums = { sha256: given ?? digest.digest(), prefixes: digest.prefixes, crc32c: known ? undefined : crc };
-    return { ...sums, sizeBytes, body, attributes, held, read };
+    return { ...sums, sizeBytes, body, attributes, held, unverified };
   }
 
-  /** Reads back the copy of a revision. Throws ContentCorruptError if it differs because the revision is damaged. */
-  private async readCopy(handle: Handle, content: Content, { paths, signal }: Reading): Promise<ReadBack> {
-    const { sizeBytes, sha256 } = content;
+  /** Reads the staged file back, if it is an unverified copy of a revision. */
+  private async readCopy({ handle }: Prefilled, written: Written, { paths, signal }: Reading): Promise<Written> {
+    const { unverified, sizeBytes } = written;
+    if (!unverified) return written;
     const read = await cancellable(signal, () => readBack(this.volume, handle, { sizeBytes, paths, by: "sha256" }));
-    if (!sameBytes(read.sha256 as Uint8Array, sha256))
-      for await (const _chunk of this.store.read(content)) signal.throwIfAborted();
-    return read;
+    await this.checkSource(unverified, read, signal);
+    return { ...written, read, unverified: undefined };
+  }
+
+  /**
+   * Throws RevisionCorruptError if the copy of a revision has read back wrong because the revision is damaged. The stage
+   * `verify` refuses a copy that is wrong for another reason.
+   */
+  private async checkSource(source: NonNullable<Written["unverified"]>, read: ReadBack, signal: AbortSignal) {
+    if (sameBytes(read.sha256 as Uint8Array, source.content.sha256)) return;
+    try {
+      for await (const _chunk of this.store.read(source.content)) signal.throwIfAborted();
+    } catch (error) {
+      throwAsOf(source, error);
+    }
   }
 
   /**
@@ -419,8 +432,9 @@ export class Execute {
     if (isNetwork) await handle.sync();
     const { store, volume } = this;
     const by = written.crc32c === undefined ? "sha256" : "crc32c";
-    const wanted = { sizeBytes, by, ...(!body && { paths }) } as const;
     const isSealed = !body && sizeBytes > store.sealing.plainBytesMax;
+    // A sealed object needs no block checksums, since it has a digest of each block.
+    const wanted = { sizeBytes, by, ...(!body && !isSealed && { paths }) } as const;
     // A sealed copy passes through this process, so its read is also the read-back.
     const sums = isSealed && !written.read ? new ReadBackSums(wanted) : undefined;
     const fill = async (to: SealedWriter) => {
@@ -443,6 +457,12 @@ export class Execute {
     const read = found instanceof ReadBackSums ? found.finish() : found;
     return { body: body ?? { ...kept, ...(read.sums && { sums: read.sums }) }, read };
   }
+}
+
+/** Throws `error`, and names the revision in it if a content is corrupt. */
+function throwAsOf({ path, revision }: Pick<RevisionId, "path" | "revision">, error: unknown): never {
+  if (!(error instanceof ContentCorruptError)) throw error;
+  throw new RevisionCorruptError({ path, revision, where: error.where }, error);
 }
 
 /** Whether the intent creates an entry, and no earlier stage has seen its directory. */
