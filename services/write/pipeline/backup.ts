@@ -32,6 +32,7 @@ import { isYoung } from "../../storage/protocol/expected.js";
 import { bridged, type Head, type Heads, ignoreDamage, outsideSinceMs } from "../../storage/protocol/heads.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import { cancellable } from "../../volume/cancellation.js";
+import { LateFreeing } from "../../volume/late-freeing.js";
 import type { Outside } from "../../volume/scan/consistent-read.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
@@ -101,6 +102,8 @@ interface FoundEntry {
 
 /** Checks preconditions, and makes sure that the store has what each path holds (I4). */
 export class Backup {
+  private readonly freeing: LateFreeing;
+
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
@@ -110,7 +113,9 @@ export class Backup {
     private readonly coverage: IndexCoverage,
     private readonly limits: BackupLimits,
     private readonly deltas: ExternalDeltas,
-  ) {}
+  ) {
+    this.freeing = new LateFreeing(volume);
+  }
 
   async run(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base> {
     const known = await locked.known;
@@ -135,6 +140,9 @@ export class Backup {
     await eachOf(intents, PARALLEL, async (intent, part) => {
       paths[part] = await this.base(intent, part, heads.get(intent.path), locked, prepared, stored);
     });
+    for (const { intent, stat } of paths)
+      if (stat && !intent.inPlace && this.freeing.suits(stat.sizeBytes))
+        locked.held.use(await this.freeing.hold(intent.path, stat.sizeBytes));
     return { paths, notIndexed: [...notIndexed.values()].sort(byTime) };
   }
 
