@@ -37,20 +37,19 @@ export class SourceFile {
     return new SourceFile(local, sizeBytes, [dev, ino, size, mtimeNs, ctimeNs].join());
   }
 
-  /** Yields the content. All pieces share one buffer. If the file has changed, throws before the last piece. */
+  /** Yields the content. The pieces reuse two buffers. If the file has changed, throws before the last piece. */
   async *pieces(): AsyncGenerator<Uint8Array> {
     const last = Math.ceil(this.sizeBytes / PIECE_BYTES) - 1;
     const isSecondReading = this.#sums.length > last;
     const handle = await open(onDisk(this.local));
     try {
-      const buffer = Buffer.allocUnsafeSlow(PIECE_BYTES);
-      for (let index = 0; index < last; index++) yield await this.#read(handle, index, buffer);
-      let piece = await this.#read(handle, last, buffer);
+      let piece: Uint8Array = new Uint8Array();
+      for await (const [index, read] of this.#reading(handle)) {
+        if (index < last) yield read;
+        piece = read;
+      }
       if (!isSecondReading) {
-        for (let index = 0; index <= last; index++) {
-          if (index % PULSE_PIECES === 0) yield new Uint8Array();
-          piece = await this.#read(handle, index, buffer);
-        }
+        for await (const [index] of this.#reading(handle)) if (index % PULSE_PIECES === 0) yield new Uint8Array();
       }
       if ((await handle.stat()).size !== this.sizeBytes) throw this.#changed();
       yield piece;
@@ -61,12 +60,11 @@ export class SourceFile {
 
   async sha256(signal: AbortSignal): Promise<Buffer> {
     const hash = createHash("sha256");
-    const buffer = Buffer.allocUnsafeSlow(PIECE_BYTES);
     const handle = await open(onDisk(this.local));
     try {
-      for (let index = 0; index * PIECE_BYTES < this.sizeBytes; index++) {
+      for await (const [, piece] of this.#reading(handle)) {
         signal.throwIfAborted();
-        hash.update(await this.#read(handle, index, buffer));
+        hash.update(piece);
       }
     } finally {
       await handle.close();
@@ -74,7 +72,24 @@ export class SourceFile {
     return hash.digest();
   }
 
-  /** Reads one piece, and compares it with its first reading. */
+  /** Yields each piece after comparing it with its first reading. The next one is read meanwhile. */
+  async *#reading(handle: FileHandle): AsyncGenerator<[index: number, piece: Buffer]> {
+    const buffers = [Buffer.allocUnsafeSlow(PIECE_BYTES), Buffer.allocUnsafeSlow(PIECE_BYTES)];
+    const begin = (index: number): Promise<Buffer> | undefined => {
+      const read = index * PIECE_BYTES < this.sizeBytes ? this.#read(handle, index, buffers[index % 2]!) : undefined;
+      read?.catch(() => undefined); // the next `await` reports it
+      return read;
+    };
+    for (let [index, ahead] = [0, begin(0)]; ahead; index++) {
+      const piece = await ahead;
+      ahead = begin(index + 1);
+      const sum = crc32c(piece);
+      this.#sums[index] ??= sum;
+      if (this.#sums[index] !== sum) throw this.#changed();
+      yield [index, piece];
+    }
+  }
+
   async #read(handle: FileHandle, index: number, buffer: Buffer): Promise<Buffer> {
     const position = index * PIECE_BYTES;
     const piece = buffer.subarray(0, Math.min(PIECE_BYTES, this.sizeBytes - position));
@@ -83,9 +98,6 @@ export class SourceFile {
       if (bytesRead === 0) throw this.#changed();
       done += bytesRead;
     }
-    const sum = crc32c(piece);
-    this.#sums[index] ??= sum;
-    if (this.#sums[index] !== sum) throw this.#changed();
     return piece;
   }
 
