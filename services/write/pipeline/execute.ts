@@ -389,9 +389,12 @@ export class Execute {
 
   /** Reads the staged file back, if it is an unverified copy of a revision. */
   private async readCopy({ handle }: Prefilled, written: Written, { paths, signal }: Reading): Promise<Written> {
-    const { unverified, sizeBytes } = written;
+    const { unverified, sizeBytes, body } = written;
     if (!unverified) return written;
-    const read = await cancellable(signal, () => readBack(this.volume, handle, { sizeBytes, paths, by: "sha256" }));
+    // Only a plain object needs block checksums. A large one that is shared has them if its source does.
+    const needsSums = sizeBytes <= this.store.sealing.plainBytesMax || (body && "object" in body && body.sums);
+    const wanted = { sizeBytes, by: "sha256", ...(needsSums && { paths }) } as const;
+    const read = await cancellable(signal, () => readBack(this.volume, handle, wanted));
     await this.checkSource(unverified, read, signal);
     return { ...written, read, unverified: undefined };
   }

@@ -39,6 +39,18 @@ test("I9: a copy that is stored in full is refused if its source is damaged, and
   await eventually(() => assert.deepEqual(stored(root, "objects/*/*"), objects));
 });
 
+test("a plain object and its copy have block checksums, and a sealed one has none", async (t) => {
+  const { core, edits } = await start(t, noise(1, MIB));
+  await edits.write("sealed", noise(2, 5 * MIB));
+  const hasSums = async (path: string): Promise<boolean> => {
+    const { content } = await core.revisions.find(path as FilePath, 1);
+    return !!content && "object" in content.body && content.body.sums !== undefined;
+  };
+  for (const path of ["file", "sealed"]) await edits.copy(path, `${path}.copy`);
+  const found = await Promise.all(["file", "file.copy", "sealed", "sealed.copy"].map(hasSums));
+  assert.deepEqual(found, [true, true, false, false]);
+});
+
 for (const directory of ["staging", "objects"])
   test(`I11: a change fails cleanly if the last write to ${directory} finds the volume full`, async (t) => {
     let isFull = false;
