@@ -183,3 +183,15 @@ export interface Block extends KeyRange {
   /** The number of its block of parity; 0 or undefined for none. */
   readonly parity?: number;
 }
+
+/** `unseal` for several blocks. Each result is a range of `raw`, so that a thread hands over only one buffer. */
+export function unsealRun(blocks: readonly Readonly<Parameters<typeof unseal>>[]) {
+  const raws = blocks.map((block) => unseal(...block));
+  let end = 0;
+  const results = raws.map((raw): BlockFailure | [from: number, to: number] => {
+    if (typeof raw === "string") return raw;
+    end += raw.length;
+    return [end - raw.length, end];
+  });
+  return { raw: concatenated(raws.filter((raw) => typeof raw !== "string")), results };
+}

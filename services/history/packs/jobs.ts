@@ -7,6 +7,7 @@ import {
   sealSampled,
   sumRanges,
   unseal,
+  unsealRun,
 } from "./block.js";
 
 /** The CPU-heavy operations on pack blocks. They are pure functions, so any thread can run them. */
@@ -16,6 +17,7 @@ const JOBS = {
   sealSampled,
   isSound: isBlockIntact,
   unseal,
+  unsealRun,
   sumRanges,
   compressChecked,
   decompress,

@@ -137,13 +137,13 @@ export class PackFile {
     }
   }
 
-  /** `read` for blocks that lie side by side, with one call to the volume. */
-  readRun(blocks: readonly Block[]): Promise<Buffer[]> {
+  /** `read` for blocks that lie side by side, with one call to the volume. The results share their memory. */
+  readRun(blocks: readonly Block[], inThread = false): Promise<Buffer[]> {
     return this.healing(blocks, async () => {
-      const raws: Buffer[] = [];
-      for (const [at, stored] of (await this.storedRun(blocks)).entries())
-        raws.push(await this.unsealed(blocks[at]!, stored));
-      return raws;
+      const run = await this.storedRun(blocks);
+      const sealed = blocks.map((block, at) => this.sealed(block, run[at]!));
+      const { raw, results } = await (inThread ? this.dependencies.work : inline)("unsealRun", sealed);
+      return results.map((each, at) => asBuffer(raw).subarray(...this.unlessUnreadable(blocks[at]!, each)));
     });
   }
 
@@ -213,6 +213,21 @@ export class PackFile {
   private damaged({ offset, kind }: Block): PackDamagedError {
     return new PackDamagedError(this.ref.name, offset, `a block of ${BlockKind[kind]} does not match its digest`);
   }
+}
+
+/** The limits of a run: about half a MiB of revisions when unpacked, and a fifth of a millisecond to digest. */
+const RUN_BLOCKS_MAX = 32;
+const RUN_BYTES_MAX = 256 * 1024;
+
+/** Divides blocks, in the order of their file, into runs for `readRun` and `checkRun`. */
+export function runsOf(blocks: readonly Block[], blocksMax = RUN_BLOCKS_MAX): Block[][] {
+  const runs: Block[][] = [];
+  for (const block of blocks) {
+    const run = runs.at(-1);
+    if (run && run.length < blocksMax && block.offset + block.length - run[0]!.offset <= RUN_BYTES_MAX) run.push(block);
+    else runs.push([block]);
+  }
+  return runs;
 }
 
 type Range = readonly [from: number, to: number];

@@ -10,6 +10,7 @@ import { ContentPackSchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
 import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
+import { asHint } from "../../model/async/hint.js";
 import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -35,7 +36,7 @@ import {
   type PackedPath,
   type PackRef,
 } from "./pack.js";
-import { PackFile } from "./pack-file.js";
+import { PackFile, runsOf } from "./pack-file.js";
 import { PackHints } from "./pack-hints.js";
 import { stamped } from "./stamp.js";
 import { StoredChange } from "./stored-change.js";
@@ -219,24 +220,31 @@ export class Packs implements PackDependencies {
 
   /** As `paths`, but undecoded, to save memory. */
   async *storedPaths(ref: PackRef, scan: ScanOptions = {}): AsyncGenerator<StoredPath> {
+    for await (const batch of this.storedBatches(ref, scan, 1)) yield* batch;
+  }
+
+  /** As `storedPaths`, a batch for each block. A pack thread unpacks up to `blocksAheadMax` blocks at a time. */
+  async *storedBatches(ref: PackRef, scan: ScanOptions, blocksAheadMax?: number): AsyncGenerator<StoredPath[]> {
     const file = await this.file(ref);
     const incomplete = new Set<string>();
     let open: { prefix: string; head: Buffer | undefined; changes: Buffer[] } | undefined;
     const closed = ({ prefix, head, changes }: NonNullable<typeof open>) =>
       new StoredPath(ref, prefix, head, changes, !incomplete.has(prefix));
-    for (const block of file.blocksOf(BlockKind.revisions)) {
-      const raw = await scanned(file, block, scan);
+    for await (const [block, raw] of scannedInRuns(file, scan, blocksAheadMax)) {
       if (!raw) incomplete.add(file.order.prefixIn(block.firstKey));
+      const batch: StoredPath[] = [];
       for (const { key, value } of raw ? entriesInBlock(raw) : []) {
-        if (open?.prefix !== file.order.prefixIn(key)) {
-          if (open) yield closed(open);
-          open = { prefix: file.order.prefixIn(key), head: undefined, changes: [] };
+        const prefix = file.order.prefixIn(key);
+        if (open?.prefix !== prefix) {
+          if (open) batch.push(closed(open));
+          open = { prefix, head: undefined, changes: [] };
         }
         if (isPathKey(key)) open.head = value;
         else open.changes.push(value);
       }
+      yield batch;
     }
-    if (open) yield closed(open);
+    if (open) yield [closed(open)];
   }
 
   async hasDeltas(ref: PackRef): Promise<boolean> {
@@ -368,6 +376,29 @@ export function deltaBaseKeysOf(
 
 const directoryBytesOf = (blocks: readonly Block[]): number =>
   blocks.reduce((sum, { firstKey }) => sum + DIRECTORY_ENTRY_BYTES + 2 * firstKey.length, DIRECTORY_BYTES_MIN);
+
+/** A read takes several turns of the event loop, in each of which the scan has a slice. */
+const RUNS_AHEAD = 3;
+
+/** `scanned` for all blocks of revisions. The next runs of blocks are unpacked while the caller works on this one. */
+async function* scannedInRuns(file: PackFile, scan: ScanOptions, blocksMax: number | undefined) {
+  const runs = runsOf(file.blocksOf(BlockKind.revisions), blocksMax);
+  // The blocks of a run that fails are read one by one, which uses their parity, and finds the one at fault.
+  const read = (run: readonly Block[] = []) => (run.length > 1 ? asHint(file.readRun(run, true)) : undefined);
+  const ahead = runs.slice(0, RUNS_AHEAD).map(read);
+  try {
+    for (const [at, run] of runs.entries()) {
+      const raws = await ahead.shift();
+      ahead.push(read(runs[at + RUNS_AHEAD]));
+      for (const [index, block] of run.entries()) {
+        if (raws) await scan.throttle?.spend(block.length);
+        yield [block, raws?.[index] ?? (await scanned(file, block, scan))] as const;
+      }
+    }
+  } finally {
+    await Promise.all(ahead);
+  }
+}
 
 /** Reads a block without the cache, which a scan would thrash. Undefined for a skipped, damaged block. */
 async function scanned(file: PackFile, block: Block, { onDamage, throttle }: ScanOptions): Promise<Buffer | undefined> {

@@ -148,7 +148,7 @@ test("the verification of a small tree looks its paths up in a large pack, and f
     Array.from({ length: 100 }, (_, at) => toWrite(`${"long".repeat(60)}/${"er".repeat(120)}${at}`, "")),
   );
   await core.history.compact({ mergeAll: true });
-  const scans = t.mock.method(Packs.prototype, "storedPaths");
+  const scans = t.mock.method(Packs.prototype, "storedBatches");
   const wanted = { tree: "a" as FilePath, dryRun: true };
   assert.deepEqual(await verify(wanted), []);
   const [pack = ""] = stored(root, `history/packs/${core.history.manifests.known.manifest.packs[0]?.name}`);
