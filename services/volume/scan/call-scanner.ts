@@ -23,9 +23,10 @@ import { ThreadScanner } from "./thread-scanner.js";
 /** The limit on a scanner's concurrent file calls, so that writers get the rest of Node's thread pool. */
 const PARALLEL = 16;
 
-export function scannerOf(volume: Volume): Scanner {
+/** `listsAhead` is for one walk that enters every directory, and can do with listings that are a little older. */
+export function scannerOf(volume: Volume, listsAhead = false): Scanner {
   const local = threadVolumes.get(volume);
-  return local ? new ThreadScanner(local.root) : new CallScanner(volume);
+  return local ? new ThreadScanner(local.root, listsAhead) : new CallScanner(volume);
 }
 
 /** Scans through the per-file calls of `Volume`, which revalidate the caches of a network file system. */

@@ -90,6 +90,9 @@ export const PROBE_BYTES_MAX = 16 * 1024 * 1024;
 export const needsRead = ({ bytesMax, digestAt }: ProbeRequest, sizeBytes: number): boolean =>
   sizeBytes <= PROBE_BYTES_MAX && (sizeBytes <= bytesMax || sizeBytes === digestAt);
 
+/** In place of a digest: the path has no entry, or a directory. */
+export const NO_FILE = "";
+
 export interface Scanner {
   /** The entries of a directory; "" is the root. */
   list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle>;
@@ -100,6 +103,11 @@ export interface Scanner {
    * within the same clock tick, without a new timestamp, so it is read twice.
    */
   probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]>;
+  /**
+   * The SHA-256, in latin1, of each of the sorted paths that is a file of the given size, or NO_FILE. A digest may be of
+   * a torn read. Undefined is anything else, of which `probe` tells more. This takes half the time of `probe`.
+   */
+  digests?(paths: readonly FilePath[], sizes: readonly number[]): Promise<(string | undefined)[]>;
 }
 
 /** Escapes a name from the disk. Input and result are latin1, one character per byte. */

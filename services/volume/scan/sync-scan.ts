@@ -4,13 +4,15 @@
 
 import { createHash, hash } from "node:crypto";
 import fs from "node:fs";
+import { asHint } from "../../model/async/hint.js";
 import { NO_ATTRIBUTES } from "../../model/attributes/file-metadata.js";
-import { baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../../model/paths/path.js";
+import { baseNameOf, type FilePath, hasSnapshotsName, parentOf, problemOfPath } from "../../model/paths/path.js";
 import { OPEN_DIRECTORY } from "../live-directories.js";
 import { hasXattrsSync, lastError, openBeneathSync, STATX_BYTES, statxSync } from "../native.js";
 import { onDisk } from "../on-disk.js";
 import { trueMode } from "../overridden-mode.js";
 import { toRights } from "../rights.js";
+import { typeOfMode } from "../stat.js";
 import { statAt } from "../thread/survey.js";
 import { readAtSync, releaseSync } from "../thread/sync-calls.js";
 import { hasGrown, isUnchanged, isUnchangedOrGrown } from "../unchanged.js";
@@ -21,6 +23,7 @@ import {
   joinNames,
   keyOfName,
   type Missing,
+  NO_FILE,
   needsRead,
   type ProbeRequest,
   type ProbeResult,
@@ -37,6 +40,7 @@ const STATX_ATTR_MOUNT_ROOT = 0x2000;
 const scratch = new Uint8Array(STATX_BYTES);
 const view = new DataView(scratch.buffer);
 const isMount = (): boolean => (view.getUint32(8, true) & STATX_ATTR_MOUNT_ROOT) !== 0;
+const typeAt = (stats: DataView, at: number): Stat["type"] => typeOfMode(stats.getUint16(at + 28, true));
 
 /** The attributes of `name`, or of `fd` itself for "". Undefined for ENOENT. */
 function statSync(fd: number, name: string): Stat | undefined {
@@ -80,7 +84,7 @@ function statsIn(directory: number | undefined, names: readonly string[]): Uint8
   return stats;
 }
 
-export function listDirectory(root: number, path: string) {
+function listDirectory(root: number, path: string) {
   const directory = openDirectory(root, path);
   if (typeof directory !== "number") return directory;
   try {
@@ -95,6 +99,30 @@ export function listDirectory(root: number, path: string) {
   } finally {
     releaseSync(directory);
   }
+}
+
+/**
+ * Lists `path`, and then the directories below it in the order of a walk, until there are `entriesMax` entries. Only the
+ * first result can be a failure.
+ */
+export function listDirectories(root: number, path: string, entriesMax: number) {
+  const all: [path: string, listed: ReturnType<typeof listDirectory>][] = [];
+  let entries = 0;
+  const enter = (directory: string): void => {
+    const listed = listDirectory(root, directory);
+    if (listed.is === "directory" || all.length === 0) all.push([directory, listed]);
+    if (listed.is !== "directory") return;
+    entries += 1 + listed.stats.length / STATX_BYTES;
+    const stats = new DataView(listed.stats.buffer);
+    for (const [at, name] of entries < entriesMax ? listed.names.split("/", STATS_MAX).entries() : []) {
+      if (name === "" || entries >= entriesMax) break;
+      if (typeAt(stats, at * STATX_BYTES) !== "directory") continue;
+      const below = `${directory && `${directory}/`}${textOfSpelling(name)}`;
+      if (problemOfPath(below) === undefined) enter(below);
+    }
+  };
+  enter(path);
+  return all;
 }
 
 export function stats(root: number, path: string, names: readonly string[]): Uint8Array {
@@ -127,25 +155,55 @@ export class Arena {
   }
 }
 
+/** Calls `visit` for each of the sorted paths, and opens each of their directories once. */
+function inDirectories<Result>(
+  root: number,
+  paths: readonly FilePath[],
+  visit: (directory: ReturnType<typeof openDirectory>, at: number) => Result,
+): Result[] {
+  const results: Result[] = [];
+  for (let at = 0; at < paths.length; ) {
+    const parent = parentOf(paths[at]!);
+    const directory = openDirectory(root, parent);
+    try {
+      for (; at < paths.length && parentOf(paths[at]!) === parent; at++) results.push(visit(directory, at));
+    } finally {
+      if (typeof directory === "number") releaseSync(directory);
+    }
+  }
+  return results;
+}
+
 export function probeEntries(
   root: number,
   wanted: readonly ProbeRequest[],
   settledNs: bigint,
   arena: Arena,
 ): ProbeResult[] {
-  const probed: ProbeResult[] = [];
-  for (let at = 0; at < wanted.length; ) {
-    const parent = parentOf(wanted[at]!.path);
-    const directory = openDirectory(root, parent);
-    try {
-      for (; at < wanted.length && parentOf(wanted[at]!.path) === parent; at++)
-        probed.push(typeof directory === "number" ? probeOne(directory, wanted[at]!, settledNs, arena) : directory);
-    } finally {
-      if (typeof directory === "number") releaseSync(directory);
-    }
-  }
-  return probed;
+  const paths = wanted.map(({ path }) => path);
+  return inDirectories(root, paths, (directory, at) =>
+    typeof directory === "number" ? probeOne(directory, wanted[at]!, settledNs, arena) : directory,
+  );
 }
+
+/** See `Scanner.digests`. */
+export const digestEntries = (root: number, paths: readonly FilePath[], sizes: readonly number[]) =>
+  inDirectories(root, paths, (directory, at): string | undefined => {
+    if (typeof directory !== "number") return directory.is === "missing" ? NO_FILE : undefined;
+    const name = baseNameOf(paths[at]!);
+    const found = statxSync(directory, name, scratch);
+    if (found !== "found") return found === "missing" ? NO_FILE : undefined;
+    if (typeAt(view, 0) === "directory") return NO_FILE;
+    if (isMount() || typeAt(view, 0) !== "file" || Number(view.getBigUint64(40, true)) !== sizes[at]) return undefined;
+    return asHint(() => {
+      const fd = openUntouchedSync(directory, name);
+      try {
+        return digestOf(fd, sizes[at]!) || undefined;
+      } finally {
+        releaseSync(fd);
+      }
+    });
+  });
 
 /** The errors that occur when another program removes or replaces an entry between two calls. The read is retried. */
 const REPLACED = ["ENOENT", "ELOOP", "ENOTDIR", "ENXIO", "EINVAL", "ENODATA"];

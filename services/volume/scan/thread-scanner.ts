@@ -1,11 +1,20 @@
 import { Threads } from "../../model/async/threads.js";
 import { until } from "../../model/async/waiting.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { isLeased, LEASE_BREAK } from "../kernel-lease.js";
 import { STATX_BYTES } from "../native.js";
 import { statAt } from "../thread/survey.js";
 import type { Stat } from "../volume.js";
-import type { ListedDirectory, Missing, ProbeRequest, ProbeResult, Scanner, ScanObstacle } from "./scanner.js";
-import type { listDirectory } from "./sync-scan.js";
+import {
+  type ListedDirectory,
+  type Missing,
+  type ProbeRequest,
+  type ProbeResult,
+  type Scanner,
+  type ScanObstacle,
+  STATS_MAX,
+} from "./scanner.js";
+import type { listDirectories } from "./sync-scan.js";
 import type { ScanJob } from "./worker.js";
 
 /** The number of worker threads. One can read files while the other lists directories or waits for the disk. */
@@ -33,15 +42,32 @@ function unpacked(stats: Uint8Array): (Stat | undefined)[] {
 
 /** Scans a local volume on threads of its own, so that neither the event loop nor the calls of writers wait for it. */
 export class ThreadScanner implements Scanner {
-  constructor(private readonly root: number) {}
+  /** The listings that came with that of a directory above them, until they are asked for. */
+  private readonly ahead = new Map<string, ReturnType<typeof listDirectories>[number][1]>();
+
+  constructor(
+    private readonly root: number,
+    private readonly listsAhead = false,
+  ) {}
 
   async list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle> {
-    const listed = await run<ReturnType<typeof listDirectory>>({ to: "list", root: this.root, directory });
+    let listed = this.ahead.get(directory);
+    this.ahead.delete(directory);
+    if (!listed) {
+      const job = { to: "list", root: this.root, directory, entriesMax: this.listsAhead ? STATS_MAX : 0 } as const;
+      const [own, ...below] = await run<ReturnType<typeof listDirectories>>(job);
+      for (const each of below) this.ahead.set(...each);
+      listed = own![1];
+    }
     return listed.is === "directory" ? { ...listed, stats: unpacked(listed.stats) } : listed;
   }
 
   async stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]> {
     return unpacked(await run({ to: "stats", root: this.root, directory, names }));
+  }
+
+  digests(paths: readonly FilePath[], sizes: readonly number[]): Promise<(string | undefined)[]> {
+    return run({ to: "digests", root: this.root, paths, sizes });
   }
 
   async probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]> {

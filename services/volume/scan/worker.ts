@@ -1,12 +1,19 @@
 /** A thread of `ThreadScanner`. Tinypool calls the default export for each job. */
 import { Tinypool } from "tinypool";
 import { assertOwnBuild } from "../../model/build.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { unknownKind } from "../../model/unknown-kind.js";
 import type { ProbeRequest } from "./scanner.js";
-import { Arena, listDirectory, probeEntries, stats } from "./sync-scan.js";
+import { Arena, digestEntries, listDirectories, probeEntries, stats } from "./sync-scan.js";
 
 export type ScanJob =
-  | { readonly to: "list"; readonly root: number; readonly directory: string }
+  | { readonly to: "list"; readonly root: number; readonly directory: string; readonly entriesMax: number }
+  | {
+      readonly to: "digests";
+      readonly root: number;
+      readonly paths: readonly FilePath[];
+      readonly sizes: readonly number[];
+    }
   | { readonly to: "stats"; readonly root: number; readonly directory: string; readonly names: readonly string[] }
   | {
       readonly to: "probe";
@@ -23,7 +30,8 @@ const DIGEST_BYTES = 32;
 
 export default function run(job: ScanJob): unknown {
   assertOwnBuild();
-  if (job.to === "list") return listDirectory(job.root, job.directory);
+  if (job.to === "list") return listDirectories(job.root, job.directory, job.entriesMax);
+  if (job.to === "digests") return digestEntries(job.root, job.paths, job.sizes);
   if (job.to === "stats") return stats(job.root, job.directory, job.names);
   if (job.to !== "probe") return unknownKind(job, "to");
   const keptOf = ({ sizeBytes, bytesMax }: ProbeRequest): number => (sizeBytes <= bytesMax ? sizeBytes : 0);
