@@ -1,3 +1,4 @@
+import { eachOf } from "../model/async/each.js";
 import type { OperationId } from "../model/operation.js";
 import { unless, type Volume } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
@@ -9,6 +10,8 @@ import { pathsOf, revisionsIn } from "./retention/retention.js";
 import { recordSizeOf } from "./writers/new-pack.js";
 
 const STORE = ["journal", "objects", HISTORY];
+/** Enough to share the round trips to the volume, and to leave writers most of the thread pool. */
+const STATS_PARALLEL = 8;
 
 export interface Usage {
   /** Paths with a history, deleted ones included. */
@@ -66,7 +69,13 @@ export async function usageOf(dependencies: HistoryDependencies, counted?: Map<s
 /** Content packs count by the totals in `manifest`, since there may be too many for a stat of each. */
 export async function storeBytesOf(volume: Volume, { packs }: Pick<Manifest, "packs">): Promise<number> {
   let sizeBytes = packs.reduce((sum, { contents }) => sum + (contents?.sizeBytes ?? 0), 0);
-  for (const directory of STORE) sizeBytes += await bytesIn(volume, directory);
+  for (const directory of STORE)
+    sizeBytes += await sumOf(directory, async (name) => {
+      const stats = name === CONTENTS_DIRECTORY ? undefined : await volume.stat(volume.control(name));
+      if (stats?.type === "directory") return [0, await volume.list(volume.control(name))];
+      // Content files may be hard links to each other. Divide by the link count, so that their bytes count only once.
+      return [stats ? stats.sizeBytes / Math.max(1, stats.links) : 0];
+    });
   return Math.round(sizeBytes);
 }
 
@@ -75,20 +84,19 @@ export async function overheadOf(volume: Volume, signal: AbortSignal): Promise<M
   const found = new Map<string, number>();
   for (const root of volume.roots ? [volume.roots.tree, volume.roots.history] : [volume]) {
     const space = root.space?.();
-    const sizeOf = async (path: string): Promise<number> => {
+    const entryOf: Parameters<typeof sumOf>[1] = async (path) => {
       signal.throwIfAborted();
       // A name without its `controlPath` is listed in full, with the files of other programs.
       const name = { at: root.control(path).at };
       const stats = await root.stat(name);
-      if (!stats) return 0;
+      if (!stats) return [0];
       // Count blocks, since the reserve's files have no size, and directories take space, too.
-      let bytes = (await space?.heldBytes(name)) ?? stats.sizeBytes;
-      if (stats.type !== "directory") return bytes / Math.max(1, stats.links);
-      for (const leaf of (await unless(["EACCES"], root.list(name))) ?? []) bytes += await sizeOf(`${path}/${leaf}`);
-      return bytes;
+      const bytes = (await space?.heldBytes(name)) ?? stats.sizeBytes;
+      if (stats.type !== "directory") return [bytes / Math.max(1, stats.links)];
+      return [bytes, await unless(["EACCES"], root.list(name))];
     };
     for (const name of (await root.list({ at: root.control(".").at })) ?? []) {
-      const bytes = STORE.includes(name) ? 0 : Math.round(await sizeOf(name));
+      const bytes = STORE.includes(name) ? 0 : Math.round(await sumOf(name, entryOf));
       if (bytes > 0) found.set(name, (found.get(name) ?? 0) + bytes);
     }
   }
@@ -112,12 +120,14 @@ async function countsOf(
   return counts;
 }
 
-async function bytesIn(volume: Volume, name: string): Promise<number> {
-  const stats = name === CONTENTS_DIRECTORY ? undefined : await volume.stat(volume.control(name));
-  // Content files may be hard links to each other. Divide by the link count, so that their bytes count only once.
-  if (stats?.type !== "directory") return stats ? stats.sizeBytes / Math.max(1, stats.links) : 0;
-  let sizeBytes = 0;
-  for (const leaf of (await volume.list(volume.control(name))) ?? [])
-    sizeBytes += await bytesIn(volume, `${name}/${leaf}`);
-  return sizeBytes;
+/** Adds up the entries at and below `top`, level by level. `entryOf` gives the bytes of one, and the names in it. */
+async function sumOf(top: string, entryOf: (path: string) => Promise<[bytes: number, leaves?: string[] | undefined]>) {
+  let sum = 0;
+  for (let level = [top]; level.length > 0; )
+    await eachOf(level.splice(0), STATS_PARALLEL, async (path) => {
+      const [bytes, leaves = []] = await entryOf(path);
+      sum += bytes;
+      for (const leaf of leaves) level.push(`${path}/${leaf}`);
+    });
+  return sum;
 }

@@ -10,7 +10,7 @@ import { type FilePath, isWithin, parentOf } from "../model/paths/path.js";
 import { isDenied } from "../volume/denied.js";
 import { scannerOf } from "../volume/scan/call-scanner.js";
 import type { Scanner } from "../volume/scan/scanner.js";
-import type { Stat, Volume } from "../volume/volume.js";
+import type { Stat } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { statOf } from "./live-stats.js";
 
@@ -88,7 +88,10 @@ export class TreeUsage {
       selects: async (path: string) => rights.mayReadUnnamed(parentOf(path as FilePath)),
       excludesAllBelow: async (path: string) => !rights.mayReadIn(path),
     };
-    for await (const run of new Walk(strictScannerOf(volume), filter, "").of(tree, top)) {
+    for await (const run of new Walk(strictScannerOf(scannerOf(volume, rights.mayReadAll(tree))), filter, "").of(
+      tree,
+      top,
+    )) {
       signal.throwIfAborted();
       await yieldIfDue();
       for (const each of run)
@@ -155,8 +158,7 @@ export class TreeUsage {
 }
 
 /** A scanner whose listings throw any error but a denial, so that a failing disk gives no figures that are too small. */
-function strictScannerOf(volume: Volume): Pick<Scanner, "list" | "stats"> {
-  const scanner = scannerOf(volume);
+function strictScannerOf(scanner: Scanner): Pick<Scanner, "list" | "stats"> {
   return {
     stats: (directory, names) => scanner.stats(directory, names),
     async list(directory) {

@@ -7,6 +7,7 @@ import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { SnapshotService } from "#gen/snapshot_service_pb.js";
 import { ALL_RIGHTS } from "../../services/api/grpc/rights.js";
 import { DEFAULT_POLICY } from "../../services/history/manifest/policy.js";
+import { Layouts } from "../../services/history/store/layouts.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, stdoutOf } from "../support/cli.js";
@@ -131,7 +132,9 @@ test("a restore's hold counts with the pins, and the result is the same with roo
     await history.pack();
   }
   await history.hold("restore", "file-0" as FilePath, 0);
+  const lookups = t.mock.method(Layouts.prototype, "at").mock;
   for (const referencesMax of [1, 1000]) {
+    lookups.resetCalls();
     const request = { trees: [""], placeOf: () => "", rights: ALL_RIGHTS, signal: t.signal, referencesMax };
     const parts = await (await history.holdings(request)).parts();
     assert.deepEqual(
@@ -139,6 +142,7 @@ test("a restore's hold counts with the pins, and the result is the same with roo
       ["live 12", "retention 2", "pin 2", "expired 2"],
     );
   }
+  assert.equal(lookups.callCount(), 0, "each base comes by in a later scan");
 });
 
 test("the parts tell a caller nothing of paths and snapshots that it may not see", async (t) => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { test } from "node:test";
+import { Threads } from "../../services/model/async/threads.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { TreeUsage, type UsageRequest } from "../../services/past/tree-usage.js";
 import { plant } from "../capture/engine/fixture.js";
@@ -36,4 +37,16 @@ test("du counts live files by directory, says what it leaves out, and fails with
   assert.deepEqual(await liveIn(byCalls), ["/ 4 10", "a/ 3 5", "a/b/ 0 0", "1 left out"]);
   code = "EIO";
   await assert.rejects(liveIn(byCalls), { code });
+});
+
+test("du counts the same when threads list directories ahead, however many those are", async (t) => {
+  const world = await World.start(t);
+  const paths = Array.from({ length: 600 }, (_, at) => [`deep/ä${at % 7}/${at % 100}/${at}`, `wide/${at}/file`]);
+  plant(world.root, Object.fromEntries([...paths.flat(), "deep/.safefile/own"].map((path) => [path, "22"])));
+  const core = await world.core({ isUnwrapped: true });
+  const jobs = t.mock.method(Threads.prototype, "run").mock;
+  assert.deepEqual(await liveIn(core, { depth: 1 }), ["/ 1200 2400", "deep/ 600 1200", "wide/ 600 1200", "0 left out"]);
+  jobs.resetCalls();
+  await liveIn(core, { tree: "deep" as FilePath });
+  assert(jobs.callCount() < 60, `${jobs.callCount()} jobs for 600 directories`);
 });

@@ -15,7 +15,7 @@ export type Head = Pick<HeadEntry, "operation" | "revision" | "type" | "timeMs">
  * have not, and a lookup for each path of each pack would cost as much as reading the packs.
  */
 export class ChangedHeads {
-  private readonly heads = new Map<string, Head>();
+  private readonly heads = new Map<FilePath, Head>();
   /** Set if they are too many: the key from which on heads are looked up. */
   private unreadKey: string | undefined;
 
@@ -32,15 +32,19 @@ export class ChangedHeads {
           this.unreadKey = row.key;
           return;
         }
-        const { operation, revision, type, timeMs } = fromRow(row);
-        this.heads.set(row.key, { operation, revision, type, timeMs });
+        const { path, operation, revision, type, timeMs } = fromRow(row);
+        this.heads.set(path, { operation, revision, type, timeMs });
       }
   }
 
   /** Undefined if the path is live at its first revision, or has no packed revision. */
   async of(path: FilePath): Promise<Head | undefined> {
-    const key = headKeyOf(path);
-    const isRead = this.unreadKey === undefined || key < this.unreadKey;
-    return isRead ? this.heads.get(key) : await this.tables.find(this.manifest, path);
+    const head = this.known(path);
+    return head === "unread" ? await this.tables.find(this.manifest, path) : head;
+  }
+
+  /** As `of`, without a lookup. */
+  known(path: FilePath): Head | "unread" | undefined {
+    return this.unreadKey === undefined || headKeyOf(path) < this.unreadKey ? this.heads.get(path) : "unread";
   }
 }

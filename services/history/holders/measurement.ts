@@ -15,10 +15,11 @@ import { DeltaReferences, type RankedRevision } from "./delta-references.js";
 import type { Holder } from "./holders.js";
 import { Holdings } from "./holdings.js";
 import { JOURNALS, JournalChanges, type JournalContent } from "./journal-changes.js";
-import { type InPack, PathHolders } from "./path-holders.js";
+import { type HolderOf, type InPack, PathHolders } from "./path-holders.js";
 
-/** How many changes the scans have that wait for the references of other packs. Each takes about 200 bytes. */
-const SCANNED_CHANGES_MAX = 100_000;
+/** The memory of the scans that wait for the references of other packs, and what it takes for each of their parts. */
+const SCANNED_BYTES_MAX = 20 * 2 ** 20;
+const BYTES_OF = { revision: 8, piece: 32, user: 200 };
 
 export interface HoldingsRequest {
   /** Files or directories; "" is the whole volume. */
@@ -50,21 +51,28 @@ export async function measureHoldings(dependencies: HistoryDependencies, request
   });
 }
 
-/** A revision in a pack or a journal. One outside the trees has no place, and gets a holder only if that matters. */
-interface User {
-  readonly path: FilePath;
-  readonly revision: number;
-  readonly sizeBytes: number;
-  readonly place: string | undefined;
-  holder: Holder | undefined;
+/** Revisions in the trees that have the same place and holder. */
+interface Placed {
+  readonly place: string;
+  readonly holder: Holder;
+  revisions: number;
+  revisionBytes: number;
 }
 
+/** A revision outside the trees. It gets a holder only if that matters. */
+interface Outside {
+  readonly place?: undefined;
+  readonly path: FilePath;
+  readonly revision: number;
+  holder?: Holder;
+}
+
+/** The revisions of one pack. `shares` knows each by its index in `users`. */
 interface PackUse {
-  readonly shares: PackShares<User>;
-  /** The revisions in the trees. */
-  readonly placed: readonly User[];
-  /** How many the pack has in all. */
-  readonly revisions: number;
+  readonly shares: PackShares<number>;
+  readonly users: readonly (Placed | Outside)[];
+  readonly placed: readonly Placed[];
+  readonly memoryBytes: number;
 }
 
 /**
@@ -112,7 +120,12 @@ class Measurement {
     await this.paths.prepare();
     const layouts = new Layouts(archive.packs, manifest);
     for (let left = [JOURNALS, ...packs.keys()]; left.length > 0; ) {
-      const references = new DeltaReferences(layouts, (id) => this.paths.isLive(id), [...left], request.referencesMax);
+      const references = new DeltaReferences(
+        layouts,
+        (id) => this.paths.isSurelyLive(id),
+        [...left],
+        request.referencesMax,
+      );
       const scanned = this.seesStore ? await this.findReferences(references) : new Map<string, PackUse>();
       for (const name of references.targets) {
         const pack = packs.get(name);
@@ -141,31 +154,17 @@ class Measurement {
     }
     await references.add(JOURNALS, young);
     const scanned = new Map<string, PackUse>();
-    let roomLeft = SCANNED_CHANGES_MAX;
+    let roomLeft = SCANNED_BYTES_MAX;
     // No packed delta has its base in a journal.
-    for (const pack of references.targets.some((name) => name !== JOURNALS) ? this.manifest.packs : []) {
-      if (!(pack.hasLoans ?? (await packs.hasDeltas(pack)))) continue;
-      const reference = (known: InPack) => this.reference(references, known);
-      if (pack.changes <= roomLeft && references.targets.includes(pack.name)) {
-        roomLeft -= pack.changes;
-        scanned.set(pack.name, await this.scan(pack, reference));
-      } else
-        for await (const stored of packs.storedPaths(pack, { throttle: this.throttle }))
-          await reference({ pack, stored, changes: stored.changes });
+    for (const pack of references.targets.some((name) => name !== JOURNALS) ? this.manifest.packs.toReversed() : []) {
+      const isKept = roomLeft > 0 && references.targets.includes(pack.name);
+      if (!isKept && !(pack.hasLoans ?? (await packs.hasDeltas(pack)))) continue;
+      const use = await this.scan(pack, isKept, references);
+      if (isKept) roomLeft -= use.memoryBytes;
+      if (isKept && roomLeft > 0) scanned.set(pack.name, use);
     }
+    await references.finish();
     return scanned;
-  }
-
-  private async reference(references: DeltaReferences, known: InPack): Promise<void> {
-    const { changes, pack } = known;
-    if (!hasDeltas(changes)) return;
-    const { path } = changes[0]!;
-    const holderOf = await this.paths.of(path, known);
-    const revisions: RankedRevision[] = [];
-    for (const { revision, body, content } of changes.flatMap((change) => change.revisions))
-      if (content && body !== "lost")
-        revisions.push({ key: keyOf({ path, revision }), rank: holderOf(revision).rank, ...stepOf(body, content) });
-    await references.add(pack.name, revisions);
   }
 
   private async addJournals(references: DeltaReferences): Promise<void> {
@@ -183,71 +182,105 @@ class Measurement {
         const holder = holderOf(revision);
         holdings.add(place, holder, { revisionBytes: sizeBytes });
         if (!this.seesStore || ownBytes === 0) continue;
-        const shared = new SharedBytes<User>();
-        shared.add(0, ownBytes, { path, revision, sizeBytes, place, holder });
-        this.divide(shared, await unpacked.storedBytesOf(content), references.on(JOURNALS, key));
+        const shared = new SharedBytes<number>();
+        shared.add(0, ownBytes, 0);
+        this.divide(shared, [{ place, holder }], await unpacked.storedBytesOf(content), references.on(JOURNALS, key));
       }
     }
   }
 
-  /** Reads the changes of a pack, and calls `onDeltas` for each path that has a delta there. */
-  private async scan(pack: ListedPack, onDeltas?: (known: InPack) => Promise<void>): Promise<PackUse> {
+  /** Reads the changes of a pack, for its use if `isUsed`, and for `references`. */
+  private async scan(pack: ListedPack, isUsed = true, references?: DeltaReferences): Promise<PackUse> {
     const { packs } = this.dependencies.archive;
-    const shares = new PackShares<User>(pack, (await packs.file(pack)).blocks);
-    const placed: User[] = [];
-    let revisions = 0;
-    for await (const stored of packs.storedPaths(pack, { throttle: this.throttle })) {
-      await yieldIfDue();
-      const { changes } = stored;
-      const path = changes[0]?.path;
-      if (!path) continue;
-      const known = { pack, stored, changes };
-      if (onDeltas && hasDeltas(changes)) await onDeltas(known);
-      const holderOf = this.shows(path) ? await this.paths.of(path, known) : undefined;
-      for (const change of changes) {
-        const place = holderOf && this.request.placeOf(path, change.isDirectory);
-        for (const { revision, content, body } of change.revisions) {
-          const user = { path, revision, sizeBytes: content?.sizeBytes ?? 0, place, holder: holderOf?.(revision) };
-          revisions += 1;
-          if (this.seesStore) shares.add(body, user);
-          if (holderOf) placed.push(user);
-        }
+    const shares = new PackShares<number>(pack, (await packs.file(pack)).blocks);
+    const users: (Placed | Outside)[] = [];
+    const placed: Placed[] = [];
+    /** By place and rank. */
+    const places = new Map<string, Record<number, Placed>>();
+    const placedAt = (place: string, holder: Holder): Placed => {
+      const ranks = places.get(place) ?? places.set(place, {}).get(place)!;
+      ranks[holder.rank] ??= placed[placed.push({ place, holder, revisions: 0, revisionBytes: 0 }) - 1]!;
+      return ranks[holder.rank]!;
+    };
+    let outside = 0;
+    for await (const batch of packs.storedBatches(pack, { throttle: this.throttle })) {
+      const referring: RankedRevision[] = [];
+      for (const stored of batch) {
+        const { changes } = stored;
+        const path = changes[0]?.path;
+        if (!path) continue;
+        const isShown = isUsed && this.shows(path);
+        const refers = references !== undefined && mayRefer(references, path, changes);
+        let holderOf: HolderOf | undefined;
+        if (isShown || refers)
+          holderOf = this.paths.atOnce(path, changes) ?? (await this.holdersOf(path, { pack, stored, changes }));
+        for (const change of changes)
+          for (const { revision, content, body } of change.revisions) {
+            if (refers && content && body !== "lost") {
+              const id = { operation: change.operation, path, revision };
+              referring.push({ key: keyOf(id), id, rank: holderOf!(revision).rank, ...stepOf(body, content) });
+            }
+            if (!isUsed || !(isShown || this.seesStore)) continue;
+            const user = isShown
+              ? placedAt(this.request.placeOf(path, change.isDirectory), holderOf!(revision))
+              : undefined;
+            if (user) {
+              user.revisions += 1;
+              user.revisionBytes += content?.sizeBytes ?? 0;
+            } else outside += 1;
+            if (this.seesStore) shares.add(body, users.push(user ?? { path, revision }) - 1);
+          }
       }
+      if (referring.length > 0) await references?.add(pack.name, referring);
     }
-    return { shares, placed, revisions };
+    let memoryBytes = BYTES_OF.revision * users.length + BYTES_OF.user * (placed.length + outside);
+    for (const shared of shares.sources.values()) memoryBytes += BYTES_OF.user + BYTES_OF.piece * shared.users.length;
+    return { shares, users, placed, memoryBytes };
   }
 
-  private async addPack(
-    pack: ListedPack,
-    { shares, placed, revisions }: PackUse,
-    references: DeltaReferences,
-  ): Promise<void> {
-    const storedBytes = this.seesStore ? shares.restBytes / revisions : 0;
-    await forEachInSlices(placed, ({ place, holder, sizeBytes }) =>
-      this.holdings.add(place!, holder!, { revisions: 1, revisionBytes: sizeBytes, storedBytes }),
+  /** A path may take many lookups, and those in cached blocks do not yield. */
+  private async holdersOf(path: FilePath, known?: InPack): Promise<HolderOf> {
+    await yieldIfDue();
+    return await this.paths.of(path, known);
+  }
+
+  private async addPack(pack: ListedPack, { shares, users, placed }: PackUse, references: DeltaReferences) {
+    const eachBytes = this.seesStore ? shares.restBytes / users.length : 0;
+    await forEachInSlices(placed, ({ place, holder, revisions, revisionBytes }) =>
+      this.holdings.add(place, holder, { revisions, revisionBytes, storedBytes: revisions * eachBytes }),
     );
+    const isPlaced = (at: number): boolean => users[at]!.place !== undefined;
     for (const [source, shared] of shares.sources) {
       await this.throttle.spend(0);
       if (!shared.users.some(isPlaced)) continue;
-      for (const user of shared.users.every(isPlaced) ? [] : shared.sharersWith(isPlaced))
-        user.holder ??= (await this.paths.of(user.path))(user.revision);
-      this.divide(shared, shares.bytesOf(source), references.on(pack.name, source));
+      for (const at of shared.users.every(isPlaced) ? [] : shared.sharersWith(isPlaced)) {
+        const user = users[at]!;
+        if (user.place === undefined) user.holder ??= (await this.holdersOf(user.path))(user.revision);
+      }
+      this.divide(shared, users, shares.bytesOf(source), references.on(pack.name, source));
     }
   }
 
-  private divide(shared: SharedBytes<User>, storedBytes: number, references: readonly number[]): void {
+  private divide(
+    shared: SharedBytes<number>,
+    users: readonly (Pick<Placed, "place" | "holder"> | Outside)[],
+    storedBytes: number,
+    references: readonly number[],
+  ): void {
     const { byRank, expired } = this.paths.holders;
-    const charge = ({ place }: User, bytes: number, rank: number): void => {
+    const charge = (at: number, bytes: number, rank: number): void => {
+      const { place } = users[at]!;
       if (place !== undefined) this.holdings.add(place, byRank[rank]!, { storedBytes: bytes });
     };
-    shared.divide(storedBytes, charge, { rankOf: ({ holder = expired }) => holder.rank, references });
+    shared.divide(storedBytes, charge, { rankOf: (at) => (users[at]!.holder ?? expired).rank, references });
   }
 }
 
-const hasDeltas = (changes: InPack["changes"]): boolean =>
-  changes.some(({ revisions }) => revisions.some(({ body }) => isDelta(body)));
-
-const isPlaced = ({ place }: User): boolean => place !== undefined;
+function mayRefer(references: DeltaReferences, path: FilePath, changes: InPack["changes"]): boolean {
+  for (const { revisions } of changes)
+    for (const { body } of revisions) if (isDelta(body) && references.needsBase(body.deltaBase)) return true;
+  return references.waitsFor(path);
+}
 
 function ranked({ key, sizeBytes, isWhole, delta }: JournalContent, rank: number): RankedRevision {
   const source = { key, pack: undefined, block: 0 };

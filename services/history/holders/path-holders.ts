@@ -4,7 +4,7 @@ import type { FilePath } from "../../model/paths/path.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { forgetMsOf } from "../manifest/deleted.js";
 import { type ListedPack, type Manifest, spanning } from "../manifest/manifest.js";
-import { policyOf, surelyKeeps } from "../manifest/policy.js";
+import { type Policy, policyOf, surelyKeeps } from "../manifest/policy.js";
 import type { StoredChange } from "../packs/stored-change.js";
 import type { StoredPath } from "../packs/stored-path.js";
 import type { Throttle } from "../packs/throttle.js";
@@ -35,6 +35,8 @@ export interface InPack {
   /** Those of `stored`, oldest first. */
   readonly changes: readonly StoredChange[];
 }
+
+export type HolderOf = (revision: number) => Holder;
 
 interface Question {
   /** The changes whose holders are wanted. */
@@ -78,21 +80,51 @@ export class PathHolders {
   }
 
   /** Returns the holder of each revision of `path`; with `known`, only of those in that pack. */
-  async of(path: FilePath, known?: InPack): Promise<(revision: number) => Holder> {
+  async of(path: FilePath, known?: InPack): Promise<HolderOf> {
     const head = await this.headOf(path);
-    if (!head) return () => this.holders.live;
+    if (!head) return this.allLive;
     const asked = known?.changes ?? [{ revision: 1, timeMs: 0 }];
-    const { usual, others } = await this.verdictOf(path, head, { asked, known, names: 0 });
+    return this.by(head, await this.verdictOf(path, head, { asked, known, names: 0 }));
+  }
+
+  /** As `of` for some changes of a path, if that needs no reads. It seldom does. */
+  atOnce(path: FilePath, asked: Question["asked"]): HolderOf | undefined {
+    const head = this.knownHeadOf(path);
+    if (!head) return this.allLive;
+    if (head === "unread") return undefined;
+    const usual = head.type === "nothing" ? this.standings.get(head) : this.holders.retention;
+    return usual && this.keeps(policyOf(this.manifest.policies, path), head, asked)
+      ? this.by(head, { usual })
+      : undefined;
+  }
+
+  isSurelyLive({ path, revision }: RevisionId): boolean {
+    const head = this.knownHeadOf(path);
+    return head !== "unread" && revision === (head?.revision ?? 1);
+  }
+
+  private readonly allLive: HolderOf = () => this.holders.live;
+
+  private by(head: Head, { usual, others }: Verdict): HolderOf {
     const live = head.type === "nothing" ? 0 : head.revision;
     return (revision) => (revision === live ? this.holders.live : (others?.get(revision) ?? usual));
   }
 
-  async isLive({ path, revision }: RevisionId): Promise<boolean> {
-    return revision === ((await this.headOf(path))?.revision ?? 1);
-  }
-
   private headOf(path: FilePath): Head | Promise<Head | undefined> {
     return this.unpacked.paths.get(path)?.head ?? this.heads.of(path);
+  }
+
+  private knownHeadOf(path: FilePath): Head | "unread" | undefined {
+    return this.unpacked.paths.get(path)?.head ?? this.heads.known(path);
+  }
+
+  /** Whether `policy` keeps the changes `asked`, whatever other changes their path has. */
+  private keeps(policy: Policy | undefined, head: Head, asked: Question["asked"]): boolean {
+    const { nowMs } = this.view;
+    if (!policy) return true;
+    if (forgetMsOf(policy, head) <= nowMs) return false;
+    if (this.manifest.sharing.length > 0) return true;
+    return asked.every(({ revision, timeMs }) => surelyKeeps(policy, head.revision, revision, timeMs, nowMs));
   }
 
   /** It reads all changes of the path only if one that is asked for may have expired. */
@@ -100,19 +132,17 @@ export class PathHolders {
     const { manifest, holders } = this;
     const { nowMs } = this.view;
     const policy = policyOf(manifest.policies, path);
-    const hasLapsed = forgetMsOf(policy, head) <= nowMs;
-    const isKept = ({ revision, timeMs }: Question["asked"][number]): boolean =>
-      !policy || manifest.sharing.length > 0 || surelyKeeps(policy, head.revision, revision, timeMs, nowMs);
-    if (!policy || (!hasLapsed && question.asked.every(isKept)))
+    if (!policy || this.keeps(policy, head, question.asked))
       return { usual: await this.standingOf(path, head, question) };
     const cached = this.cache.get(path);
     if (cached) return cached;
 
     const ranges = await this.rangesOf(path, question.known);
     const lifetimes = lifetimesOf(manifest, path, ranges);
-    const usual = hasLapsed
-      ? firstOf(holders.ofDeleted({ path, ...head }, lifetimes), await this.afterMove(path, head, question))
-      : await this.standingOf(path, head, question);
+    const usual =
+      forgetMsOf(policy, head) <= nowMs
+        ? firstOf(holders.ofDeleted({ path, ...head }, lifetimes), await this.afterMove(path, head, question))
+        : await this.standingOf(path, head, question);
     const minor = new MinorChanges(policy, withAllTimes(lifetimes, ranges), ranges, nowMs);
     const unwanted = minor.among(expiredWithMove(policy, lifetimes, ranges, nowMs));
     const links = await this.moveLinks.pinnedAmong(manifest, unwanted, ranges);
