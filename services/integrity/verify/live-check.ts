@@ -103,7 +103,7 @@ export async function* checkPackedPaths(
     const expected = new Map<FilePath, Expectation>();
     const others: FilePath[] = [];
     for (const entry of batch) {
-      const record = !mayBeHot(entry.path) && (await asHint(layouts.findStored(entry)));
+      const record = !mayBeHot(entry.path) && (scope.seen.recordOf(entry) ?? (await asHint(layouts.findStored(entry))));
       if (!record) others.push(entry.path);
       expected.set(entry.path, record && !record.isCaptured ? { ...entry, type: typeOfHead(entry) } : undefined);
     }
@@ -132,7 +132,9 @@ async function* checkBatches<Item>(
       else if (each && differences.has(each)) findings.push(await confirmed(scope, each, differences.get(each)!));
     return findings;
   };
-  for await (const findings of mapBatches(batchesOf(items, BATCH_PATHS), check)) yield* findings;
+  // Each of the two scan threads needs its next batch waiting. On a network volume, each batch makes many calls at once.
+  const parallel = scope.volume.kind === "local" ? 6 : 2;
+  for await (const findings of mapBatches(batchesOf(items, BATCH_PATHS), check, parallel)) yield* findings;
 }
 
 async function lookUp({ revisions }: VerifyScope, paths: readonly FilePath[]): Promise<Map<FilePath, Expectation>> {

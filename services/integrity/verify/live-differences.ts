@@ -1,11 +1,12 @@
 import { hash } from "node:crypto";
+import { asKey } from "../../history/packs/table.js";
 import { asHint } from "../../model/async/hint.js";
 import { type Digested, sameBytes } from "../../model/content.js";
 import { hasContent } from "../../model/link.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { scannerOf } from "../../volume/scan/call-scanner.js";
 import { readConsistently } from "../../volume/scan/consistent-read.js";
-import { PROBE_BYTES_MAX, type ProbeResult } from "../../volume/scan/scanner.js";
+import { NO_FILE, PROBE_BYTES_MAX, type ProbeResult } from "../../volume/scan/scanner.js";
 import { isSameWrite } from "../../volume/unchanged.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import type { Stat } from "../../volume/volume.js";
@@ -35,6 +36,7 @@ export async function differencesOf(
   files: readonly ExpectedFile[],
 ): Promise<Map<ExpectedFile, Finding>> {
   const { volume, signal } = scope;
+  const scanner = scannerOf(volume);
   const differences = new Map<ExpectedFile, Finding>();
   const compare = async (file: ExpectedFile, probed: ProbeResult): Promise<void> => {
     // A file that cannot be read may still show by its stat that it is another one.
@@ -46,16 +48,24 @@ export async function differencesOf(
   const small: ExpectedFile[] = [];
   let smallBytes = 0;
   const probe = async (): Promise<void> => {
-    const some = small.splice(0);
+    const all = small.splice(0);
+    smallBytes = 0;
+    const digests = await scanner.digests?.(
+      all.map(({ path }) => path),
+      all.map(({ sizeBytes }) => sizeBytes),
+    );
+    let readBytes = 0;
+    const some = all.filter(({ type, sha256, sizeBytes }, at) => {
+      if (digests?.[at]) readBytes += sizeBytes;
+      return type === "symlink" || digests?.[at] !== (type === "file" ? asKey(sha256) : NO_FILE);
+    });
     const wanted = some.map(({ path, type, sizeBytes }) => {
       return { path, sizeBytes, bytesMax: -1, digestAt: type === "file" ? sizeBytes : -1, hasHistory: true };
     });
-    let readBytes = 0;
-    for (const [at, probed] of (await scannerOf(volume).probe(wanted, SETTLED_NS)).entries()) {
+    for (const [at, probed] of some.length > 0 ? (await scanner.probe(wanted, SETTLED_NS)).entries() : []) {
       if (probed.is === "entry" && probed.sha256) readBytes += probed.stat.sizeBytes;
       await compare(some[at]!, probed);
     }
-    smallBytes = 0;
     await scope.read(readBytes);
   };
   for (const file of files)

@@ -3,6 +3,7 @@ import { BlockKind } from "../../history/packs/block.js";
 import { contentPackOf } from "../../history/packs/content-pack.js";
 import { isPackDamage } from "../../history/packs/failures.js";
 import {
+  type DeltaBody,
   isDelta,
   PACKS_DIRECTORY,
   PackDamagedError,
@@ -10,11 +11,15 @@ import {
   PackMissingError,
   type PackRef,
 } from "../../history/packs/pack.js";
+import { runsOf } from "../../history/packs/pack-file.js";
 import { heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import type { Packs } from "../../history/packs/packs.js";
+import { stampOf } from "../../history/packs/stamp.js";
 import type { StoredChange, StoredRevision } from "../../history/packs/stored-change.js";
 import type { StoredPath } from "../../history/packs/stored-path.js";
 import { eachOf } from "../../model/async/each.js";
+import { asHint } from "../../model/async/hint.js";
+import { isFromBase, lengthOf } from "../../model/delta.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { originalsOf } from "../../volume/store/originals.js";
@@ -208,7 +213,13 @@ async function inspect(
   // Each lookup reads a block or two. So look up the paths only if they are fewer than the blocks that a scan reads.
   const found = paths && paths.length + 1 < records.length ? await lookUp(scope, packs, pack, paths) : undefined;
   const blocks = found ? [] : scope.tree === "" ? file.blocks : records;
-  await eachOf(blocks, BLOCKS_PARALLEL, ({ number }) => isSound(number));
+  await eachOf(runsOf(blocks), BLOCKS_PARALLEL, async (run) => {
+    // The blocks of a run that fails are checked one by one, which finds each one at fault.
+    if (run.length > 1 && (await asHint(file.checkRun(run).then(() => true)))) {
+      for (const { number } of run) checked.add(number);
+      await scope.read(lengthOf(run));
+    } else for (const { number } of run) await isSound(number);
+  });
   const isAllSound = checked.size === file.blocks.length && damage.problems.size === 0;
   if (isAllSound) scope.sound.add(pack.name);
 
@@ -224,7 +235,12 @@ async function inspect(
     }
     let isWhole = true;
     for (const block of isAllSound ? [] : blocksOf(body)) if (!(await isSound(block))) isWhole = false;
-    if (isDelta(body)) return !isWhole ? damage.hit : (await scope.deltas.isWhole(body)) ? undefined : damage.lost;
+    if (isDelta(body))
+      return !isWhole
+        ? damage.hit
+        : hasSoundBase(scope, body) || (await scope.deltas.isWhole(body))
+          ? undefined
+          : damage.lost;
     // Block digests do not cover content in a separate object file, so read it, which verifies it.
     if (content && body[0]?.object) {
       const failureOfRead = () =>
@@ -238,11 +254,35 @@ async function inspect(
     }
     return isWhole ? undefined : damage.hit;
   };
+  /** True for nearly all revisions, which spares them the promises of `listFor`. */
+  const isSurelyWhole = (body: PackedBody): boolean =>
+    isAllSound &&
+    body !== "lost" &&
+    !contentPackOf(body) &&
+    (isDelta(body) ? hasSoundBase(scope, body) : !body[0]?.object);
+  const isLarge = stampOf(pack) !== undefined;
   const scan = { throttle: scope.throttle, onDamage: (error: unknown) => note(damage, error, 0) };
-  for await (const { changes } of found ?? packs.storedPaths(pack, scan))
-    for (const change of changes.reverse())
-      for (const each of scope.takes(change.path, change.revisions.length) ? change.revisions : [])
-        if (each.content) (await listFor(each))?.push(decodedIn(change, each));
+  for await (const batch of found ? [found] : packs.storedBatches(pack, scan))
+    for (const { changes } of batch) {
+      // Bases come before their dependents, and findings name the newest revision first.
+      const bad: [list: RevisionContent[], held: RevisionContent][] = [];
+      for (const change of changes) {
+        const { operation, path, revisions, isCaptured } = change;
+        for (const each of scope.takes(path, revisions.length, !isLarge && !isCaptured) ? revisions : []) {
+          const list = each.content && !isSurelyWhole(each.body) ? await listFor(each) : undefined;
+          if (list) bad.push([list, decodedIn(change, each)]);
+          const soundBytes = list ? 0 : (each.content?.sizeBytes ?? 0);
+          scope.seen.add({ operation, path, revision: each.revision }, isCaptured, soundBytes);
+        }
+      }
+      for (const [list, held] of bad.reverse()) list.push(held);
+    }
+}
+
+/** Whether this run has already found that all bytes read which a delta takes from its base. */
+function hasSoundBase({ seen }: VerifyContext, { deltaBase, runs }: DeltaBody): boolean {
+  const soundBytes = seen.soundBytesOf(deltaBase);
+  return soundBytes > 0 && runs.every((run) => !isFromBase(run) || run.offset + run.length <= soundBytes);
 }
 
 const decodedIn = (change: StoredChange, { revision }: StoredRevision): RevisionContent =>

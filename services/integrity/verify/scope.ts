@@ -16,6 +16,7 @@ import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { LostBatons } from "../../storage/recovery/lost-batons.js";
 import type { Name, Volume } from "../../volume/volume.js";
 import type { BadBlocks } from "../salvage/bad-blocks.js";
+import type { SeenRevisions } from "./seen-revisions.js";
 import type { SoundFiles } from "./sound-files.js";
 
 /** What a verification works on. */
@@ -44,13 +45,17 @@ export interface VerifyScope extends VerifyDependencies {
   readonly throttle: Throttle;
   readonly badBlocks: BadBlocks;
   readonly sound: SoundFiles;
+  readonly seen: SeenRevisions;
   /** The volume with zeros for the bad blocks of the store. Reads through it add them to `badBlocks`. */
   readonly zeroFilled: Volume;
   manifest(): Promise<Manifest>;
   /** Adds `sizeBytes` to the bytes read, and sleeps as needed to keep to the rate limit. */
   read(sizeBytes: number): Promise<void>;
-  /** Whether `path` lies in the verified tree. If so, `revisions` is added to the counts. */
-  takes(path: FilePath, revisions: number): boolean;
+  /**
+   * Whether `path` lies in the verified tree. If so, `revisions` is added to the counts. `tookBaton` is false for a
+   * change of a capture or of a large transaction.
+   */
+  takes(path: FilePath, revisions: number, tookBaton?: boolean): boolean;
 }
 
 /**

@@ -27,6 +27,7 @@ import {
 import { regainRecords } from "./lost-records.js";
 import { checkPack } from "./pack-check.js";
 import type { VerifyDependencies, VerifyScope } from "./scope.js";
+import { SeenRevisions } from "./seen-revisions.js";
 import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
 import { SoundFiles } from "./sound-files.js";
 import { checkTable } from "./table-check.js";
@@ -84,15 +85,16 @@ export class Verification {
       throttle,
       badBlocks,
       sound: new SoundFiles(dependencies.volume),
+      seen: new SeenRevisions(),
       zeroFilled: zeroFilled(badBlocks),
       manifest: async () => (await dependencies.history.manifests.current()).manifest,
       read: (sizeBytes) => {
         this.counts.bytes += sizeBytes;
         return throttle.spend(sizeBytes);
       },
-      takes: (path, revisions) => {
+      takes: (path, revisions, tookBaton = true) => {
         if (!isWithin(path, tree)) return false;
-        if (tree !== "" || this.paths.size < PATHS_KEPT_MAX) this.paths.set(pathHash(path), path);
+        if (tree !== "" || (tookBaton && this.paths.size < PATHS_KEPT_MAX)) this.paths.set(pathHash(path), path);
         this.counts.revisions += revisions;
         return true;
       },
@@ -150,6 +152,14 @@ export class Verification {
   private async *checkPacks(): AsyncGenerator<Finding> {
     const { scope } = this;
     const seen = new Set<string>();
+    // A small tree has too few revisions for a table of the store's size.
+    const { packs: all } = await scope.manifest();
+    scope.seen.reset(
+      Math.min(
+        scope.tree === "" ? Infinity : LOOKED_UP_MAX,
+        all.reduce((sum, { changes }) => sum + changes, 0),
+      ),
+    );
     for (let isDue = true; isDue; ) {
       isDue = false;
       const { packs, heads } = await scope.manifest();

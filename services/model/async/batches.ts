@@ -5,19 +5,20 @@ import type { Items } from "./sequences.js";
 export const BATCH = 64;
 
 /**
- * Applies `map` to each batch, and yields the results in order, without undefined values. Two batches are in flight at
- * a time, so that computation and I/O overlap.
+ * Applies `map` to each batch, and yields the results in order, without undefined values. `parallel` batches are in
+ * flight at a time, so that computation and I/O overlap.
  */
 export async function* mapBatches<Item, Result>(
   batches: Items<readonly Item[]>,
   map: (batch: readonly Item[]) => Promise<(Result | undefined)[]>,
+  parallel = 2,
 ): AsyncGenerator<Result[]> {
   const begun: Promise<Result[]>[] = [];
   try {
     for await (const batch of batches) {
       const results = map(batch).then((mapped) => mapped.filter((each) => each !== undefined));
       results.catch(() => undefined); // reported when its turn comes
-      if (begun.push(results) > 1) yield await (begun.shift() as Promise<Result[]>);
+      if (begun.push(results) >= parallel) yield await (begun.shift() as Promise<Result[]>);
     }
     for (const results of begun) yield await results;
   } finally {

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { BlockKind } from "../../../services/history/packs/block.js";
+import { Layouts } from "../../../services/history/store/layouts.js";
 import { Verification } from "../../../services/integrity/verify/verification.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { PROBE_BYTES_MAX } from "../../../services/volume/scan/scanner.js";
@@ -27,6 +29,50 @@ test("a verification looks up a head by itself only to confirm a difference", as
     assert.deepEqual(found, ["LIVE_DIFFERS tree/written"]);
     assert(mock.callCount() <= 2, `${mock.callCount()} single lookups`);
   }
+});
+
+test("bases and heads that a run has read need no lookup, and a damaged base still spoils its deltas", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ isUnwrapped: true });
+  const contents = ["a", "b"].map((seed) => noise(seed, 100_000));
+  for (const round of [0, 1, 2]) {
+    for (const [at, content] of contents.entries()) await core.write(`file-${at}`, content.fill(round, 0, 10));
+    await core.history.barrier.seal();
+    await core.history.pack();
+  }
+  const { mock } = t.mock.method(Layouts.prototype, "findStored");
+  assert.deepEqual(await findingsOf(core, { dryRun: true }), []);
+  const lookups = mock.callCount();
+  const [first = ""] = stored(world.root, `history/packs/${core.history.manifests.known.manifest.packs[0]?.name}`);
+  const sound = flip(first, 1000);
+  const found = (await findingsOf(core, { dryRun: true })).filter(({ path }) => path === "file-0");
+  assert.deepEqual(
+    found.map(({ revision }) => revision),
+    [1, 2, 3],
+  );
+  assert.equal(lookups, 0);
+  writeFileSync(first, sound);
+  await retire(core);
+  mock.resetCalls();
+  assert.deepEqual(await findingsOf(core, { dryRun: true }), []);
+  assert.equal(mock.callCount(), 0);
+});
+
+test("damage in a run of blocks is found at its block, and parity gives its records", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ isUnwrapped: true });
+  plant(world.root, Object.fromEntries(Array.from({ length: 400 }, (_, at) => [`tree/${at}`, `${at}`])));
+  await capture(core, "tree");
+  const [pack] = core.history.manifests.known.manifest.packs;
+  const blocks = (await core.history.packs.file(pack!)).blocksOf(BlockKind.revisions);
+  assert(blocks.length > 2);
+  flip(stored(world.root, `history/packs/${pack!.name}`)[0]!, blocks[1]!.offset + 20);
+  const run = new Verification(core, { ...SMALL, tree: "", dryRun: true, bytesPerSecond: 0, signal: t.signal });
+  assert.deepEqual(
+    (await listOf(run.findings())).map(({ offset }) => offset),
+    [blocks[1]!.offset],
+  );
+  assert.equal(run.counts.revisions, 401);
 });
 
 /** Changes the last byte of a file as a disk would: its time stays. */
