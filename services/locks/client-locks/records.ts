@@ -127,12 +127,16 @@ export class LockRecords {
     const draft = coming.then((record) => ({ text: toText(record), hasFirstTerm: record.firstTtlMs !== undefined }));
     await this.create(id, draft, fenced);
     const record = await coming;
+    // Listings show the file during the flush, and would read it back.
     this.read.set(id, record);
+    await this.syncNames();
     return record;
   }
 
+  /** The caller flushes the directory. */
   private async create(leaf: string, coming: Promise<Draft>, ready?: Promise<unknown>): Promise<void> {
-    const draft = this.name(`${DRAFT}${ulid()}`);
+    // The name need not be secret, and the library's own generator makes a native call for each character.
+    const draft = this.name(`${DRAFT}${ulid(Date.now(), Math.random)}`);
     try {
       await allOf([coming, ready, this.writeDraft(draft, coming)]);
     } catch (error) {
@@ -140,7 +144,6 @@ export class LockRecords {
       throw error;
     }
     await renameOnce(this.volume, draft, this.name(leaf));
-    await this.syncNames();
   }
 
   private async writeDraft(draft: Name, coming: Promise<Draft>): Promise<void> {
@@ -157,7 +160,9 @@ export class LockRecords {
 
   /** Stores the result of a BreakLock call, so that a retry gets the same answer. */
   async mark(id: LeaseId, text: string): Promise<void> {
-    if (isLeaseId(id)) await this.create(`${id}${BROKEN}`, Promise.resolve({ text }));
+    if (!isLeaseId(id)) return;
+    await this.create(`${id}${BROKEN}`, Promise.resolve({ text }));
+    await this.syncNames();
   }
 
   /** Reads what `mark` has kept. */

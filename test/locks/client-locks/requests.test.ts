@@ -169,3 +169,19 @@ test("another replica learns each term of a lock from the volume", async (t) => 
     assert.equal((await other.clientLocks.records.kept(id))?.ttlMs, ttlMs);
   }
 });
+
+test("a listing during the flush of a new lock does not read its file back", async (t) => {
+  const tamper: Tamper = {};
+  const core = await (await World.start(t)).core({ tamper });
+  let [listed, reads] = [0, 0];
+  tamper.readPiece = (real, name, ...range) => {
+    reads += Number(name.controlPath?.startsWith("locks/") ?? false);
+    return real.readPiece(name, ...range);
+  };
+  tamper.syncDirectory = async (real, name) => {
+    if (name.controlPath === "locks") listed = (await core.clientLocks.records.all()).length;
+    await real.syncDirectory(name);
+  };
+  await lead(core);
+  assert.deepEqual({ listed, reads }, { listed: 1, reads: 0 });
+});
