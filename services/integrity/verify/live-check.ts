@@ -1,6 +1,6 @@
 import { Layouts } from "../../history/store/layouts.js";
 import { mapBatches } from "../../model/async/batches.js";
-import { batchesOf } from "../../model/async/each.js";
+import { batchesOf, eachOf } from "../../model/async/each.js";
 import { asHint } from "../../model/async/hint.js";
 import { typeOfContent } from "../../model/link.js";
 import { isOperationId, isRedo, NO_OPERATION, type OperationId } from "../../model/operation.js";
@@ -25,6 +25,7 @@ const PATH_BYTES = 32 * 1024;
 const BATCH_PATHS = 128;
 /** How many hexadecimal digits of its hash stand for a path in `hotPathsIn`. */
 const HOT_DIGITS = 5;
+const SHARDS_PARALLEL = 8;
 
 /** What the head (newest revision) of a path expects. Undefined if there is nothing to compare. */
 type Expectation = (ExpectedFile & { readonly operation: OperationId }) | "lost" | undefined;
@@ -82,9 +83,10 @@ export async function hotPathsIn(scope: VerifyScope): Promise<(path: FilePath) =
   const { volume, journals, batons } = scope;
   const marks = new Uint8Array(16 ** HOT_DIGITS);
   const placeOf = (hash: PathHash): number => Number.parseInt(hash.slice(0, HOT_DIGITS), 16);
-  for (const shard of await shardsIn(scope, "batons"))
+  await eachOf(await shardsIn(scope, "batons"), SHARDS_PARALLEL, async (shard) => {
     for (const name of (await unless(["ENOTDIR"], volume.list(volume.control(shard)))) ?? [])
       if (isPathHash(name)) marks[placeOf(name)] = 1;
+  });
   for (const path of await journals.unpacked.paths()) marks[placeOf(pathHash(path))] = 1;
   return (path) => marks[placeOf(pathHash(path))] === 1 || batons.cold.claims?.isPublishing(path) === true;
 }

@@ -218,11 +218,18 @@ export class Verification {
     const { scope } = this;
     const mayBeHot = await hotPathsIn(scope);
     await scope.journals.packed.refresh();
-    for (let after = ""; ; ) {
+    const headsAfter = async (after: string): Promise<HeadEntry[]> => {
       const heads: HeadEntry[] = [];
       for await (const head of scope.journals.packed.headsIn("", after)) if (heads.push(head) === STEP_PATHS) break;
+      return heads;
+    };
+    for (let [after, next] = ["", headsAfter("")]; ; ) {
+      const heads = await next;
       const last = heads.at(-1)?.path;
       if (!last) return;
+      // The next heads are read while the scan threads work. An error is thrown when their turn comes.
+      next = headsAfter(last);
+      next.catch(() => undefined);
       const name = `heads ${pathHash(after as FilePath)} ${pathHash(last)}`;
       yield* this.step(name, checkPackedPaths(scope, heads, mayBeHot));
       after = last;
