@@ -73,8 +73,9 @@ export class TreeUsage {
   }
 
   /** The size of the whole history store, computed in the same way as for the service's reports. */
-  storeBytes(): Promise<number> {
-    return storeBytesOf(this.parts.volume, this.parts.archive.manifests.known.manifest);
+  async storeBytes(): Promise<number> {
+    await this.parts.archive.refresh();
+    return await storeBytesOf(this.parts.volume, this.parts.archive.manifests.known.manifest);
   }
 
   private async addLive(): Promise<boolean> {

@@ -172,3 +172,12 @@ test("the parts tell a caller nothing of paths and snapshots that it may not see
     assert.doesNotMatch(text, /secret|storedBytes/);
   }
 });
+
+test("bytes follow a chain of moves in the journals, in whichever order its paths first came", async (t) => {
+  const { client, heldIn } = await start(Cleanup.of(t));
+  for (const name of "dcb") await client.write(`moves/${name}`, Buffer.from(name));
+  for (const name of "dcb") await client.remove(`moves/${name}`);
+  await client.write("moves/a", noise(8));
+  for (const [from, to] of ["ab", "bc", "cd"]) await client.move(`moves/${from}`, `moves/${to}`);
+  assert.deepEqual(await heldIn("moves"), { live: 8 });
+});

@@ -1,6 +1,6 @@
 import { drawFor } from "../../admission/call-memory.js";
 import { overheadOf } from "../../history/usage.js";
-import { batchesOf } from "../../model/async/each.js";
+import { allOf, batchesOf } from "../../model/async/each.js";
 import { TreeUsage, type UsageRow } from "../../past/tree-usage.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
@@ -25,15 +25,19 @@ export const getUsage = ({ volumeName, past, history }: ApiDependencies): Handle
     // Show stored sizes only to a caller that may read the whole volume. Contents are deduplicated, so a small stored
     // size would reveal that the same content exists at another path.
     const seesStore = context.rights.mayReadAll("");
+    // This mostly waits for the volume, so it runs beside the measurement. Its error comes after the rows.
+    const beside =
+      seesStore && tree === "" ? allOf([overheadOf(past.volume, context.signal), usage.storeBytes()]) : undefined;
+    beside?.catch(() => undefined);
     const measured = await usage.measure();
     for await (const rows of batchesOf(measured.rows, ROWS))
       yield { usages: rows.map((row) => toUsage(row, seesStore)) };
     const leftOut = BigInt(usage.leftOut);
     const parts = toHistoryParts(measured.parts, seesStore);
-    if (!seesStore || tree !== "") return yield { leftOut, parts };
-    const overhead = [...(await overheadOf(past.volume, context.signal))];
-    const overheadBytes = Object.fromEntries(overhead.map(([name, bytes]) => [name, BigInt(bytes)]));
-    yield { storeBytes: BigInt(await usage.storeBytes()), overheadBytes, leftOut, parts };
+    if (!beside) return yield { leftOut, parts };
+    const [overhead, storeBytes] = await beside;
+    const overheadBytes = Object.fromEntries([...overhead].map(([name, bytes]) => [name, BigInt(bytes)]));
+    yield { storeBytes: BigInt(storeBytes), overheadBytes, leftOut, parts };
   };
 
 const toUsage = (row: UsageRow, seesStore: boolean) => ({

@@ -1,5 +1,6 @@
-import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
-import { baseRange, compose, isFromBase, keyOf, lengthOf, type RevisionId, type Run } from "../../model/delta.js";
+import { filterInSlices, forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
+import { baseRange, compose, isFromBase, lengthOf, type RevisionId, type Run } from "../../model/delta.js";
+import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { packsOf } from "../manifest/manifest.js";
 import { isContentPack } from "../packs/content-pack.js";
@@ -9,18 +10,15 @@ import { locationOf } from "../store/pack-shares.js";
 /** About how many references are kept at a time. Each takes three numbers, and the first of a source as much as four. */
 export const REFERENCES_MAX = 1_000_000;
 const SOURCE_REFERENCES = 4;
-/** How many bases may wait for their packs to be scanned. Each takes about a KiB, and as much for 16 more ranges. */
-const WAITING_MAX = 30_000;
-const WAITING_RANGES = 16;
+/** How many ranges may wait for the packs of their bases to be scanned. Each takes up to 400 bytes. */
+const WAITING_MAX = 50_000;
 
 /** Where bytes lie. Without `pack`, `key` names a content in a journal. */
 export type ReferencedSource = Pick<ByteSource, "key" | "pack" | "block" | "object">;
 
-export interface RankedRevision {
-  /** Identifies the revision, by `keyOf`. */
-  readonly key: string;
-  /** Set for a packed revision. */
-  readonly id?: RevisionId;
+export interface RankedRevision extends Omit<RevisionId, "operation"> {
+  /** Set for a packed revision, since a path that was forgotten counts its revisions anew. */
+  readonly operation: OperationId | undefined;
   /** The rank of its holder. */
   readonly rank: number;
   readonly runs: readonly Run<ReferencedSource>[];
@@ -29,12 +27,10 @@ export interface RankedRevision {
   readonly whole?: ReferencedSource | undefined;
 }
 
-/** What its dependents need of a base: ranges of its content, by rank. */
-type Needs = Map<number, Run<never>[]>;
-
-interface Base {
-  readonly id: RevisionId;
-  readonly needs: Needs;
+/** A range of a base's content that a dependent of this rank needs. */
+interface Need extends Run<never> {
+  readonly base: RevisionId;
+  readonly rank: number;
 }
 
 /**
@@ -51,8 +47,8 @@ export class DeltaReferences {
   /** By pack and source. Three numbers for each reference: offset, length and rank. */
   private readonly packs = new Map<string, { count: number; sources: Map<number | string, number[]> }>();
   private count = 0;
-  /** The bases whose needs are not references yet, by path and revision. */
-  private readonly waiting = new Map<FilePath, Map<number, Base[]>>();
+  /** The needs that are not references yet, by the revision number and the path of their base. */
+  private readonly waiting = new Map<number, Map<FilePath, Need[]>>();
   private waitingCount = 0;
 
   constructor(
@@ -68,65 +64,39 @@ export class DeltaReferences {
     return this.packs.get(pack)?.sources.get(source) ?? [];
   }
 
-  /** No reference ranks before the live revision's own. */
-  needsBase(id: RevisionId): boolean {
-    return !this.isSurelyLive(id);
+  /** Whether `add` has a use for a revision. No reference ranks before the live revision's own. */
+  wants(path: FilePath, revision: number, deltaBase: RevisionId | undefined): boolean {
+    return (deltaBase && !this.isSurelyLive(deltaBase)) || (this.waiting.get(revision)?.has(path) ?? false);
   }
 
-  /** Whether a revision of `path` is a base that has not come by yet. */
-  waitsFor(path: FilePath): boolean {
-    return this.waiting.has(path);
+  /** Adds the references of a revision of the pack `home`. It is best called for dependents before their bases. */
+  add(home: string, revision: RankedRevision): void {
+    for (const run of revision.runs) if (isFromBase(run)) this.pass(revision.deltaBase!, run, revision.rank);
+    this.serve(home, revision);
   }
 
-  /** Adds the references of some revisions of the pack `home`, in any order. Other bases wait for `finish`. */
-  async add(home: string, revisions: readonly RankedRevision[]): Promise<void> {
-    const byKey = new Map(revisions.map((each) => [each.key, each]));
-    const bases = new Map<string, Base & { dependents: number }>();
-    for (const { deltaBase: id } of revisions) {
-      if (!id) continue;
-      const base = bases.get(keyOf(id)) ?? { id, dependents: 0, needs: new Map() };
-      bases.set(keyOf(id), base);
-      base.dependents += 1;
-    }
-    // A base joins this list when all its dependents are done.
-    const ready = revisions.filter(({ key }) => !bases.has(key));
-    await forEachInSlices(ready, ({ key, id, rank: own, runs, deltaBase, whole }) => {
-      const base = deltaBase && bases.get(keyOf(deltaBase));
-      const pass = (run: Run<unknown>, rank: number): void => {
-        const ranges = base!.needs.get(rank) ?? [];
-        base!.needs.set(rank, ranges);
-        ranges.push(run as Run<never>);
-      };
-      for (const run of runs) if (isFromBase(run)) pass(run, own);
-      for (const asked of [bases.get(key), ...(id ? this.take(id) : [])])
-        for (const [rank, ranges] of asked?.needs ?? []) {
-          if (rank >= own) continue;
-          const needed = joined(ranges, lengthOf(runs));
-          if (whole) for (const range of needed) this.reference(home, whole, range, rank);
-          for (const run of compose(needed, runs))
-            run.source ? this.reference(home, run.source, run, rank) : pass(run, rank);
-        }
-      bases.delete(key);
-      if (!base || --base.dependents > 0) return;
-      const next = byKey.get(keyOf(base.id));
-      if (next) ready.push(next);
-    });
-    await forEachInSlices(bases.values(), (base) => this.wait(base));
-    if (this.waitingCount > WAITING_MAX) await this.finish();
+  /** As `add` for all revisions in the journals. No lookup finds those, so it goes on until nothing waits for one. */
+  async addAll(home: string, revisions: readonly RankedRevision[]): Promise<void> {
+    await forEachInSlices(revisions, (revision) => this.add(home, revision));
+    // Each round takes each need at least one step along its chain.
+    for (const _ of revisions)
+      if ((await filterInSlices(revisions, (revision) => this.serve(home, revision))).length === 0) break;
   }
 
-  /** Looks up the bases that have not come by. Call it after the last `add`. */
-  async finish(): Promise<void> {
-    const bases = [...this.waiting.values()].flatMap((revisions) => [...revisions.values()].flat());
+  /** Looks up the packed bases that have not come by, if `isEnd` or they are too many. */
+  async lookUp(isEnd: boolean): Promise<void> {
+    if (!isEnd && this.waitingCount <= WAITING_MAX) return;
+    const all = [...this.waiting.values()].flatMap((paths) => [...paths.values()]);
     this.waiting.clear();
     this.waitingCount = 0;
-    for (const { id, needs } of bases) {
+    for (const needs of all.flatMap((each) => [...Map.groupBy(each, ({ base }) => base.operation).values()])) {
       await yieldIfDue();
+      const id = needs[0]!.base;
       const { runs, deltaBases } = await this.layouts.at(id);
       // A content pack counts with the listed pack that refers to it, which is that of some revision of the chain.
       const chain = runs.some(({ source }) => isContentPack(source?.pack)) ? [id, ...deltaBases] : [];
       const homes = new Set(chain.flatMap(({ operation }) => packsOf(this.layouts.manifest, operation)));
-      for (const [rank, ranges] of needs)
+      for (const [rank, ranges] of byRank(needs))
         for (const run of compose(joined(ranges, lengthOf(runs)), runs)) {
           const source = run.source!;
           for (const pack of isContentPack(source.pack) ? homes : [source.pack])
@@ -135,25 +105,33 @@ export class DeltaReferences {
     }
   }
 
-  private wait(base: Base): void {
-    const { path, revision } = base.id;
-    if (!this.needsBase(base.id)) return;
-    const revisions = this.waiting.get(path) ?? new Map<number, Base[]>();
-    this.waiting.set(path, revisions);
-    if (!revisions.get(revision)?.push(base)) revisions.set(revision, [base]);
-    this.waitingCount += countOf(base);
+  private pass(base: RevisionId, { offset, length }: Run<unknown>, rank: number): void {
+    if (this.isSurelyLive(base)) return;
+    const need = { source: undefined, offset, length, base, rank };
+    const paths = this.waiting.get(base.revision) ?? this.waiting.set(base.revision, new Map()).get(base.revision)!;
+    if (!paths.get(base.path)?.push(need)) paths.set(base.path, [need]);
+    this.waitingCount += 1;
   }
 
-  /** Removes what waits for a revision, and returns it. */
-  private take({ path, revision, operation }: RevisionId): Base[] {
-    const revisions = this.waiting.get(path);
-    const bases = revisions?.get(revision);
-    // A path that was forgotten counts its revisions anew.
-    if (!revisions || !bases?.every(({ id }) => id.operation === operation)) return [];
-    revisions.delete(revision);
-    if (revisions.size === 0) this.waiting.delete(path);
-    for (const base of bases) this.waitingCount -= countOf(base);
-    return bases;
+  /** Turns the needs that wait for a revision into references, or passes them to its base. False if there are none. */
+  private serve(
+    home: string,
+    { path, revision, operation, rank: own, runs, deltaBase, whole }: RankedRevision,
+  ): boolean {
+    const paths = this.waiting.get(revision);
+    const needs = paths?.get(path);
+    if (!paths || !needs || (operation && needs.some(({ base }) => base.operation !== operation))) return false;
+    paths.delete(path);
+    if (paths.size === 0) this.waiting.delete(revision);
+    this.waitingCount -= needs.length;
+    for (const [rank, ranges] of byRank(needs)) {
+      if (rank >= own) continue;
+      const needed = joined(ranges, lengthOf(runs));
+      if (whole) for (const range of needed) this.reference(home, whole, range, rank);
+      for (const run of compose(needed, runs))
+        run.source ? this.reference(home, run.source, run, rank) : this.pass(deltaBase!, run, rank);
+    }
+    return true;
   }
 
   private reference(home: string, where: ReferencedSource, range: Run<unknown>, rank: number): void {
@@ -180,11 +158,8 @@ export class DeltaReferences {
   }
 }
 
-function countOf({ needs }: Base): number {
-  let count = 1;
-  for (const { length } of needs.values()) count += length / WAITING_RANGES;
-  return count;
-}
+const byRank = (needs: Need[]): Iterable<[rank: number, ranges: Need[]]> =>
+  needs.length === 1 ? [[needs[0]!.rank, needs]] : Map.groupBy(needs, ({ rank }) => rank);
 
 /** Sorts ranges, joins those that touch, and cuts them off at `sizeBytes`. */
 function joined(ranges: readonly Run<never>[], sizeBytes: number): Run<never>[] {

@@ -1,5 +1,6 @@
+import { allOf } from "../../model/async/each.js";
 import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
-import { inPlace, keyOf } from "../../model/delta.js";
+import { inPlace } from "../../model/delta.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
@@ -111,13 +112,12 @@ class Measurement {
   async run(): Promise<Holdings> {
     const { manifest, request } = this;
     const { archive } = this.dependencies;
-    await this.unpacked.read(manifest, request.signal);
+    await allOf([this.unpacked.read(manifest, request.signal), this.paths.prepare()]);
     // Start over if the manifest has changed: a compaction may have moved records from the journals into a pack that
     // `manifest` lacks, and they would not be counted.
     if ((await archive.refresh()) !== manifest.generation) throw new OvertakenError();
     const packs = new Map<string, ListedPack>();
     for (const pack of manifest.packs) if (await this.mayHaveTrees(pack)) packs.set(pack.name, pack);
-    await this.paths.prepare();
     const layouts = new Layouts(archive.packs, manifest);
     for (let left = [JOURNALS, ...packs.keys()]; left.length > 0; ) {
       const references = new DeltaReferences(
@@ -150,9 +150,9 @@ class Measurement {
     for (const [path, { contents }] of this.unpacked.paths) {
       await this.throttle.spend(0);
       const holderOf = await this.paths.of(path);
-      for (const content of contents) young.push(ranked(content, holderOf(content.revision).rank));
+      for (const content of contents) young.push(ranked(path, content, holderOf(content.revision).rank));
     }
-    await references.add(JOURNALS, young);
+    await references.addAll(JOURNALS, young.reverse());
     const scanned = new Map<string, PackUse>();
     let roomLeft = SCANNED_BYTES_MAX;
     // No packed delta has its base in a journal.
@@ -163,7 +163,7 @@ class Measurement {
       if (isKept) roomLeft -= use.memoryBytes;
       if (isKept && roomLeft > 0) scanned.set(pack.name, use);
     }
-    await references.finish();
+    await references.lookUp(true);
     return scanned;
   }
 
@@ -204,21 +204,27 @@ class Measurement {
     };
     let outside = 0;
     for await (const batch of packs.storedBatches(pack, { throttle: this.throttle })) {
-      const referring: RankedRevision[] = [];
       for (const stored of batch) {
         const { changes } = stored;
         const path = changes[0]?.path;
         if (!path) continue;
         const isShown = isUsed && this.shows(path);
-        const refers = references !== undefined && mayRefer(references, path, changes);
-        let holderOf: HolderOf | undefined;
-        if (isShown || refers)
-          holderOf = this.paths.atOnce(path, changes) ?? (await this.holdersOf(path, { pack, stored, changes }));
-        for (const change of changes)
-          for (const { revision, content, body } of change.revisions) {
-            if (refers && content && body !== "lost") {
-              const id = { operation: change.operation, path, revision };
-              referring.push({ key: keyOf(id), id, rank: holderOf!(revision).rank, ...stepOf(body, content) });
+        const known = { pack, stored, changes };
+        let holderOf = isShown ? (this.paths.atOnce(path, changes) ?? (await this.holdersOf(path, known))) : undefined;
+        // Dependents come before their bases.
+        for (const change of changes.toReversed())
+          for (const { revision, content, body } of change.revisions.toReversed()) {
+            if (
+              content &&
+              body !== "lost" &&
+              references?.wants(path, revision, isDelta(body) ? body.deltaBase : undefined)
+            ) {
+              holderOf ??= this.paths.atOnce(path, changes) ?? (await this.holdersOf(path, known));
+              const { runs, deltaBase } = stepOf(body, content);
+              const { rank } = holderOf(revision);
+              references.add(pack.name, { path, revision, operation: change.operation, rank, runs, deltaBase });
+              // One path may have a long chain of deltas.
+              if (changes.length > 1) await yieldIfDue();
             }
             if (!isUsed || !(isShown || this.seesStore)) continue;
             const user = isShown
@@ -231,7 +237,7 @@ class Measurement {
             if (this.seesStore) shares.add(body, users.push(user ?? { path, revision }) - 1);
           }
       }
-      if (referring.length > 0) await references?.add(pack.name, referring);
+      await references?.lookUp(false);
     }
     let memoryBytes = BYTES_OF.revision * users.length + BYTES_OF.user * (placed.length + outside);
     for (const shared of shares.sources.values()) memoryBytes += BYTES_OF.user + BYTES_OF.piece * shared.users.length;
@@ -276,16 +282,14 @@ class Measurement {
   }
 }
 
-function mayRefer(references: DeltaReferences, path: FilePath, changes: InPack["changes"]): boolean {
-  for (const { revisions } of changes)
-    for (const { body } of revisions) if (isDelta(body) && references.needsBase(body.deltaBase)) return true;
-  return references.waitsFor(path);
-}
-
-function ranked({ key, sizeBytes, isWhole, delta }: JournalContent, rank: number): RankedRevision {
+function ranked(
+  path: FilePath,
+  { key, revision, sizeBytes, isWhole, delta }: JournalContent,
+  rank: number,
+): RankedRevision {
   const source = { key, pack: undefined, block: 0 };
-  if (!delta) return { key, rank, runs: [{ source, offset: 0, length: sizeBytes }], deltaBase: undefined };
-  const { deltaBase } = delta;
-  if (isWhole) return { key, rank, runs: inPlace(delta.runs, source), deltaBase, whole: source };
-  return { key, rank, runs: delta.runs.map((run) => ({ ...run, source: run.source && source })), deltaBase };
+  const own = { path, revision, operation: undefined, rank, deltaBase: delta?.deltaBase };
+  if (!delta) return { ...own, runs: [{ source, offset: 0, length: sizeBytes }] };
+  if (isWhole) return { ...own, runs: inPlace(delta.runs, source), whole: source };
+  return { ...own, runs: delta.runs.map((run) => ({ ...run, source: run.source && source })) };
 }
