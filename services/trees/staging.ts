@@ -25,7 +25,7 @@ import type { StageStep } from "../volume/fill/job.js";
 import type { Attributes, Handle, Stat } from "../volume/volume.js";
 import { stepAttributesOf } from "../volume/xattr-writes.js";
 import { writeChunks } from "../write/pipeline/filling.js";
-import { lastRightsOf, takesLastRights } from "../write/pipeline/last-rights.js";
+import { lastRightsOf, needsLastRights } from "../write/pipeline/last-rights.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
 import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
 import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
@@ -145,6 +145,7 @@ export class Staging {
     const entries = new Map<Unit, StagedEntry>();
     const whole = orders.map(({ unit }) => unit).filter((unit) => (sizeOf(unit) ?? 0) <= this.wholeBytesMax);
     const sent = await this.sources.sentFor(whole, held);
+    const packed = await this.sources.revisionsFor(orders.map(({ unit }) => unit));
     const accept = async (unit: Unit, entry: StagedEntry): Promise<void> => {
       entries.set(unit, entry);
       if (this.hasRules(unit)) await this.checkRules(unit, entry.content, entry.read);
@@ -154,7 +155,7 @@ export class Staging {
     const waiting: { file: Planned; step: StageStep }[] = [];
     await eachOf(orders, parallel, async (order, at) => {
       const { unit, holding } = order;
-      const given = await this.sources.of(unit, holding, sent.get(unit));
+      const given = await this.sources.of(unit, holding, sent.get(unit), packed.get(unit));
       const { workDir } = this.targetDirs;
       const keepsBytes = unit.intent.source?.from === "base" && holding && workDir;
       const inPlace = keepsBytes && (await stageAttributes(this.dependencies.volume, workDir, unit, holding));
@@ -219,7 +220,8 @@ export class Staging {
 
   private async wantedFor(unit: Unit, { attributes }: FileSource): Promise<Wanted> {
     const { intent, base, isNoDump } = unit;
-    const isMadeAgain = !attributes && !base.stat && base.entry && takesLastRights(intent, this.operation);
+    const isMadeAgain =
+      (!attributes || intent.kind === "COPY") && !base.stat && base.entry && needsLastRights(intent, this.operation);
     const last = isMadeAgain ? await this.lastRightsAt(base) : undefined;
     const circumstances = { options: this.operation, last, present: base.stat };
     const rights = await this.targetDirs.permissions.ofFile(asIntent(intent), attributes, intent.mode, circumstances);
