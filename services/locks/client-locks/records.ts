@@ -149,16 +149,17 @@ export class LockRecords {
    */
   async add(id: LeaseId, coming: Promise<LockRecord>, fenced: Promise<unknown>): Promise<LockRecord> {
     const draft = coming.then((record) => ({ text: toText(record), hasFirstTerm: record.firstTtlMs !== undefined }));
-    await this.create(id, draft, fenced);
-    const record = await coming;
-    // Listings show the file during the flush, and would read it back.
-    this.read.set(id, record);
-    await this.syncNames();
-    return record;
+    // Listings show the file during the flush of its name, and would read it back.
+    await this.create(id, draft, fenced, async () => this.read.set(id, await coming));
+    return await coming;
   }
 
-  /** The caller flushes the directory. */
-  private async create(leaf: string, coming: Promise<Draft>, ready?: Promise<unknown>): Promise<void> {
+  private async create(
+    leaf: string,
+    coming: Promise<Draft>,
+    ready?: Promise<unknown>,
+    onNamed?: () => Promise<unknown>,
+  ): Promise<void> {
     // The name need not be secret, and the library's own generator makes a native call for each character.
     const draft = this.name(`${DRAFT}${ulid(Date.now(), Math.random)}`);
     try {
@@ -168,6 +169,8 @@ export class LockRecords {
       throw error;
     }
     await renameOnce(this.volume, draft, this.name(leaf));
+    await onNamed?.();
+    await this.syncNames();
   }
 
   private async writeDraft(draft: Name, coming: Promise<Draft>): Promise<void> {
@@ -184,9 +187,7 @@ export class LockRecords {
 
   /** Stores the result of a BreakLock call, so that a retry gets the same answer. */
   async mark(id: LeaseId, text: string): Promise<void> {
-    if (!isLeaseId(id)) return;
-    await this.create(`${id}${BROKEN}`, Promise.resolve({ text }));
-    await this.syncNames();
+    if (isLeaseId(id)) await this.create(`${id}${BROKEN}`, Promise.resolve({ text }));
   }
 
   /** Reads what `mark` has kept. */
