@@ -10,7 +10,7 @@ import { type FilePath, isWithin, parentOf } from "../model/paths/path.js";
 import { isDenied } from "../volume/denied.js";
 import { scannerOf } from "../volume/scan/call-scanner.js";
 import type { Scanner } from "../volume/scan/scanner.js";
-import type { Stat, Volume } from "../volume/volume.js";
+import type { Stat } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { statOf } from "./live-stats.js";
 
@@ -73,8 +73,9 @@ export class TreeUsage {
   }
 
   /** The size of the whole history store, computed in the same way as for the service's reports. */
-  storeBytes(): Promise<number> {
-    return storeBytesOf(this.parts.volume, this.parts.archive.manifests.known.manifest);
+  async storeBytes(): Promise<number> {
+    await this.parts.archive.refresh();
+    return await storeBytesOf(this.parts.volume, this.parts.archive.manifests.known.manifest);
   }
 
   private async addLive(): Promise<boolean> {
@@ -88,7 +89,10 @@ export class TreeUsage {
       selects: async (path: string) => rights.mayReadUnnamed(parentOf(path as FilePath)),
       excludesAllBelow: async (path: string) => !rights.mayReadIn(path),
     };
-    for await (const run of new Walk(strictScannerOf(volume), filter, "").of(tree, top)) {
+    for await (const run of new Walk(strictScannerOf(scannerOf(volume, rights.mayReadAll(tree))), filter, "").of(
+      tree,
+      top,
+    )) {
       signal.throwIfAborted();
       await yieldIfDue();
       for (const each of run)
@@ -155,8 +159,7 @@ export class TreeUsage {
 }
 
 /** A scanner whose listings throw any error but a denial, so that a failing disk gives no figures that are too small. */
-function strictScannerOf(volume: Volume): Pick<Scanner, "list" | "stats"> {
-  const scanner = scannerOf(volume);
+function strictScannerOf(scanner: Scanner): Pick<Scanner, "list" | "stats"> {
   return {
     stats: (directory, names) => scanner.stats(directory, names),
     async list(directory) {

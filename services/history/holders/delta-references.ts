@@ -1,5 +1,7 @@
-import { yieldIfDue } from "../../model/async/event-loop.js";
-import { baseRange, compose, isFromBase, keyOf, lengthOf, type RevisionId, type Run } from "../../model/delta.js";
+import { filterInSlices, forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
+import { baseRange, compose, isFromBase, lengthOf, type RevisionId, type Run } from "../../model/delta.js";
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { packsOf } from "../manifest/manifest.js";
 import { isContentPack } from "../packs/content-pack.js";
 import type { ByteSource, Layouts } from "../store/layouts.js";
@@ -8,13 +10,15 @@ import { locationOf } from "../store/pack-shares.js";
 /** About how many references are kept at a time. Each takes three numbers, and the first of a source as much as four. */
 export const REFERENCES_MAX = 1_000_000;
 const SOURCE_REFERENCES = 4;
+/** How many ranges may wait for the packs of their bases to be scanned. Each takes up to 400 bytes. */
+const WAITING_MAX = 50_000;
 
 /** Where bytes lie. Without `pack`, `key` names a content in a journal. */
 export type ReferencedSource = Pick<ByteSource, "key" | "pack" | "block" | "object">;
 
-export interface RankedRevision {
-  /** Identifies the revision, by `keyOf`. */
-  readonly key: string;
+export interface RankedRevision extends Omit<RevisionId, "operation"> {
+  /** Set for a packed revision, since a path that was forgotten counts its revisions anew. */
+  readonly operation: OperationId | undefined;
   /** The rank of its holder. */
   readonly rank: number;
   readonly runs: readonly Run<ReferencedSource>[];
@@ -23,15 +27,18 @@ export interface RankedRevision {
   readonly whole?: ReferencedSource | undefined;
 }
 
-/** What its dependents need of a base: ranges of its content, by rank. */
-type Needs = Map<number, Run<never>[]>;
+/** A range of a base's content that a dependent of this rank needs. */
+interface Need extends Run<never> {
+  readonly base: RevisionId;
+  readonly rank: number;
+}
 
 /**
  * Finds the stored bytes that deltas take from their bases, so that those count for the holder of the delta where that
  * ranks first. A moved file is the plainest case: all bytes of the live file lie in a revision of a deleted path.
  *
  * Needs are passed from each revision to its base, and joined there. So a chain is followed once, and not once for each
- * of its revisions.
+ * of its revisions. The caller scans the newest pack first, so most bases come by later, and need no lookup.
  *
  * References are kept only for the packs in `targets`. When they become too many, the last packs leave that list, and
  * the caller collects theirs in a further round.
@@ -40,10 +47,13 @@ export class DeltaReferences {
   /** By pack and source. Three numbers for each reference: offset, length and rank. */
   private readonly packs = new Map<string, { count: number; sources: Map<number | string, number[]> }>();
   private count = 0;
+  /** The needs that are not references yet, by the revision number and the path of their base. */
+  private readonly waiting = new Map<number, Map<FilePath, Need[]>>();
+  private waitingCount = 0;
 
   constructor(
     private readonly layouts: Layouts,
-    private readonly isLive: (id: RevisionId) => Promise<boolean>,
+    private readonly isSurelyLive: (id: RevisionId) => boolean,
     readonly targets: string[],
     private readonly referencesMax = REFERENCES_MAX,
   ) {
@@ -54,54 +64,74 @@ export class DeltaReferences {
     return this.packs.get(pack)?.sources.get(source) ?? [];
   }
 
-  /** Adds the references of some revisions of the pack `home`, in any order. Other bases are looked up in the packs. */
-  async add(home: string, revisions: readonly RankedRevision[]): Promise<void> {
-    const byKey = new Map(revisions.map((each) => [each.key, each]));
-    const bases = new Map<string, { id: RevisionId; dependents: number; needs: Needs }>();
-    for (const { deltaBase: id } of revisions) {
-      if (!id) continue;
-      const base = bases.get(keyOf(id)) ?? { id, dependents: 0, needs: new Map() };
-      bases.set(keyOf(id), base);
-      base.dependents += 1;
-    }
-    // A base joins this list when all its dependents are done.
-    const ready = revisions.filter(({ key }) => !bases.has(key));
-    for (const { key, rank: own, runs, deltaBase, whole } of ready) {
+  /** Whether `add` has a use for a revision. No reference ranks before the live revision's own. */
+  wants(path: FilePath, revision: number, deltaBase: RevisionId | undefined): boolean {
+    return (deltaBase && !this.isSurelyLive(deltaBase)) || (this.waiting.get(revision)?.has(path) ?? false);
+  }
+
+  /** Adds the references of a revision of the pack `home`. It is best called for dependents before their bases. */
+  add(home: string, revision: RankedRevision): void {
+    for (const run of revision.runs) if (isFromBase(run)) this.pass(revision.deltaBase!, run, revision.rank);
+    this.serve(home, revision);
+  }
+
+  /** As `add` for all revisions in the journals. No lookup finds those, so it goes on until nothing waits for one. */
+  async addAll(home: string, revisions: readonly RankedRevision[]): Promise<void> {
+    await forEachInSlices(revisions, (revision) => this.add(home, revision));
+    // Each round takes each need at least one step along its chain.
+    for (const _ of revisions)
+      if ((await filterInSlices(revisions, (revision) => this.serve(home, revision))).length === 0) break;
+  }
+
+  /** Looks up the packed bases that have not come by, if `isEnd` or they are too many. */
+  async lookUp(isEnd: boolean): Promise<void> {
+    if (!isEnd && this.waitingCount <= WAITING_MAX) return;
+    const all = [...this.waiting.values()].flatMap((paths) => [...paths.values()]);
+    this.waiting.clear();
+    this.waitingCount = 0;
+    for (const needs of all.flatMap((each) => [...Map.groupBy(each, ({ base }) => base.operation).values()])) {
       await yieldIfDue();
-      const base = deltaBase && bases.get(keyOf(deltaBase));
-      const pass = (run: Run<unknown>, rank: number): void => {
-        const ranges = base!.needs.get(rank) ?? [];
-        base!.needs.set(rank, ranges);
-        ranges.push(run as Run<never>);
-      };
-      for (const run of runs) if (isFromBase(run)) pass(run, own);
-      for (const [rank, ranges] of bases.get(key)?.needs ?? []) {
-        if (rank >= own) continue;
-        const needed = joined(ranges, lengthOf(runs));
-        if (whole) for (const range of needed) this.reference(home, whole, range, rank);
-        for (const run of compose(needed, runs))
-          run.source ? this.reference(home, run.source, run, rank) : pass(run, rank);
-      }
-      bases.delete(key);
-      if (!base || --base.dependents > 0) continue;
-      const next = byKey.get(keyOf(base.id));
-      if (next) ready.push(next);
-    }
-    for (const { id, needs } of bases.values()) {
-      await yieldIfDue();
-      // No reference ranks before the live revision's own.
-      if (await this.isLive(id)) continue;
+      const id = needs[0]!.base;
       const { runs, deltaBases } = await this.layouts.at(id);
       // A content pack counts with the listed pack that refers to it, which is that of some revision of the chain.
       const chain = runs.some(({ source }) => isContentPack(source?.pack)) ? [id, ...deltaBases] : [];
       const homes = new Set(chain.flatMap(({ operation }) => packsOf(this.layouts.manifest, operation)));
-      for (const [rank, ranges] of needs)
+      for (const [rank, ranges] of byRank(needs))
         for (const run of compose(joined(ranges, lengthOf(runs)), runs)) {
           const source = run.source!;
           for (const pack of isContentPack(source.pack) ? homes : [source.pack])
             if (pack) this.reference(pack.name, source, run, rank);
         }
     }
+  }
+
+  private pass(base: RevisionId, { offset, length }: Run<unknown>, rank: number): void {
+    if (this.isSurelyLive(base)) return;
+    const need = { source: undefined, offset, length, base, rank };
+    const paths = this.waiting.get(base.revision) ?? this.waiting.set(base.revision, new Map()).get(base.revision)!;
+    if (!paths.get(base.path)?.push(need)) paths.set(base.path, [need]);
+    this.waitingCount += 1;
+  }
+
+  /** Turns the needs that wait for a revision into references, or passes them to its base. False if there are none. */
+  private serve(
+    home: string,
+    { path, revision, operation, rank: own, runs, deltaBase, whole }: RankedRevision,
+  ): boolean {
+    const paths = this.waiting.get(revision);
+    const needs = paths?.get(path);
+    if (!paths || !needs || (operation && needs.some(({ base }) => base.operation !== operation))) return false;
+    paths.delete(path);
+    if (paths.size === 0) this.waiting.delete(revision);
+    this.waitingCount -= needs.length;
+    for (const [rank, ranges] of byRank(needs)) {
+      if (rank >= own) continue;
+      const needed = joined(ranges, lengthOf(runs));
+      if (whole) for (const range of needed) this.reference(home, whole, range, rank);
+      for (const run of compose(needed, runs))
+        run.source ? this.reference(home, run.source, run, rank) : this.pass(deltaBase!, run, rank);
+    }
+    return true;
   }
 
   private reference(home: string, where: ReferencedSource, range: Run<unknown>, rank: number): void {
@@ -127,6 +157,9 @@ export class DeltaReferences {
     }
   }
 }
+
+const byRank = (needs: Need[]): Iterable<[rank: number, ranges: Need[]]> =>
+  needs.length === 1 ? [[needs[0]!.rank, needs]] : Map.groupBy(needs, ({ rank }) => rank);
 
 /** Sorts ranges, joins those that touch, and cuts them off at `sizeBytes`. */
 function joined(ranges: readonly Run<never>[], sizeBytes: number): Run<never>[] {

@@ -149,14 +149,19 @@ export class LockRecords {
    */
   async add(id: LeaseId, coming: Promise<LockRecord>, fenced: Promise<unknown>): Promise<LockRecord> {
     const draft = coming.then((record) => ({ text: toText(record), hasFirstTerm: record.firstTtlMs !== undefined }));
-    await this.create(id, draft, fenced);
-    const record = await coming;
-    this.read.set(id, record);
-    return record;
+    // Listings show the file during the flush of its name, and would read it back.
+    await this.create(id, draft, fenced, async () => this.read.set(id, await coming));
+    return await coming;
   }
 
-  private async create(leaf: string, coming: Promise<Draft>, ready?: Promise<unknown>): Promise<void> {
-    const draft = this.name(`${DRAFT}${ulid()}`);
+  private async create(
+    leaf: string,
+    coming: Promise<Draft>,
+    ready?: Promise<unknown>,
+    onNamed?: () => Promise<unknown>,
+  ): Promise<void> {
+    // The name need not be secret, and the library's own generator makes a native call for each character.
+    const draft = this.name(`${DRAFT}${ulid(Date.now(), Math.random)}`);
     try {
       await allOf([coming, ready, this.writeDraft(draft, coming)]);
     } catch (error) {
@@ -164,6 +169,7 @@ export class LockRecords {
       throw error;
     }
     await renameOnce(this.volume, draft, this.name(leaf));
+    await onNamed?.();
     await this.syncNames();
   }
 
