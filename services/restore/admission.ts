@@ -36,17 +36,17 @@ export async function checkPath(dependencies: RestoreDependencies, request: Rest
   if (path === "") return;
   const live = await dependencies.files.peekAnyway(path);
   if (tree && live) return;
-  // Accept the request if the record is damaged or removed. The job reports that error later.
+  // If the record is damaged or removed, the job reports that error later. It must not cost the paths below (I18).
   const then = await dependencies.timeline
     .at(path, await restorePointOf(dependencies, request, Date.now()))
     .catch(ignoreUnknown);
-  if (!then || then.revision?.content) return;
-  const kinds = [then.revision?.kind, then.next?.kind];
+  if (then ? then.revision?.content : tree) return;
+  const kinds = [then?.revision?.kind, then?.next?.kind];
   const wasDirectory = kinds.some((kind) => kind?.endsWith("_DIRECTORY"));
   if (tree && (kinds.some((kind) => kind !== undefined) || (await hasBelow(dependencies, path)))) return;
   if (!tree && (live?.type === "directory" || wasDirectory || (!live && (await hasBelow(dependencies, path)))))
     throw new ArgumentInvalidError({ field: "tree", problem: `is needed, because ${path} is a directory` });
-  if (!live && !then.revision && !then.next) throw new NoHistoryError({ path });
+  if (!live && then && !then.revision && !then.next) throw new NoHistoryError({ path });
 }
 
 /** Whether nothing is at or below `path`, and nothing has revisions there. Fails if the index is unavailable. */

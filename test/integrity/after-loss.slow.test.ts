@@ -1,6 +1,7 @@
 /** Protection goes on after a loss: captures store sound files again, and a person can accept what is gone (I18). */
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { listOf, noise } from "../history/packs/fixture.js";
 import { exitsWith, safefile, stdoutOf } from "../support/cli.js";
@@ -106,4 +107,45 @@ test("a restore deletes no file as extra because its records are lost", async (t
   const { stdout, stderr } = await exitsWith(7, ["restore", "share", "--snapshot", "monday", "--delete-extra"], served);
   assert.match(stdout + stderr, /the history has lost records/);
   for (const name of NAMES) assert.deepEqual(readFileSync(`${root}/${name}`), bytesOf(name));
+});
+
+test("the lost record of a directory does not cost the sound revisions below it", async (t) => {
+  const { root, site, pack } = await captured(t);
+  {
+    await using served = await site.serve();
+    await served.client.write("share/new", "sound");
+    await stdoutOf(["snapshot", "create", "share", "monday", "--no-capture"], served);
+  }
+  rmSync(pack);
+  await using served = await site.serve();
+  const { code, stdout, stderr } = await safefile(["restore", "share", "--snapshot", "monday", "--to", "copy"], served);
+  assert.equal(readFileSync(`${root}/copy/new`, "utf8"), "sound");
+  assert.notEqual(code, 0);
+  assert.match(stdout + stderr, /share\/0 is lost/);
+});
+
+test("an export of the live tree reads the live files whose records are lost", async (t) => {
+  const { root, site, pack } = await captured(t);
+  rmSync(pack);
+  await using served = await site.serve();
+  const archive = `${root}/live.tar`;
+  await stdoutOf(["export", "share", "--output", archive], served);
+  const all = execFileSync("tar", ["-xOf", archive]);
+  assert.deepEqual(all, Buffer.concat(NAMES.toSorted().map(bytesOf)));
+});
+
+test("an undo brings back deleted directories whose earlier records are lost", async (t) => {
+  const { root, site } = await start(t, { leaseMs: 5_000 });
+  mkdirSync(`${root}/share/empty`, { recursive: true, mode: 0o710 });
+  {
+    await using served = await site.serve();
+    await capture(served);
+    await served.client.applyRetention();
+  }
+  rmSync(stored(root, "history/packs/*[0-9]")[0]!);
+  await using served = await site.serve();
+  const { stdout, stderr } = await safefile(["rm", "-r", "share"], served);
+  const [, operation] = /--operation (\S+)/.exec(stdout + stderr) ?? assert.fail(stderr);
+  await stdoutOf(["undo", "--operation", operation!], served);
+  assert.equal(statSync(`${root}/share/empty`).mode & 0o777, 0o710);
 });

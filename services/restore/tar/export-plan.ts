@@ -65,7 +65,12 @@ export type ExportEntry = {
   readonly hardLinkId?: string | undefined;
   readonly isUnsteady?: true | undefined;
 } & (
-  | ({ readonly from: "revision"; readonly revision: number } & FoundEntry)
+  | ({
+      readonly from: "revision";
+      readonly revision: number;
+      /** In an export of the live tree: the live file was this revision when it was selected. */
+      readonly wasLive?: true | undefined;
+    } & FoundEntry)
   | {
       readonly from: "live";
       readonly stamp: string;
@@ -239,10 +244,11 @@ export class ExportPlan {
 
   private plan(source: SourceRevision, { operation, archivedBytes }: FoundEntry = {}, headRevision = 0): ExportEntry {
     const { type, path, revision, stamp, hardLinkId, isUnsteady } = source;
+    const wasLive = this.request.point ? undefined : true;
     if (type !== "directory")
       return stamp
         ? { path, hardLinkId, isUnsteady, from: "live", stamp, headRevision }
-        : { path, hardLinkId, isUnsteady, from: "revision", revision, operation, archivedBytes };
+        : { path, hardLinkId, isUnsteady, from: "revision", revision, wasLive, operation, archivedBytes };
     const rights = rightsOf(source.rights);
     const owner = rights?.owner ?? volumeUser();
     const mtimeNs = source.mtimeNs ?? BigInt(Math.floor(this.request.point?.timeMs ?? 0)) * 1_000_000n;

@@ -3,14 +3,17 @@ import { readWindow, WINDOW, type WindowChange } from "../../history/store/windo
 import { mapBatches } from "../../model/async/batches.js";
 import { allOf, batchesOf } from "../../model/async/each.js";
 import type { Items } from "../../model/async/sequences.js";
+import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { noteOn } from "../../past/lacking.js";
-import { liveFile } from "../../past/live-file.js";
+import { liveFile, liveStampOf } from "../../past/live-file.js";
+import { isUnknown } from "../../past/past-tree.js";
 import { readStoredContent } from "../../past/side.js";
 import { revisionsOf } from "../../read/query/revisions.js";
 import type { Store } from "../../storage/objects/store.js";
+import { outsideEtagOf } from "../../storage/protocol/heads.js";
 import { Spill } from "../../volume/spill/spill.js";
-import { NotPlainError } from "../../volume/volume.js";
+import { NotPlainError, unless } from "../../volume/volume.js";
 import { ChangingFiles, seemsInUse, type TakenFile } from "./changing-files.js";
 import { ExportOvertakenError, TORN } from "./errors.js";
 import {
@@ -178,26 +181,46 @@ export class Exports {
     change: WindowChange | undefined,
     skipDigests: boolean,
   ): Promise<WrittenEntry> {
-    const { revisions, store, volume } = this.parts;
+    const { revisions, store } = this.parts;
     const { path } = each;
     if (each.from === "directory") return each.entry;
-    if (each.from === "live") {
-      const changed = () => new ExportOvertakenError({ path });
-      // A link has taken the place of a directory above the file.
-      const file = await liveFile(volume, path, each.stamp, changed).catch((error: unknown) => {
-        throw error instanceof NotPlainError ? changed() : error;
-      });
-      return file.link ? linkEntry(path, file) : { ...file, path, type: "file" };
-    }
+    if (each.from === "live") return await this.liveEntryOf(path, each.stamp);
     const { revision, operation } = each;
     const packed = change && revisionsOf(path, change).find((info) => info.revision === revision);
-    const info = packed ?? (await revisions.find(path, revision));
+    let info: RevisionInfo;
+    try {
+      info = packed ?? (await revisions.find(path, revision));
+    } catch (error) {
+      const stamp = each.wasLive && isUnknown(error) ? await this.stampOfHead(path, revision) : undefined;
+      if (!stamp) throw error;
+      return await this.liveEntryOf(path, stamp);
+    }
     // The path was purged after it was selected, and a new file has reused the revision number.
     if (operation && info.operation !== operation) throw new BackupVersionError({ path, revision });
     const entry = storedEntry(info);
     return entry.link
       ? entry
       : { ...entry, read: () => readStoredContent(store, info.content!, path, revision, skipDigests) };
+  }
+
+  private async liveEntryOf(path: FilePath, stamp: string): Promise<WrittenEntry> {
+    const changed = () => new ExportOvertakenError({ path });
+    // A link has taken the place of a directory above the file.
+    const file = await liveFile(this.parts.volume, path, stamp, changed).catch((error: unknown) => {
+      throw error instanceof NotPlainError ? changed() : error;
+    });
+    return file.link ? linkEntry(path, file) : { ...file, path, type: "file" };
+  }
+
+  /**
+   * The stamp of the live file, if that still is `revision`. It then stands in for a lost record (I18). The stamp is
+   * taken first, so the reader notices any change since the check.
+   */
+  private async stampOfHead(path: FilePath, revision: number): Promise<string | undefined> {
+    const { volume, files } = this.parts;
+    const stat = await unless(["ENOENT", "ENOTDIR"], volume.peek(path));
+    const isHead = stat && (await files.peekAnyway(path))?.revision === revision;
+    return isHead ? liveStampOf(outsideEtagOf(stat), stat.ctimeNs) : undefined;
   }
 }
 

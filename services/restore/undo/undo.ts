@@ -299,7 +299,9 @@ export class Undo {
     const { head = oldest } = history;
     const before = history.heldBefore(oldest);
     const undoTo = oldest.revision - 1;
-    if (before.is === "unknown" && !oldest.before) return left(idle(path), before.why);
+    // The service's removal or replacement of a directory records that directory, so it needs no earlier revision.
+    const hasDirectory = oldest.before || (oldest.kind === "REMOVE_DIRECTORY" && !oldest.isCaptured && oldest.mode);
+    if (before.is === "unknown" && !hasDirectory) return left(idle(path), before.why);
     // The type to restore. An implicitly created directory has no revision, so `before` cannot show it. But if `oldest`
     // removed or replaced a directory, there must have been one.
     const type = oldest.kind === "REMOVE_DIRECTORY" || oldest.before ? "directory" : typeOf(before);
