@@ -8,10 +8,10 @@ import { ChangedMeanwhileError } from "../errors/index.js";
 import { isDelta, type PackedBody } from "../history/packs/pack.js";
 import { readWindow } from "../history/store/window.js";
 import { allOf, eachOf } from "../model/async/each.js";
-import { metadataOf, NO_ATTRIBUTES, sameMetadata } from "../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../model/content.js";
 import { hasContent, typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
+import { probedAs } from "../read/query/touched-files.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { digestOf } from "../storage/objects/store.js";
 import { type Head, ignoreDamage, outsideEtagOf } from "../storage/protocol/heads.js";
@@ -69,14 +69,12 @@ const NOTHING_THERE: LiveProbe = { stat: undefined, isChangeable: false, isNoDum
 
 /**
  * Whether a live file provably equals its head. If its ctime is unchanged, it is enough to compare inode and mtime.
- * Otherwise the digest `sha256` and the metadata must match. `prefetch` obtains a digest only for a file without
- * extended attributes and ACL, so the comparison can assume that the live file has none.
+ * Otherwise the digest `sha256` and the metadata must match.
  */
 function equalsHead(entry: HeadEntry | undefined, { change: { content } }: Head, stat: Stat, sha256?: Uint8Array) {
   if (entry?.type !== "file" || stat.type !== "file" || stat.sizeBytes !== entry.sizeBytes) return false;
   if (entry.ctimeNs !== 0n && stat.ctimeNs === entry.ctimeNs) return isProven(entry, stat);
-  if (!sha256 || !content || !sameBytes(sha256, content.sha256)) return false;
-  return sameMetadata(content, metadataOf(stat, NO_ATTRIBUTES));
+  return probedAs(content, stat, sha256);
 }
 
 /**

@@ -32,6 +32,7 @@ import {
   type Volume,
 } from "../../volume/volume.js";
 import type { FileLineage } from "./lineage.js";
+import { compareTouched, isTouched, type TouchedFile } from "./touched-files.js";
 import { asInvalid } from "./tree.js";
 
 /**
@@ -138,13 +139,16 @@ export class Files {
     const batons = lists ? await this.batons.inLists(paths, locations, lists) : [];
     const cold = paths.filter((_, at) => isCold(batons[at]));
     const entries = (cold.length > 0 ? await asHint(this.heads.packed.headsOf(cold)) : undefined)?.values();
+    const touched: TouchedFile[] = [];
     for (const [at, path] of paths.entries()) {
       const entry = isCold(batons[at]) ? entries?.next().value : undefined;
       const stat = surveyed?.[at]?.stat;
       const found = stat && { stat, baton: batons[at] };
       infos[at] = found && (withoutHistory(path, found) ?? byEntry(entry, found));
       if (!infos[at]) open.push([at, path, found]);
+      if (entry && stat && isTouched(entry, stat)) touched.push({ entry, stat });
     }
+    if (touched.length > 0) await asHint(compareTouched(this.volume, this.heads, touched));
     await eachOf(open, PEEK_PARALLEL, async ([at, path, found]) => {
       infos[at] = (found && (await this.seenBefore(path, found))) ?? (await this.peek(path));
     });

@@ -199,7 +199,7 @@ export class Heads {
     return isSameWrite(before?.change, stats);
   }
 
-  /** Remembers how the file of `operation` looked right after it was published. */
+  /** Remembers how the file of `operation` looked right after it was published, or compared with that revision. */
   remember(path: FilePath, operation: OperationId, stats: Stat): void {
     this.see(path, operation, stats, true);
   }
