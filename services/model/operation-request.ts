@@ -157,6 +157,8 @@ export interface Intent {
    * attributes match and the file system allows it. Otherwise a separate file is written.
    */
   readonly hardLink?: { readonly of?: FilePath | undefined } | undefined;
+  /** The inode of the live file, if it had several names when a job planned this change. It may have lost them since. */
+  readonly linkedInode?: bigint | undefined;
   /** Lets a WRITE replace a symbolic link by a file, which it otherwise refuses. */
   readonly replacesLink?: boolean;
   /** For an append that is the operation's only intent: writes into the live file instead of replacing it. */

@@ -40,6 +40,8 @@ export interface RestoreStep extends RestoreItem {
    * matter.
    */
   readonly seen?: string | undefined;
+  /** The `hardLinkId` of the live file that the planner saw, for the revision that saves that file. */
+  readonly seenHardLinkId?: string | undefined;
   /** The size of the file that the change replaces, if the planner had it at hand. */
   readonly liveBytes?: number | undefined;
   /** Set when space is low: the free space that the step needs while it runs. */
@@ -111,11 +113,17 @@ export interface StepChange {
 
 /** The etag of a file or link, the type of anything else, and "" for nothing. */
 export const stateOf = (live: FileInfo | undefined): string => (live ? live.etag || live.type : "");
+/** What a step notes of the live entry. */
+export const seenOf = (live: FileInfo | undefined): Pick<RestoreStep, "seen" | "seenHardLinkId"> => ({
+  seen: stateOf(live),
+  ...(live?.hardLinkId && { seenHardLinkId: live.hardLinkId }),
+});
 export const isFileState = (state: string | undefined): state is string => state?.startsWith('"') === true;
 
 export const blank = { revision: 0, sourceRevision: 0, sizeBytes: 0 };
 export const itemOf = ({
   seen: _seen,
+  seenHardLinkId: _seenHardLinkId,
   change: _change,
   liveBytes: _liveBytes,
   roomBytes: _roomBytes,

@@ -10,6 +10,7 @@ import { readWindow } from "../history/store/window.js";
 import { allOf, eachOf } from "../model/async/each.js";
 import { metadataOf, NO_ATTRIBUTES, sameMetadata } from "../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../model/content.js";
+import type { TreeIntent } from "../model/large-change.js";
 import { hasContent, typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
@@ -20,6 +21,7 @@ import { readAnyway } from "../volume/scan/consistent-read.js";
 import { isProven } from "../volume/unchanged.js";
 import { type Direction, type DryRunCache, type RestoredEntry, type Stat, unless } from "../volume/volume.js";
 import type { BackupCheck } from "../write/pipeline/backup-check.js";
+import { lacksHardLink } from "../write/pipeline/replaced-hard-link.js";
 import type { TreeDependencies } from "./dependencies.js";
 
 /** The largest content that is read in one piece and kept in memory until it is written to a pack (a history file). */
@@ -43,6 +45,8 @@ export interface TreeBase {
   readonly stat: Stat | undefined;
   /** Whether the live entry still matches the newest revision (the head). */
   readonly isHead: boolean;
+  /** The live file matches the head, except that the head lacks its hard link. */
+  readonly lacksHardLink?: boolean;
 }
 
 /** A live file or link. `bytes` is set for a link, and for a small file that the history does not have yet. */
@@ -52,7 +56,8 @@ export interface CurrentFile {
 }
 
 /** Whether the history lacks the live state of the path, which must then be saved as a revision first (I4). */
-export const isExternal = ({ isHead, head }: TreeBase): boolean => !isHead || head?.body === "lost";
+export const isExternal = (base: TreeBase): boolean =>
+  !base.isHead || base.head?.body === "lost" || base.lacksHardLink === true;
 
 /** Whether the newest revision of the base is `wanted`, and has the digest `sha256`. */
 export const isHeadOf = (
@@ -214,11 +219,16 @@ export class Bases {
     return entries.map((entry, at) => ({ entry, head: heads[at] }));
   }
 
-  /** For a base whose live file is destroyed: marks its head as lost unless the stored copy reads back (I4). */
-  async checked(base: TreeBase): Promise<TreeBase> {
-    const { head } = base;
-    if (!head || isExternal(base) || (await this.stored.isSound(head))) return base;
-    return { ...base, head: { ...head, body: "lost" } };
+  /**
+   * For a base whose live file is destroyed: marks its head as lost unless the stored copy reads back (I4), and notes a
+   * hard link that the head lacks.
+   */
+  async checked(base: TreeBase, intent: TreeIntent): Promise<TreeBase> {
+    const { head, stat } = base;
+    if (!head || isExternal(base)) return base;
+    if (!(await this.stored.isSound(head))) return { ...base, head: { ...head, body: "lost" } };
+    const isLacking = stat && !intent.discards && (await lacksHardLink(this.dependencies.volume, intent, head, stat));
+    return isLacking ? { ...base, lacksHardLink: true } : base;
   }
 
   /** The content of a base that is a file or link. Reads the live entry if the history lacks it. */

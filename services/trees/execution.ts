@@ -11,6 +11,7 @@ import { hasContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Identified } from "../storage/protocol/moved-files.js";
 import type { Stat } from "../volume/volume.js";
+import { withPlannedHardLink } from "../write/pipeline/replaced-hard-link.js";
 import { type Bases, type CurrentFile, isExternal, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { StagedHardLinks } from "./hard-links.js";
@@ -128,10 +129,11 @@ export class Execution {
       const seen = await survey.unitOf(intent);
       if (!seen) return;
       // A file that only gets other attributes keeps its bytes, as the source of a move does.
-      const unit = seen.origin === seen.base ? seen : { ...seen, base: await bases.checked(seen.base) };
+      const unit = seen.origin === seen.base ? seen : { ...seen, base: await bases.checked(seen.base, intent) };
       staging.checkLinksBefore(unit);
       const { base, moved, origin } = unit;
-      const external = intent.discards && !base.isHead ? undefined : await lacking(base);
+      const live = intent.discards && !base.isHead ? undefined : await lacking(base);
+      const external = live && { ...live, content: withPlannedHardLink(live.content, intent, base.stat) };
       const movedExternal = await lacking(moved?.base);
       const holding = origin && ((origin === base ? external : movedExternal) ?? (await bases.holding(origin)));
       found[at] = { unit, external, movedExternal, holding };

@@ -186,3 +186,59 @@ test("hard links share the transaction of their tree, whether their file is stag
   assert.equal(seen.at(-1)?.hardLinksNotKept, 1n);
   assert.equal(fs.statSync(at("l/a/changed")).nlink, 1);
 });
+
+/** Gives each of `count` files in `top` a second name. */
+function linkAll(top: string, count: number): void {
+  for (let n = 0; n < count; n++) fs.linkSync(at(`${top}/${n}`), at(`${top}/${n}.link`));
+}
+
+const numbered = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, n) => [`${n}`, `file ${n}`]));
+const undone = (operationId: string) =>
+  restored({ tree: true, keepTimes: true, point: { case: "undo", value: { operationId } } });
+
+test("a deletion keeps the hard links that files have got since their revisions", async () => {
+  plant(at("later"), numbered(2));
+  await client.captures.run("later");
+  await client.write("later/2", "written");
+  linkAll("later", 3);
+  const before = described(at("later"));
+  await client.remove("later", { recursive: true });
+  await exitsWith(0, ["restore", "later", "--keep-times"], { address });
+  assert.deepEqual(described(at("later")), before);
+});
+
+test("a revision that only adds a hard link holds up no undo", async () => {
+  await client.write("passed/0", "first");
+  const second = await client.write("passed/0", "second");
+  linkAll("passed", 1);
+  await undone((await client.write("passed/0", "third")).operationId);
+  await undone(second.operationId);
+  assert.equal(fs.readFileSync(at("passed/0"), "utf8"), "first");
+});
+
+for (const [way, count] of [
+  ["single steps", 1],
+  ["transactions", 40],
+] as const)
+  test(`the undo of a restore in ${way} brings back the hard links that no capture has seen`, async () => {
+    const top = `unseen-${count}`;
+    plant(at(`${top}/edited`), numbered(count));
+    linkAll(`${top}/edited`, count);
+    plant(at(`${top}/retyped/0`), { inner: "" });
+    await client.snapshots.create(top, top);
+    for (let n = 0; n < count; n++) fs.appendFileSync(at(`${top}/edited/${n}`), " and more");
+    fs.rmSync(at(`${top}/retyped/0`), { recursive: true });
+    plant(at(`${top}/retyped`), numbered(1));
+    linkAll(`${top}/retyped`, 1);
+    plant(at(`${top}/new`), numbered(count));
+    linkAll(`${top}/new`, count);
+    for (let n = 0; n < count; n++) await client.write(`${top}/written/${n}`, `written ${n}`);
+    linkAll(`${top}/written`, count);
+    const files = () =>
+      Object.entries(described(at(top))).filter(([name]) => fs.statSync(at(`${top}/${name}`)).isFile());
+    const before = files();
+    const { id } = await run(client, { ...GOOD, path: top, point: { ...GOOD.point, value: top }, deleteExtra: true });
+    assert.equal(fs.existsSync(at(`${top}/written`)), false);
+    await restored({ ...undoOf(id), keepTimes: true });
+    assert.deepEqual(files(), before);
+  });

@@ -26,7 +26,7 @@ import { hasRights } from "../directory.js";
 import type { RestoreIntents } from "../intents.js";
 import type { RestoreJob } from "../job.js";
 import { REOPENED, reopens } from "../reopening.js";
-import { failed, left, marked, type RestoreStep, type StepChange, stateOf, unowned } from "../step.js";
+import { failed, left, marked, type RestoreStep, type StepChange, seenOf, unowned } from "../step.js";
 import type { HardLinks } from "./hard-links.js";
 import type { SelectedPath } from "./selection.js";
 
@@ -66,7 +66,7 @@ export class RestoreComparison {
         ...idle,
         ...(mayLoseWork && { mayLoseWork }),
         revision: live?.revision ?? 0,
-        seen: stateOf(live),
+        ...seenOf(live),
       });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
       // The configured rules for symbolic links and file contents may reject this entry. Check them now, or the job

@@ -130,7 +130,8 @@ export class TreeLayout {
     const { mayReplace } = this.rules;
     if (isFileState(seen)) {
       if (!mayReplace) throw new AlreadyExistsError({ path }, OTHER_TYPE);
-      return [await this.clearing(path, seen, path), { ...step, seen: "", replaces: true }];
+      const clearing = { ...(await this.clearing(path, seen, path)), seenHardLinkId: step.seenHardLinkId };
+      return [clearing, { ...step, seen: "", replaces: true }];
     }
     if (seen !== "directory" || !mayReplace)
       throw new PathNotPlainError({ path, what: seen }, seen === "directory" ? OTHER_TYPE : undefined);

@@ -6,6 +6,7 @@ import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import { filterInSlices } from "../../model/async/event-loop.js";
 import type { Content } from "../../model/content.js";
+import { inodeOfHardLink } from "../../model/hard-link.js";
 import { PART_CHANGES_MAX, type TreeIntent } from "../../model/large-change.js";
 import type { Intent, Lease } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -244,7 +245,9 @@ export class StepExecutor {
     return await submit({ ...intent, mode: live?.mode }, this.standing ?? lease);
   }
 
-  private guarded(intent: Intent, { seen, discards }: RestoreStep): Intent {
+  /** Adds what the planner saw at the path to an intent. */
+  private guarded(plain: Intent, { seen, seenHardLinkId, discards }: RestoreStep): Intent {
+    const intent = seenHardLinkId ? { ...plain, linkedInode: inodeOfHardLink(seenHardLinkId) } : plain;
     if (intent.keepsDirectory || (!this.isGuarded && !discards && intent.kind !== "MAKE_DIRECTORY")) return intent;
     return isFileState(seen)
       ? { ...intent, precondition: { etag: seen, ifRevision: undefined } }

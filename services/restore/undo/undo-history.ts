@@ -1,5 +1,7 @@
 import { isJobId } from "../../jobs/job-store.js";
 import { TREE_JOB_LABEL } from "../../jobs/tree-job-label.js";
+import { sameMetadata } from "../../model/attributes/file-metadata.js";
+import { sameBytes } from "../../model/content.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf } from "../../model/record.js";
@@ -82,6 +84,15 @@ function isCaused(info: RevisionInfo, cause: Cause): boolean {
 const wasDropped = ({ kind, record }: RevisionInfo): boolean =>
   kind === "EXTERNAL_DELETE" && isJobId(record.labels[DROPPED] ?? "");
 
+/** Whether a change saved `newer` only for its hard link. A capture would have made that revision a minor one. */
+const addsOnlyHardLink = ({ kind, isCaptured, content }: RevisionInfo, { content: older }: RevisionInfo): boolean =>
+  kind === "EXTERNAL" &&
+  !isCaptured &&
+  content?.hardLink !== undefined &&
+  older !== undefined &&
+  sameBytes(content.sha256, older.sha256) &&
+  sameMetadata(content, older);
+
 function undoToOf(info: RevisionInfo): number | undefined {
   const label = info.record.labels[UNDO_TO] ?? "";
   if (isOutside(info) || !/^\d+$/.test(label)) return undefined;
@@ -133,6 +144,7 @@ export class UndoHistory {
     const found = new Map<number, UndoRevision>();
     let expected = 0;
     let hasSelected = false;
+    let newer: RevisionInfo | undefined;
     for await (const info of revisions.back(path, await revisions.head(path))) {
       const each =
         info.kind === "LOST"
@@ -141,6 +153,9 @@ export class UndoHistory {
             ? removed(info.revision, "was dropped to make room")
             : await revisionOf(info, cause, moveEnds);
       if (each.revision < expected) found.set(expected, removed(expected));
+      else if (newer && addsOnlyHardLink(newer, info))
+        found.set(newer.revision, { ...found.get(newer.revision)!, isMinor: true });
+      newer = info;
       found.set(each.revision, each);
       expected = each.revision - 1;
       // The changes of one job or operation are consecutive, so stop at the first unselected revision before them.

@@ -22,7 +22,7 @@ import { NOT_EMPTY, TreeLayout, UNKNOWN_PARENT } from "../plan/layout.js";
 import { SPARED, Spared } from "../plan/spared.js";
 import { RecordedParents } from "../recorded-parents.js";
 import type { Cause } from "../request.js";
-import { blank, failed, left, marked, type RestorePlan, type RestoreStep, stateOf } from "../step.js";
+import { blank, failed, left, marked, type RestorePlan, type RestoreStep, seenOf } from "../step.js";
 import { endsOf } from "./ends-of.js";
 import { OtherEnds } from "./other-ends.js";
 import { UndoCapture } from "./undo-capture.js";
@@ -309,7 +309,7 @@ export class Undo {
     if (this.capture && !history.before(oldest) && !(await this.capture.wasAbsent(path, oldest.recordedMs ?? 0)))
       return left(idle(path), UNPROVEN);
     if (type === "") return live && removal(live, undoTo);
-    const step: RestoreStep = { ...idle(path), type, action: "RESTORED", seen: stateOf(live) };
+    const step: RestoreStep = { ...idle(path), type, action: "RESTORED", ...seenOf(live) };
     if (before.is === "content" && hasContent(type)) {
       const { sizeBytes, operation, hardLinkId } = before.source;
       const change = { kind: "RESTORE", operation, undoTo } as const;
@@ -372,7 +372,7 @@ const isLeftBy = ({ held, revision }: UndoRevision, live: FileInfo | undefined):
   hasContent(typeOf(held)) ? live?.revision === revision : !live || live.type === "directory";
 
 function removal(live: FileInfo, undoTo: number): RestoreStep {
-  const step: RestoreStep = { ...idle(live.path as FilePath), action: "DELETED", seen: stateOf(live) };
+  const step: RestoreStep = { ...idle(live.path as FilePath), action: "DELETED", ...seenOf(live) };
   return hasContent(live.type)
     ? { ...step, type: live.type, change: { kind: "DELETE", undoTo } }
     : { ...step, type: "directory", change: { kind: "REMOVE_DIRECTORY", undoTo } };

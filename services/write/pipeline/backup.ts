@@ -47,6 +47,7 @@ import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { checkCondition, checkPreconditions, foundOf } from "./preconditions.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
+import { lacksHardLink, withPlannedHardLink } from "./replaced-hard-link.js";
 import { checkType, directionOf, dryRunOptionsOf } from "./validate.js";
 
 export interface BackupLimits {
@@ -322,7 +323,7 @@ export class Backup {
     let content: Content | undefined = head?.change.content;
     // The live file needs no backup if it matches the head and the store still has the head's bytes. If the store has
     // lost or damaged them, save the live file as if it were an external change (I18).
-    const isStored = seen.isHead && (await this.isStored(intent, head, locked, stored));
+    const isStored = seen.isHead && (await this.isStored(intent, head, seen.stat, locked, stored));
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
     const wasYoung = !isStored && seen.stat?.type === "file" && isYoung(seen.stat);
     if (!isStored) {
@@ -342,13 +343,14 @@ export class Backup {
       const kept = hasContent(seen.stat?.type)
         ? (delta?.found ?? (await this.keep(locked.plan.operation.signal, path, live, options)))
         : undefined;
-      content = kept?.content;
+      content = kept && withPlannedHardLink(kept.content, intent, seen.stat);
       if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);
       // Another program may have replaced the file with a symlink since the stat.
       if (content?.link) checkType(intent, { type: typeOfContent(content) });
-      external = kept
-        ? { deleted: false, ...kept, timeMs: seen.stat ? outsideSinceMs(seen.stat, head) : 0 }
-        : { deleted: true };
+      external =
+        kept && content
+          ? { deleted: false, ...kept, content, timeMs: seen.stat ? outsideSinceMs(seen.stat, head) : 0 }
+          : { deleted: true };
     }
     if (!isStored && !delta && content && !(await this.store.holds(content)))
       throw new BackupStorageError({ path }, new Error("the base revision is not in the store"));
@@ -372,6 +374,7 @@ export class Backup {
   private async isStored(
     intent: Intent,
     head: Head | undefined,
+    stat: Stat | undefined,
     { plan }: LockedOperation,
     stored: BackupCheck,
   ): Promise<boolean> {
@@ -380,7 +383,10 @@ export class Backup {
     if (intent.damagedRevision !== head.change.revision) {
       // For a log that grows in place, `LogDigests` asks the store, at a cost that does not grow with the log.
       if (intent.inPlace && head.change.inPlace !== undefined) return true;
-      if (destroys(intent, plan.operation.intents) && !(await stored.isSound(head))) return false;
+      if (destroys(intent, plan.operation.intents)) {
+        if (!(await stored.isSound(head))) return false;
+        if (stat && (await lacksHardLink(this.volume, intent, head, stat))) return false;
+      }
       // Unlike the check above, this asks the newest manifest, and also covers a content that is too large to read.
       if (await this.store.holds(content).catch(ignoreDamage)) return true;
     }

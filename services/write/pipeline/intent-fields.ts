@@ -37,6 +37,7 @@ export const INTENT_FIELDS = {
   isParent: { group: "unset", digest: "derived" },
   isLink: { group: "unset", digest: "derived" },
   hardLink: { group: "unset", digest: "derived" },
+  linkedInode: { group: "unset", digest: "derived" },
   replacesLink: { group: "equal", digest: "derived" },
   obstacle: { group: "equal", digest: "derived" },
   inPlace: { group: "equal", digest: "neutral" },
