@@ -207,11 +207,18 @@ test("a deletion keeps the hard links that files have got since their revisions"
   assert.deepEqual(described(at("later")), before);
 });
 
+test("a write of one path stores no second copy of a file that has got a hard link", async () => {
+  await client.write("single/0", "first");
+  linkAll("single", 1);
+  await client.write("single/0", "second");
+  assert.equal(Number((await client.stat("single/0")).revision), 2);
+});
+
 test("a revision that only adds a hard link holds up no undo", async () => {
   await client.write("passed/0", "first");
   const second = await client.write("passed/0", "second");
   linkAll("passed", 1);
-  await undone((await client.write("passed/0", "third")).operationId);
+  await undone((await client.remove("passed", { recursive: true })).operationId);
   await undone(second.operationId);
   assert.equal(fs.readFileSync(at("passed/0"), "utf8"), "first");
 });

@@ -385,7 +385,9 @@ export class Backup {
       if (intent.inPlace && head.change.inPlace !== undefined) return true;
       if (destroys(intent, plan.operation.intents)) {
         if (!(await stored.isSound(head))) return false;
-        if (stat && (await lacksHardLink(this.volume, intent, head, stat))) return false;
+        // A link is of use only if its other name is saved, too. So a change of one path stores no second copy for it.
+        const mayHaveOtherName = plan.operation.intents.length > 1 || intent.linkedInode !== undefined;
+        if (stat && mayHaveOtherName && (await lacksHardLink(this.volume, intent, head, stat))) return false;
       }
       // Unlike the check above, this asks the newest manifest, and also covers a content that is too large to read.
       if (await this.store.holds(content).catch(ignoreDamage)) return true;

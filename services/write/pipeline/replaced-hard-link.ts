@@ -25,8 +25,8 @@ export async function lacksHardLink(volume: Volume, intent: Replacing, { change 
   if (change.content?.hardLink === stat.inode && change.mtimeNs === stat.mtimeNs) return false;
   // A full volume must let a file be deleted, and has no space for another copy (I20).
   if (mayUseReserve()) return false;
-  if (volume.kind === "local" || wasLinked(intent, stat)) return true;
-  // A cache may still count a link that the service made for the change before.
-  await volume.refresh(intent.path);
+  if (wasLinked(intent, stat)) return true;
+  // A cache, or a stat from before the baton, may still count a link that the service made for the change before.
+  if (volume.kind === "network") await volume.refresh(intent.path);
   return (await unless(["ENOENT"], volume.peek(intent.path)))?.links !== 1;
 }
