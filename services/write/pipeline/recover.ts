@@ -1,12 +1,15 @@
 import { OutcomeUnknownError, SafeOperationError } from "../../errors/index.js";
-import type { OperationId } from "../../model/operation.js";
+import { asHint } from "../../model/async/hint.js";
+import { type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { Receipt } from "../../model/receipt.js";
 import type { Store } from "../../storage/objects/store.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
+import { stagingOf } from "../../storage/protocol/names.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import type { WaitingOperations } from "../../storage/protocol/waiting.js";
+import { isStale } from "../../volume/network/stale-names.js";
 import { DurabilityError, type Volume } from "../../volume/volume.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -68,7 +71,14 @@ export class Recover {
     if (failure instanceof EarlierOutcome) throw failure;
     // "FENCED" means that a competing writer had already aborted this operation. Report that, because it says more than
     // the original failure, which is often just an expired lease.
-    throw outcome === "FENCED" ? attempt.fencedError() : toClientError(failure);
+    const isFenced = outcome === "FENCED" || (isStale(failure) && (await this.isDeclaredDead(operation.id)));
+    throw isFenced ? attempt.fencedError() : toClientError(failure);
+  }
+
+  /** Whether another host has removed this replica's staged files. A file server then fails the open ones with ESTALE. */
+  private async isDeclaredDead(operation: OperationId): Promise<boolean> {
+    const staging = this.volume.control(stagingOf(partsOf(operation).incarnation));
+    return (await asHint(this.volume.isThere(staging))) === false;
   }
 
   /**
