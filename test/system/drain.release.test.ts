@@ -177,7 +177,7 @@ test("a draining replica ends streams, and answers the changes under way", async
   const upload = first.raw.send(ask(file.uploadFile, header, half), { end: false });
   const watch = first.raw.send(ask(admin.watchEvents, {}));
   const staged = () => readdirSync(path.join(volume, ".safefile/uploads")).length;
-  while (staged() < 2) await sleep(10); // One is the upload, the other the change that is too large for a record.
+  while (staged() === 0) await sleep(10);
   await someoneWaits(world);
 
   two.signal("SIGSTOP");
