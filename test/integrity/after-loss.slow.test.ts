@@ -109,7 +109,7 @@ test("a restore deletes no file as extra because its records are lost", async (t
   for (const name of NAMES) assert.deepEqual(readFileSync(`${root}/${name}`), bytesOf(name));
 });
 
-test("the lost record of a directory does not cost the sound revisions below it", async (t) => {
+test("I18: the lost record of a directory does not cost the sound revisions below it", async (t) => {
   const { root, site, pack } = await captured(t);
   {
     await using served = await site.serve();
@@ -124,7 +124,7 @@ test("the lost record of a directory does not cost the sound revisions below it"
   assert.match(stdout + stderr, /share\/0 is lost/);
 });
 
-test("an export of the live tree reads the live files whose records are lost", async (t) => {
+test("I18: an export of the live tree reads the live files whose records are lost", async (t) => {
   const { root, site, pack } = await captured(t);
   rmSync(pack);
   await using served = await site.serve();
@@ -134,7 +134,7 @@ test("an export of the live tree reads the live files whose records are lost", a
   assert.deepEqual(all, Buffer.concat(NAMES.toSorted().map(bytesOf)));
 });
 
-test("an undo brings back deleted directories whose earlier records are lost", async (t) => {
+test("I18: an undo brings back deleted directories whose earlier records are lost", async (t) => {
   const { root, site } = await start(t, { leaseMs: 5_000 });
   mkdirSync(`${root}/share/empty`, { recursive: true, mode: 0o710 });
   {
