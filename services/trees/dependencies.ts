@@ -31,7 +31,7 @@ export interface TreeDependencies extends HistoryDependencies {
   readonly pipeline: Pick<Pipeline, "wasUsedWithin">;
   /** Checks new file contents against the configured rules. Undefined if there are no rules. */
   readonly contents: Contents | undefined;
-  /** Asks only the directory's own revisions. */
+  /** Asks only the revisions of the directory's own path. */
   readonly ownDirectoryOf: LastDirectoryOf;
   /** Returns a function that asks the changes below a directory. It remembers what it has read. */
   newParentSearch(): LastDirectoryOf;

@@ -17,7 +17,6 @@ import type { Operation } from "../model/operation-request.js";
 import { parentOf } from "../model/paths/path.js";
 import { spend } from "../model/spent-buffers.js";
 import { readHandle } from "../storage/objects/store.js";
-import { ignoreDamage } from "../storage/protocol/heads.js";
 import { linkMoved } from "../storage/protocol/moved-files.js";
 import { cancellable } from "../volume/cancellation.js";
 import { type Made, VolumeFiller } from "../volume/fill/filler.js";
@@ -230,10 +229,12 @@ export class Staging {
     return { ...rights, mtimeNs: this.mtimeOf(unit), isNoDump };
   }
 
-  private async lastRightsAt({ head, entry }: TreeBase) {
+  private lastRightsAt({ head, entry }: TreeBase) {
     const { archive, heads } = this.dependencies;
-    const found = head ?? (entry && (await archive.changeAt(entry).catch(ignoreDamage)));
-    return found && (await lastRightsOf(heads, found));
+    // If no pack has the record, `headAt` throws that it is lost.
+    const newest = async () =>
+      head ?? (entry && ((await archive.changeAt(entry)) ?? (await heads.headAt(entry.path, entry.operation))));
+    return lastRightsOf(heads, newest());
   }
 
   /** The filler's step for a file; undefined if the file is too large or has a flag, and so needs individual calls. */

@@ -318,3 +318,54 @@ test("the copy of a tree opens no deleted directory or file, while a move keeps 
     assert.equal(modes(top, `${top}/in`), way === "move" ? "755 755" : "700 750", "the history has those rights");
   }
 });
+
+const AS_FILE: Record<string, (path: string) => Promise<unknown>> = {
+  write: (path) => world.client.write(path, "new"),
+  "tree write": (path) => WAYS.tree!(world.client, path, {}),
+  copy: (path) => COPIES.copy!("public/file", path),
+  "tree copy": (path) => COPIES.tree!("public/file", path),
+};
+const AS_DIRECTORY: typeof AS_FILE = {
+  mkdir: (path) => world.client.makeDirectory(path),
+  parent: (path) => world.client.write(`${path}/file`, "new"),
+  "tree parent": (path) => WAYS.tree!(world.client, `${path}/file`, {}),
+  "tree copy": (path) => COPIES.tree!("public", path),
+};
+
+for (const [type, ways, old, expected] of [
+  ["file", AS_FILE, "mkdir", { 700: "600", 750: "640", 711: "600", 744: "600", 777: "644" }],
+  ["directory", AS_DIRECTORY, "touch", { 600: "700", 640: "750", 604: "700", 666: "755" }],
+] as const)
+  test(`a ${type} is private where a private entry of the other type was deleted`, async () => {
+    const { client, volume } = world;
+    const { uid, gid } = ownerToGive(1111, 4321);
+    shell(volume, "mkdir -p public; touch public/file; chmod -R u=rwX,go=rX public");
+    for (const [at, [way, make]] of Object.entries(ways).entries())
+      for (const [before, mode] of Object.entries(expected)) {
+        const path = `other-${type}-${at}-${before}`;
+        shell(volume, `${old} ${path}; chown ${uid}:${gid} ${path}; chmod ${before} ${path}`);
+        await client.remove(path, { recursive: true });
+        await make(path);
+        const made = await rightsAt(`${volume}/${path}`);
+        assert.equal(made.mode, mode, `${way} after ${before}`);
+        if (mode.endsWith("0")) assert.deepEqual([made.uid, made.gid], [uid, gid], way);
+      }
+  });
+
+test("the group bits of a file with an ACL do not open the directory that follows it", async () => {
+  shell(world.volume, "touch masked");
+  await setAcl(`${world.volume}/masked`, "access", ONE_READER);
+  await world.client.remove("masked");
+  await world.client.makeDirectory("masked");
+  assert.equal(modes("masked"), "700");
+});
+
+test("a symbolic link in between does not open a private path", async () => {
+  const { client } = world;
+  await client.write("linked", "old", { mode: 0o600 });
+  await client.remove("linked");
+  await client.link("linked", "elsewhere");
+  await client.remove("linked");
+  await client.write("linked", "new");
+  assert.equal(modes("linked"), "600");
+});

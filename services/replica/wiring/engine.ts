@@ -69,6 +69,7 @@ import { HeadReadAhead } from "../../write/pipeline/head-read-ahead.js";
 import { Appending } from "../../write/pipeline/in-place/appending.js";
 import { ExternalDeltas } from "../../write/pipeline/in-place/external-deltas.js";
 import { LogDigests } from "../../write/pipeline/in-place/log-digests.js";
+import { lastDirectoryIn } from "../../write/pipeline/last-rights.js";
 import { Lock } from "../../write/pipeline/lock.js";
 import { ParentRights } from "../../write/pipeline/parent-rights.js";
 import { type Observer, Pipeline } from "../../write/pipeline/pipeline.js";
@@ -244,7 +245,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const deltas = new ExternalDeltas(volume, store, digests, config);
   const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config, deltas);
   const appending = new Appending(volume, store, digests, config, contents);
-  const ownDirectoryOf = (path: FilePath) => ownAccessOf(revisions, path).catch(ignoreDamage);
+  const ownDirectoryOf = (path: FilePath) =>
+    lastDirectoryIn(heads, revisions.head(path), () => ownAccessOf(revisions, path).catch(ignoreDamage));
   // A directory that only other programs have made and removed has no revision. The changes below it have its rights.
   const newParentSearch = (limits = THOROUGH) => {
     const seen = new SeenParents({ archive, journals, revisions }, Number.POSITIVE_INFINITY, limits);

@@ -365,10 +365,9 @@ export class Backup {
     return { intent, live, head, external, content, revision, ...found, hash, lastRights };
   }
 
-  private async lastRightsAt(head: Head) {
+  private lastRightsAt({ change, record }: Head) {
     // The pipeline's copy of a head lacks the change from outside that its record has saved.
-    const whole = await this.heads.headAt(head.change.path, head.record.operation).catch(ignoreDamage);
-    return await lastRightsOf(this.heads, whole ?? head);
+    return lastRightsOf(this.heads, this.heads.headAt(change.path, record.operation));
   }
 
   private async isStored(

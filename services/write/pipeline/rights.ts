@@ -104,9 +104,12 @@ export interface NewDirectory {
   readonly before?: Omit<NewDirectory, "before"> | undefined;
 }
 
-/** `copiedOver` for the copy of a directory, at a path that has had one. */
+/** The owner of the private file that was last at a directory's path. No ACL may let others in by its group bits. */
+const ownedAs = (last: LastDirectory | undefined) => last?.owner && { owner: last.owner, acl: NO_ACL };
+
+/** `copiedOver` for the copy of a directory, at a path that is made again. */
 function copiedOverDirectory(source: NewDirectory, last: LastDirectory): NewDirectory {
-  const before = last.rights ?? source.rights;
+  const before = last.rights ?? { ...source.rights, ...ownedAs(last) };
   const copy = copiedOver(directoryMetadataOf(source.mode, source.rights), directoryMetadataOf(last.mode, before));
   const { setgid, defaultAcl } = before;
   const acl = withMode(copy.acl ?? NO_ACL, copy.mode);
@@ -245,6 +248,7 @@ export class FilePermissions {
       setgid,
       acl: made.acl,
       defaultAcl,
+      ...ownedAs(last),
     };
     const systemXattrs = this.volume.assignsXattrs ? undefined : NO_XATTRS;
     const xattrs = intent.xattrs && { xattrs: intent.xattrs.set };
