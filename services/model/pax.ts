@@ -7,6 +7,7 @@
 import { textOfAcl } from "./attributes/acl.js";
 import { modeWithoutAcl } from "./attributes/acl-text.js";
 import { isForeignAcl, isTrivialNfs4Acl, NFS4_ACL } from "./attributes/xattrs.js";
+import { bytesOfSpelling, hasEscapes, xattrNameOf } from "./paths/spelling.js";
 
 export type PaxRecords = Map<string, Buffer>;
 
@@ -29,7 +30,9 @@ export const paddingOf = (sizeBytes: number): number => (BLOCK_BYTES - (sizeByte
 
 /** Encodes a record as a latin1 string, one character per byte. A string `value` must be ASCII. */
 export function encodeRecord(key: string, value: Uint8Array | string): string {
-  const name = /^[\w.]*$/.test(key) ? key : latin1Of(Buffer.from(key.replaceAll("%", "%25").replaceAll("=", "%3D")));
+  const name = /^[\w.]*$/.test(key)
+    ? key
+    : latin1Of(bytesOfSpelling(key.replaceAll("%", "%25").replaceAll("=", "%3D")));
   const rest = ` ${name}=${typeof value === "string" ? value : latin1Of(value)}\n`;
   // The length counts its own digits.
   return `${rest.length + String(rest.length + String(rest.length).length).length}${rest}`;
@@ -46,7 +49,8 @@ export function* paxRecordsIn(bytes: Buffer): Generator<[key: string, value: Buf
     const end = at + Number(prefix);
     const equals = bytes.indexOf(0x3d, at);
     if (!prefix || equals < 0 || equals >= end || bytes[end - 1] !== 0x0a) return yield undefined;
-    const key = bytes.toString("utf8", at + prefix.length, equals);
+    const text = bytes.toString("utf8", at + prefix.length, equals);
+    const key = hasEscapes(text) ? xattrNameOf(bytes.subarray(at + prefix.length, equals)) : text;
     yield [key.includes("%") ? key.replace(/%25|%3D/g, decodeURIComponent) : key, bytes.subarray(equals + 1, end - 1)];
     at = end;
   }

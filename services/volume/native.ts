@@ -3,12 +3,12 @@
  * thread, and the asynchronous ones run on a thread pool. openat2 and sync_file_range are only optimizations, with
  * fallbacks for old kernels and seccomp filters.
  */
-import { isUtf8 } from "node:buffer";
 import fs, { constants } from "node:fs";
 import { constants as osConstants } from "node:os";
 import { promisify } from "node:util";
 import koffi from "koffi";
 import { hasSnapshotsName } from "../model/paths/path.js";
+import { xattrNameOf } from "../model/paths/spelling.js";
 import { hasCapability } from "./capabilities.js";
 import { cString } from "./on-disk.js";
 import { stallDetector } from "./stall-detector.js";
@@ -313,24 +313,21 @@ export const isBareSync = (path: string): boolean => Number(llistxattr(cString(p
 export type XattrHolder = number | string;
 
 export async function setXattr(holder: XattrHolder, name: string, value: Uint8Array): Promise<void> {
-  if (typeof holder === "number") await callInPool(fsetxattr, holder, name, value, value.length, 0);
-  else await callInPool(lsetxattr, cString(holder), name, value, value.length, 0);
+  if (typeof holder === "number") await callInPool(fsetxattr, holder, cString(name), value, value.length, 0);
+  else await callInPool(lsetxattr, cString(holder), cString(name), value, value.length, 0);
 }
 
 export function setXattrSync(holder: XattrHolder, name: string, value: Uint8Array): void {
   const [set, target] = typeof holder === "number" ? [fsetxattr, holder] : [lsetxattr, cString(holder)];
-  if (set(target, name, value, value.length, 0) < 0) throw lastError("setxattr");
+  if (set(target, cString(name), value, value.length, 0) < 0) throw lastError("setxattr");
 }
 
 export async function removeXattr(holder: XattrHolder, name: string): Promise<void> {
-  if (typeof holder === "number") await callInPool(fremovexattr, holder, name);
-  else await callInPool(lremovexattr, cString(holder), name);
+  if (typeof holder === "number") await callInPool(fremovexattr, holder, cString(name));
+  else await callInPool(lremovexattr, cString(holder), cString(name));
 }
 
-/**
- * The names of a file's extended attributes; a symlink is not followed. A name that is not UTF-8 is left out, because a
- * protobuf string cannot hold it.
- */
+/** The names of a file's extended attributes, as `xattrNameOf` gives them; a symlink is not followed. */
 export const listXattrs = async (path: string): Promise<string[]> =>
   namesIn(await xattr(llistxattr, [cString(path)], KERNEL_BYTES_MAX));
 
@@ -345,7 +342,7 @@ export const lacksXattrs = (path: string, prefixes: readonly string[]): Promise<
 
 /** The value of one extended attribute; a symlink is not followed. Throws ENODATA when there is none. */
 export const readXattr = (path: string, name: string): Promise<Buffer> =>
-  xattr(lgetxattr, [cString(path), name], KERNEL_BYTES_MAX);
+  xattr(lgetxattr, [cString(path), cString(name)], KERNEL_BYTES_MAX);
 
 const scratch = Buffer.allocUnsafeSlow(KERNEL_BYTES_MAX);
 
@@ -362,17 +359,14 @@ export function listXattrsSync(holder: XattrHolder): string[] {
 /** As `readXattr`, on this thread. */
 export function readXattrSync(holder: XattrHolder, name: string): Uint8Array {
   const [get, path] = typeof holder === "number" ? [getxattr, `/proc/self/fd/${holder}`] : [lgetxattr, cString(holder)];
-  const sizeBytes = Number(get(path, name, scratch, scratch.length));
+  const sizeBytes = Number(get(path, cString(name), scratch, scratch.length));
   if (sizeBytes < 0) throw lastError("getxattr");
   return new Uint8Array(scratch.subarray(0, sizeBytes));
 }
 
 function namesIn(list: Buffer): string[] {
   const names = list.toString("latin1").split("\0").filter(Boolean);
-  return names
-    .map((name) => Buffer.from(name, "latin1"))
-    .filter(isUtf8)
-    .map(String);
+  return names.map((name) => xattrNameOf(Buffer.from(name, "latin1")));
 }
 
 /** Lists or reads attributes by `call`. It tries a small buffer first, and one of `bytesMax` after ERANGE. */

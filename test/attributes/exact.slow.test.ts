@@ -120,3 +120,36 @@ test("a rebuild makes an emptied parent, unless it was removed", async () => {
   assert(existsSync(`${volume}/parents/stays/in`));
   assert.deepEqual(readdirSync(`${local}/new/parents`, { recursive: true }).sort(), ["by-hand", "stays", "stays/in"]);
 });
+
+test("an extended attribute keeps the bytes of its name, whatever they are", async () => {
+  const { client, volume } = world;
+  // Two in Latin-1, one that reads as the spelling of the first, and one in NFD.
+  const names = String.raw`$'gr\xfcn' $'gr\xf6n=%' 'gr�FC�n' $'e\xcc\x81'`;
+  shell(volume, `mkdir odd; echo old >odd/f; for n in ${names}; do setfattr -n "user.$n" -v 1 odd odd/f; done`);
+  const listed = (path: string) =>
+    shell(volume, `getfattr --absolute-names -d ${path} | tail -n +2 | LC_ALL=C sort | cat -v`);
+  const all = listed("odd/f");
+  assert.equal(all.match(/^user/gm)?.length, 4);
+  const assertKept = (...paths: string[]) => {
+    for (const path of paths) assert.equal(listed(path), all, path);
+  };
+  await client.snapshots.create("odd", "odd");
+  await client.copy("odd/f", "odd-file");
+  await client.changeTree([{ action: "copy", path: "odd", target: "odd-tree" }]);
+  await client.write("odd/f", "new");
+  assertKept("odd-file", "odd-tree", "odd-tree/f", "odd/f");
+
+  await run("export odd -o odd.tar");
+  await run("import odd.tar odd-imported");
+  shell(local, "mkdir odd-tar; tar --xattrs -xf odd.tar -C odd-tar");
+  await client.remove("odd", { recursive: true });
+  await run("restore odd --snapshot odd");
+  assertKept("odd", "odd/f", "odd-imported/odd/f", `${local}/odd-tar/odd/f`);
+
+  const value = Buffer.from("1");
+  await client.setAttributes("odd/f", { removeXattrs: ["gr�FC�n"] });
+  assert.equal(listed("odd/f"), all.replace('user.grM-|n="1"\n', ""));
+  await client.setAttributes("odd/f", { setXattrs: { "gr�FC�n": value } });
+  assertKept("odd/f");
+  await assert.rejects(client.setAttributes("odd/f", { setXattrs: { "�C3A9�": value } }), /only in names that are not/);
+});

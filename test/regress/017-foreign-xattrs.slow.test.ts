@@ -18,7 +18,7 @@ function setXattr(file: string, name: string, value: string): void {
 }
 const hex = (name: string, encoding: BufferEncoding = "utf8") => Buffer.from(`user.${name}`, encoding).toString("hex");
 
-test("an extended attribute whose name is not valid text is ignored", async (t) => {
+test("an extended attribute whose name is not valid text is shown by its spelling, and kept", async (t) => {
   const world = await World.start(t);
   const file = path.join(world.root, "file");
   await writeFile(file, "x");
@@ -26,9 +26,9 @@ test("an extended attribute whose name is not valid text is ignored", async (t) 
   setXattr(file, hex("tag"), "kept");
   const core = await world.core();
   const info = await core.files.stat("file" as FilePath);
-  assert.deepEqual(Object.keys(info.xattrs ?? {}), ["tag"]);
+  assert.deepEqual(Object.keys(info.xattrs ?? {}).sort(), ["tag", "�FFFE�"]);
   await core.write("file", "y");
-  assert.deepEqual(Object.keys((await core.files.stat("file" as FilePath)).xattrs ?? {}), ["tag"]);
+  assert.deepEqual(Object.keys((await core.files.stat("file" as FilePath)).xattrs ?? {}).sort(), ["tag", "�FFFE�"]);
 });
 
 test("an extended attribute may have the name of a property that every JavaScript object has", async (t) => {

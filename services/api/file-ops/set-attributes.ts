@@ -1,4 +1,5 @@
 import type { SetAttributesRequest } from "#gen/file_ops_service_pb.js";
+import { bytesOfSpelling, xattrNameOf } from "../../model/paths/spelling.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkMode, checkUpdateTime, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
@@ -40,6 +41,9 @@ export function fromAttributes(
 }
 
 function checkXattrName(name: string, field: string): void {
-  if (name === "" || name.includes("\0") || Buffer.byteLength(name) > XATTR_NAME_BYTES_MAX)
+  const bytes = bytesOfSpelling(name);
+  if (name === "" || name.includes("\0") || bytes.length > XATTR_NAME_BYTES_MAX)
     refuse(field, `must have names of 1 to ${XATTR_NAME_BYTES_MAX} bytes`);
+  if (xattrNameOf(bytes) !== name)
+    refuse(field, "must have escapes only in names that are not UTF-8, as StatFile shows them");
 }

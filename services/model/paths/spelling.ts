@@ -48,6 +48,15 @@ export function spelled(raw: Uint8Array | string): string {
   return /^[ -~]*$/.test(text) ? text : text.split("/").map(spelledName).join("/");
 }
 
+/**
+ * The name of an extended attribute as text, from which `bytesOfSpelling` gets its bytes back. Records hold names in
+ * UTF-8 as they are, in any normal form. So only other names are spelled, and those that would read as a spelling.
+ */
+export function xattrNameOf(bytes: Uint8Array): string {
+  const text = rawTextOf(bytes);
+  return text.isWellFormed() && unspelled(text) === text ? text : text.replace(ALL, escaped);
+}
+
 function spelledName(raw: string): string {
   const name = raw.isWellFormed() ? raw : rawTextOf(bytesOfRawText(raw));
   // Do not normalize an overlong name. It is invalid anyway, and a million combining marks would take minutes.

@@ -2,6 +2,7 @@ import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js
 import { isNoWider } from "../../model/attributes/directory-access.js";
 import { hasContent, LINK_MODE, problemOfTarget } from "../../model/link.js";
 import { ancestorsOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
+import { bytesOfSpelling } from "../../model/paths/spelling.js";
 import { Warnings } from "../../model/warnings.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import { XATTR_BYTES_MAX } from "../../volume/volume.js";
@@ -182,7 +183,7 @@ export class Reception {
 function problemOfXattrs({ xattrs }: ReadEntry): string | undefined {
   let sizeBytes = 0;
   for (const [name, value] of Object.entries(xattrs)) {
-    if (/^$|[\0\ufffd]/.test(name) || Buffer.byteLength(name) > XATTR_NAME_BYTES_MAX)
+    if (/^$|\0/.test(name) || bytesOfSpelling(name).length > XATTR_NAME_BYTES_MAX)
       return `has an extended attribute with the invalid name ${quoted(name)}`;
     sizeBytes += Buffer.byteLength(name) + value.length;
   }
