@@ -113,6 +113,8 @@ export interface LargeChange {
   readonly checks?: readonly Check[];
   /** Special files other than those inside the subtrees of `wholes`. */
   readonly specials?: readonly SpecialFile[];
+  /** The mtimes that existing directories are to keep, although the transaction adds entries to them. */
+  readonly directoryTimesNs?: ReadonlyMap<FilePath, bigint>;
   /**
    * Protects files that other programs create while the transaction runs. If a path did not exist when the transaction
    * checked it, but exists when the changes are applied, it is not overwritten. The result is as if the other program

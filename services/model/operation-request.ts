@@ -137,7 +137,10 @@ export interface Intent {
   readonly movedFrom?: { readonly path: FilePath; readonly depth: number } | undefined;
   /** The rights that a new directory gets, in place of those of `like` or its parent. Only with `mode`. */
   readonly rights?: DirectoryRights | undefined;
-  /** With MAKE_DIRECTORY: the mtime that a restore gives the directory at its end. The change only records it. */
+  /**
+   * The mtime to record for a directory. A moved one gets it when its entries are published, and a restored one
+   * at the end of the restore.
+   */
   readonly directoryTimeNs?: bigint | undefined;
   /** The owner of the file or directory, in place of the one that it would keep or inherit. */
   readonly owner?: Content["owner"] | undefined;

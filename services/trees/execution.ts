@@ -175,6 +175,9 @@ export class Execution {
       // A rename replaces a file or link atomically. If either side is a directory, the old entry needs a removal step.
       const isRemoved = staged ? base.stat?.type === "directory" : !targetDir || hasContent(base.stat?.type);
       if (isRemoved) await this.planRemoval(base, { isReplaced: Boolean(staged ?? targetDir) });
+      const { path, movedFrom, directoryTimeNs } = unit.intent;
+      if (movedFrom && directoryTimeNs !== undefined)
+        await this.workDir.plan.add("times", [path, String(directoryTimeNs)]);
       await this.steps.packing.add({ unit, staged, external, movedExternal });
     }
   }

@@ -11,7 +11,7 @@ import { type Intent, isConditional, type Precondition } from "../model/operatio
 import { type FilePath, problemOfPath } from "../model/paths/path.js";
 import type { Warnings } from "../model/warnings.js";
 import { entriesIn, peekAnew, type TreeEntry, type WalkedEntry } from "../read/query/tree.js";
-import type { Volume } from "../volume/volume.js";
+import type { Stat, Volume } from "../volume/volume.js";
 import { TreeIntents } from "./intents.js";
 
 const PARALLEL = 16;
@@ -44,8 +44,12 @@ export const specialIn = ({ path: top, target }: SpecialFile, path: FilePath): S
 
 export const skipped = (path: FilePath): string => `${path} is a socket, pipe or device, and was not copied`;
 
-/** The intent that creates one entry of a moved or copied tree at its target. `mode` is used only for directories. */
-export function arrivalOf(whole: Between, { path: from, type }: WalkedEntry, mode: number | undefined): TreeIntent {
+/** The intent that creates one entry of a moved or copied tree at its target. `found` is used only for directories. */
+export function arrivalOf(
+  whole: Between,
+  { path: from, type }: WalkedEntry,
+  found?: Pick<Stat, "mode" | "mtimeNs">,
+): TreeIntent {
   const isTop = from === whole.path;
   const path = targetIn(whole, from);
   const precondition = isTop ? whole.targetPrecondition : ANYTHING;
@@ -55,9 +59,10 @@ export function arrivalOf(whole: Between, { path: from, type }: WalkedEntry, mod
       path,
       kind: "MAKE_DIRECTORY",
       source: undefined,
-      mode,
+      mode: found?.mode,
       like: from,
       movedFrom,
+      directoryTimeNs: movedFrom && found?.mtimeNs,
       createOnly: true,
       precondition,
     };
@@ -84,7 +89,7 @@ export function changeOfTree(
     const mode = type === "directory" ? entry.mode : undefined;
     const kind = type === "directory" ? "REMOVE_DIRECTORY" : whole.action === "move" ? "MOVE" : "DELETE";
     const removal = { path, kind, source: undefined, mode, precondition: ANYTHING } as const;
-    return whole.action === "delete" ? [removal] : [removal, arrivalOf(whole, entry, mode) as Intent];
+    return whole.action === "delete" ? [removal] : [removal, arrivalOf(whole, entry, entry) as Intent];
   });
   return { intents };
 }
@@ -124,11 +129,11 @@ export async function expand(
     for (const list of [intents, wholes.filter(({ action }) => action !== "copy")])
       await forEachInSlices<{ readonly path: FilePath }>(list, ({ path }) => named.add(path));
 
-  const addEntry = (whole: SubtreeIntent, entry: WalkedEntry, mode?: number): void => {
+  const addEntry = (whole: SubtreeIntent, entry: WalkedEntry, found?: Stat): void => {
     if (entry.type !== "other") {
       const precondition = entry.path === whole.path ? whole.precondition : ANYTHING;
       if (whole.action !== "copy") add(removalOf(entry, precondition, whole.action === "move"));
-      if (whole.action !== "delete") add(arrivalOf(whole, entry, mode));
+      if (whole.action !== "delete") add(arrivalOf(whole, entry, found));
     } else if (whole.action === "copy") warnings.add(skipped(entry.path));
     else {
       load.add(entry.path);
@@ -146,7 +151,7 @@ export async function expand(
     if (found.type !== "directory") return addEntry(whole, { path, type: "file" });
     change.onDirectory?.(whole);
     await checkDirectory(volume, whole);
-    addEntry(whole, { path, type: "directory" }, found.mode);
+    addEntry(whole, { path, type: "directory" }, found);
     unlisted.push({ whole, path });
   });
   while (unlisted.length > 0) {
@@ -163,9 +168,9 @@ export async function expand(
     });
     await eachOf(below, PARALLEL, async ({ whole, entry }) => {
       signal.throwIfAborted();
-      const mode = whole.action === "delete" ? undefined : (await peekAnew(volume, entry.path))?.mode;
+      const found = whole.action === "delete" ? undefined : await peekAnew(volume, entry.path);
       load.remove(entry.path);
-      addEntry(whole, entry, mode);
+      addEntry(whole, entry, found);
       unlisted.push({ whole, path: entry.path });
     });
   }

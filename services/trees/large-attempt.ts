@@ -132,6 +132,7 @@ export class LargeAttempt {
     this.caveats = targetDirs;
     this.copied = execution.copied;
     this.forOldNames = execution.forOldNames;
+    for (const [path, timeNs] of change.directoryTimesNs ?? []) await workDir.plan.add("times", [path, String(timeNs)]);
     const pages = await workDir.plan.end();
     const receipt = await drafts.end();
     this.named = drafts.named;

@@ -264,7 +264,7 @@ export class Packing {
       content: undefined,
       createOnly: isCreateOnly(asIntent(intent)),
       inode: 0n,
-      mtimeNs: directoryBefore ? (stat?.mtimeNs ?? 0n) : 0n,
+      mtimeNs: directoryBefore ? (intent.directoryTimeNs ?? stat?.mtimeNs ?? 0n) : 0n,
       sourceRevision: 0,
       backupRevision: kept || (base.isHead && head) ? before : 0,
       directoryMode: directoryBefore?.mode ?? 0,

@@ -112,7 +112,7 @@ async function treeToMove(
   // The source is gone. If the target is a directory, this call may be the retry of a completed move. Return a
   // placeholder entry, so that the move is submitted and the write pipeline recognizes the request id (I5).
   const isMoved = (await files.peek(target))?.type === "directory";
-  return isMoved ? [{ path: source, type: "directory", mode: 0, sizeBytes: 0 }] : undefined;
+  return isMoved ? [{ path: source, type: "directory", mode: 0, sizeBytes: 0, mtimeNs: 0n }] : undefined;
 }
 
 /** Lists all entries of the directory `source` for an ordinary move. Returns "large" to choose a large transaction. */

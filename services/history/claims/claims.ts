@@ -158,7 +158,7 @@ export class Claims implements TreeClaims {
   private async noteObstacle(error: UnpublishedError, pages: Pages, tookMs: number): Promise<void> {
     const { volume } = this;
     const { operation } = error.record;
-    const isCheap = pages.clear + pages.put + pages.gone + pages.rights <= CHEAP_PAGES_MAX;
+    const isCheap = pages.clear + pages.put + pages.gone + pages.times + pages.rights <= CHEAP_PAGES_MAX;
     const untilMs = isCheap ? 0 : performance.now() + Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs);
     this.obstacles.set(operation, { error, untilMs });
     // A failure to create the marker is ignored. Only other replicas need it: this replica has the error in

@@ -1,8 +1,8 @@
 /**
  * Runs the plan of a committed large transaction (work-dir.ts). A replica that does so is a "publisher". The plan has
- * four phases: `clear` deletes entries that are in the way, `put` moves staged entries to their live paths, `gone` does
- * the other deletions, and `rights` sets the permissions of directories. In a step, `seen` is the state that the live
- * path had at planning time.
+ * five phases: `clear` deletes entries that are in the way, `put` moves staged entries to their live paths, `gone` does
+ * the other deletions, `times` dates moved directories, and `rights` sets the permissions of directories. In a step,
+ * `seen` is the state that the live path had at planning time.
  */
 
 import { ulid } from "ulid";
@@ -13,6 +13,7 @@ import { baseNameOf, type FilePath, pathHash } from "../../model/paths/path.js";
 import { setThrough } from "../../storage/protocol/attribute-change.js";
 import { lastNameOf } from "../../storage/protocol/deleted-files.js";
 import { type DoubtError, keepFound, SetAsideError } from "../../storage/protocol/found.js";
+import { dateMoved } from "../../storage/protocol/moved-files.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { placeNew, replaceHeld } from "../../storage/protocol/replacement.js";
 import { VolumeFiller } from "../../volume/fill/filler.js";
@@ -102,6 +103,9 @@ export class TreePublication {
       await this.eachStep("put", PARALLEL, (step) => this.put(step));
       // Deletions come second, so that a moved file is always at one of its paths (I2).
       if (await this.has("gone")) await this.removeAll("gone");
+      await this.eachStep("times", PARALLEL, async ([path, mtimeNs]) => {
+        if (await this.has("put")) await dateMoved(volume, path, BigInt(mtimeNs));
+      });
       await this.eachStep("rights", 1, async ([path, mode, rights]) => {
         if (!(await this.has("put"))) return;
         await unless(GONE, volume.giveRights(path, mode, rights)).catch(ignoreNotPlain);

@@ -95,6 +95,8 @@ export interface PlanSteps {
   readonly put: Rename;
   /** All other deletions, in the same order. */
   readonly gone: Rename;
+  /** The mtimes of moved directories, in decimal digits. */
+  readonly times: readonly [path: FilePath, mtimeNs: string];
   /** Permission changes of directories. A directory comes after its subdirectories. */
   readonly rights: RightsStep;
 }
@@ -107,8 +109,14 @@ const pageName = (operation: OperationId, phase: PlanPhase, page: number): strin
   `${workDirOf(operation)}/${phase}.${page}`;
 
 export class PlanWriter {
-  readonly pages: Pages = { clear: 0, put: 0, gone: 0, rights: 0 };
-  private readonly open: { [Each in PlanPhase]: PlanSteps[Each][] } = { clear: [], put: [], gone: [], rights: [] };
+  readonly pages: Pages = { clear: 0, put: 0, gone: 0, times: 0, rights: 0 };
+  private readonly open: { [Each in PlanPhase]: PlanSteps[Each][] } = {
+    clear: [],
+    put: [],
+    gone: [],
+    times: [],
+    rights: [],
+  };
 
   constructor(
     private readonly volume: Volume,

@@ -11,7 +11,7 @@ import { isWithin } from "../../model/paths/path.js";
 const whole = z.number().int().nonnegative();
 
 /** How many pages (files) the plan has for each of its phases (claims/work-dir.ts). */
-export const Pages = z.object({ clear: whole, put: whole, gone: whole, rights: whole });
+export const Pages = z.object({ clear: whole, put: whole, gone: whole, times: whole.default(0), rights: whole });
 export type Pages = z.infer<typeof Pages>;
 
 /**

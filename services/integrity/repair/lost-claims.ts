@@ -52,5 +52,11 @@ export async function lostClaims(
 function pagesIn(names: readonly string[]): Pages {
   const count = (phase: PlanPhase): number =>
     Math.max(0, ...names.flatMap((name) => (name.startsWith(`${phase}.`) ? Number(name.split(".")[1]) + 1 : [])));
-  return { clear: count("clear"), put: count("put"), gone: count("gone"), rights: count("rights") };
+  return {
+    clear: count("clear"),
+    put: count("put"),
+    gone: count("gone"),
+    times: count("times"),
+    rights: count("rights"),
+  };
 }

@@ -17,6 +17,7 @@ export interface TreeEntry extends WalkedEntry {
   /** Permission bits. */
   readonly mode: number;
   readonly sizeBytes: number;
+  readonly mtimeNs: bigint;
 }
 
 /**
@@ -82,7 +83,7 @@ export class Trees {
       const stat = !isLeft && (await unless(["ENOENT"], volume.peek(path)).catch(asInvalid(path)));
       if (!stat) continue;
       if (stat.type === "other") return "large";
-      all.push({ path, type: stat.type, mode: stat.mode, sizeBytes: stat.sizeBytes });
+      all.push({ path, type: stat.type, mode: stat.mode, sizeBytes: stat.sizeBytes, mtimeNs: stat.mtimeNs });
     }
     return all;
   }

@@ -6,6 +6,7 @@
 import { ChangedMeanwhileError } from "../../errors/index.js";
 import { eachOf } from "../../model/async/each.js";
 import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Warnings } from "../../model/warnings.js";
 import { ignoreNotPlain, type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
@@ -35,6 +36,15 @@ export async function linkMoved(volume: Volume, { path, inode }: Identified, nam
   const linked = await volume.stat(name);
   if (linked?.type !== "file" || linked.inode !== inode) throw new ChangedMeanwhileError({ path });
   return true;
+}
+
+/**
+ * Gives a moved directory the time of its source. Call it when its entries have arrived, since each of them changes
+ * that time. A directory that is gone, or whose time the service may not set, must not hold up the move.
+ */
+export async function dateMoved(volume: Volume, path: FilePath, mtimeNs: bigint): Promise<void> {
+  const dating = volume.dateDirectory(path, mtimeNs).catch(ignoreNotPlain);
+  await succeeded(dating, ["ENOENT", "ENOTDIR", "ESTALE", "EACCES", "EPERM"]);
 }
 
 /**

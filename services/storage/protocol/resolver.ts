@@ -14,7 +14,7 @@ import type { Expected } from "./expected.js";
 import { keepFound } from "./found.js";
 import { type Head, ignoreDamage, isDamage, MissingRecordError } from "./heads.js";
 import { correctLateRights } from "./late-rights.js";
-import { followsCopy, movedFilesIn, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
+import { dateMoved, followsCopy, movedFilesIn, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
 import {
   attributesLeaf,
   closedName,
@@ -164,6 +164,11 @@ export class Resolver {
       return await this.appends.publish(record, isFresh);
     }
     const steps = await this.stepsOf(record);
+    // The moved directories of a finished operation may have changed since, and must not be dated back. A time of 0 in
+    // another replica's record may mean that it has none.
+    const moved = steps.filter((step) => makesDirectory(step) && step.movedFrom && (isFresh || step.mtimeNs !== 0n));
+    const isDating =
+      moved.length > 0 && (isFresh || !!(await this.volume.list(this.volume.control(directory)))?.length);
     const goThrough = (
       some: Iterable<IndexedChange>,
       parallel: number,
@@ -199,6 +204,8 @@ export class Resolver {
       for (const [below, failure] of failures) if (isBelow(below, step.path)) throw failure;
       await this.publishDirectory(directory, step, isFresh);
     });
+    if (isDating && failures.size === 0)
+      await goThrough(moved, PARALLEL, ({ path, mtimeNs }) => dateMoved(this.volume, path, mtimeNs));
     // The failures may only mean that another replica has finished the operation. Retry with existence checks.
     if (isFresh && failures.size > 0) return this.publishAll(operation);
     const [first, ...others] = failures.keys();

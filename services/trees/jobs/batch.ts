@@ -6,7 +6,7 @@ import { ChangedMeanwhileError } from "../../errors/index.js";
 import { allOf, batchesOf } from "../../model/async/each.js";
 import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import { type SpecialFile, TREE_NAMES_MAX, type TreeIntent } from "../../model/large-change.js";
-import type { FilePath } from "../../model/paths/path.js";
+import { type FilePath, parentOf } from "../../model/paths/path.js";
 import { peekAnew } from "../../read/query/tree.js";
 import { type Stat, unless, type Volume } from "../../volume/volume.js";
 import { ANYTHING, arrivalOf, removalOf, specialIn } from "../expansion.js";
@@ -31,6 +31,7 @@ const OWN_BITS = 0o700;
 export class TreeJobBatch {
   readonly intents: TreeIntent[] = [];
   readonly specials: SpecialFile[] = [];
+  readonly directoryTimesNs = new Map<FilePath, bigint>();
   /** How many entries the batch adds to the job's progress. */
   entries = 0;
   isLast = false;
@@ -78,6 +79,8 @@ export class TreeJobBatch {
     const { work, entered } = this;
     const { kind, path } = step;
     this.entries += Number(isCounted(work, step));
+    const parent = parentOf(path) as FilePath;
+    if (work.action === "move" && path !== work.path && !entered.has(parent)) await this.keepTime(parent);
     if (kind === "special") return void (work.action !== "copy" && this.specials.push(specialIn(work, path)));
     if (kind === "file") {
       this.sizeBytes += stat?.sizeBytes ?? 0;
@@ -87,21 +90,38 @@ export class TreeJobBatch {
     if (stat?.type !== "directory") throw new ChangedMeanwhileError({ path });
     if (kind === "enter") {
       entered.set(path, this.intents.length);
-      return this.arrive(step, stat.mode);
+      return this.arrive(step, stat);
     }
     const isWhole = entered.delete(path);
+    // An undo takes the directory's time from the record of its removal.
+    const directoryTimeNs = work.action === "move" && !isWhole ? await this.keepTime(path) : undefined;
     // `isListed` would tell the transaction that all entries of the directory are known, so that it need not list them.
     // Clear it, because the walk may have listed the directory many batches ago.
     if (work.action !== "copy")
-      this.push({ ...removalOf(step, ANYTHING, isWhole && work.action === "move"), isListed: undefined });
+      this.push({
+        ...removalOf(step, ANYTHING, isWhole && work.action === "move"),
+        isListed: undefined,
+        directoryTimeNs,
+      });
     if (work.target && !isWhole) await this.close(targetOf(work, path), stat.mode);
   }
 
-  private arrive(step: TreeJobStep, mode: number | undefined): void {
+  /**
+   * Keeps and returns the time of a directory that an earlier batch has moved in part. Only its target still has that
+   * time, since the batch has taken entries out of the source.
+   */
+  private async keepTime(source: FilePath): Promise<bigint | undefined> {
+    const target = targetOf(this.work, source);
+    const timeNs = this.directoryTimesNs.get(target) ?? (await peekAnew(this.volume, target))?.mtimeNs;
+    if (timeNs !== undefined) this.directoryTimesNs.set(target, timeNs);
+    return timeNs;
+  }
+
+  private arrive(step: TreeJobStep, found: Stat | undefined): void {
     const { work } = this;
     if (work.action === "delete") return;
     this.push(
-      arrivalOf({ ...work, overwrite: false, precondition: ANYTHING, targetPrecondition: ANYTHING }, step, mode),
+      arrivalOf({ ...work, overwrite: false, precondition: ANYTHING, targetPrecondition: ANYTHING }, step, found),
     );
   }
 

@@ -73,12 +73,12 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     using lease = await jobLease(dependencies, job, changed, this.stop, { prepare: (held) => this.count(held) }, read);
     const { volume, limits } = dependencies;
     for await (const batch of TreeJobBatch.split(volume, job.request, this.remainder(), limits.treeBatchEntriesMax)) {
-      const { intents, specials, entries, isLast } = batch;
+      const { intents, specials, directoryTimesNs, entries, isLast } = batch;
       if (intents.length === 0) continue;
       await this.checkWanted();
       this.stop.throwIfAborted();
       await recorder.flush({ pending: { attempt: recorder.status.entry, entries, isLast } });
-      await this.commit({ intents, specials }, lease);
+      await this.commit({ intents, specials, directoryTimesNs }, lease);
     }
     return "SUCCEEDED" as const;
   }

@@ -106,3 +106,33 @@ test("open files and pipes move with their directory, go with it, and are named 
     shell("test ! -e odd");
   }
 });
+
+test("every kind of move keeps the times of directories, and so does its undo", async () => {
+  const ways: Record<string, (path: string, target: string) => Promise<() => Promise<unknown>>> = {
+    ordinary: async (path, target) => {
+      const { operationId } = (await client.move(path, target)).result;
+      return () => run(0, "undo", "--operation", operationId, "--keep-times");
+    },
+    large: async (path, target) => {
+      const { operationId } = (await client.changeTree([{ action: "move", path, target }])).result;
+      return () => run(0, "undo", "--operation", operationId, "--keep-times");
+    },
+    job: async (path, target) => {
+      const reported = await run(0, "mv", path, target, "--in-batches");
+      return () => run(0, ...(/undo dated .*--keep-times/.exec(reported)?.[0].split(" ") ?? []));
+    },
+  };
+  const timesIn = (top: string) => String(shell(`cd ${top}; find . -type d -printf '%p %T@\\n' | sort`));
+  for (const [way, move] of Object.entries(ways)) {
+    const [path, target] = [`dated/${way}`, `dated/${way}-moved`];
+    shell(`mkdir -p ${path}/{empty,shut,sub/deep}; cd ${path}; touch shut/1 sub/{1,2,3,4,5} sub/deep/1 z
+      ${way === "ordinary" ? "" : "mkfifo sub/pipe"}
+      chmod 555 shut; for each in . empty shut sub sub/deep; do touch -d @$((++n))000000.5 $each; done`);
+    const before = timesIn(path);
+    const undo = await move(path, target);
+    assert.equal(timesIn(target), before, way);
+    shell(`if [ -p ${target}/sub/pipe ]; then rm ${target}/sub/pipe; fi`);
+    await undo();
+    assert.equal(timesIn(path), before, `the undo of ${way}`);
+  }
+});
