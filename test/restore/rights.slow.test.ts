@@ -18,6 +18,8 @@ const RULES = `
   permit (principal in Safefile::Group::"team", action, resource in Safefile::Path::"team");
   permit (principal in Safefile::Group::"team", action == Safefile::Action::"write", resource in Safefile::Path::"drop");
   forbid (principal in Safefile::Group::"team", action, resource in Safefile::Path::"team/was-file/secret");
+  permit (principal == Safefile::Identity::"token:operator", action, resource);
+  forbid (principal == Safefile::Identity::"token:operator", action == Safefile::Action::"read", resource in Safefile::Path::"dated/hidden");
   forbid (principal, action == Safefile::Action::"delete", resource in Safefile::Path::"kept/records");`;
 
 const cleanup = Cleanup.of({ after });
@@ -28,7 +30,7 @@ const writeTokens = (callers: Record<string, string[]>) => {
   const tokens = Object.entries(callers).map(([name, groups]) => ({ name, groups, sha256: sha256Of(name) }));
   return writeFile(identityFile, JSON.stringify({ tokens }));
 };
-await writeTokens({ admin: [], amy: ["team"], revoked: ["team"], demoted: ["team"] });
+await writeTokens({ admin: [], operator: [], amy: ["team"], revoked: ["team"], demoted: ["team"] });
 const site = await Guarded.prepare(cleanup, RULES, {});
 const replica = await site.start({ identityFile, drainMs: 100 });
 function as(token: string, { address } = replica): SafefileClient {
@@ -86,6 +88,24 @@ test("an undo tells neither the names nor the number of hidden paths, and does n
   const { code, stdout, stderr } = await safefile(["undo", "--operation", three], { address: replica.address, env });
   assert.deepEqual([code, /b\/[xyz]/.test(stdout + stderr)], [1, false], stdout + stderr);
   await untilRefused("b/y");
+});
+
+test("only a path that the caller may read makes an include ambiguous", async () => {
+  for (const name of ["hidden/acme.d/a", "hidden/acme.txt", "open/plain.txt"]) await write(`dated/${name}`, "old");
+  const tree = { path: "dated", tree: true };
+  await admin.snapshots.create("dated", "dated");
+  await admin.remove("dated", { recursive: true });
+  const { id } = await run(admin, { ...tree, point: { case: "asOfSnapshot", value: "dated" }, keepTimes: true });
+  const operator = as("operator");
+  const refusalOf = async (glob: string) => {
+    const point = { case: "undo", value: { restoreId: id } } as const;
+    const undo = await start(operator, { ...tree, point, include: [glob], dryRun: true });
+    await until(async () => (await operator.getRestore(undo)).endTime !== undefined);
+    await assert.rejects(operator.exportTree("dated", { include: [glob] }), { reason: "PERMISSION_DENIED" });
+    return (await operator.getRestore(undo)).error?.message ?? "";
+  };
+  assert.match(await refusalOf("plain*"), /deeper paths/);
+  assert.deepEqual([await refusalOf("acme*"), await refusalOf("other*")], ["", ""]);
 });
 
 test("the error of a file names no hidden path, and the audit trail has the refusal, even of a dry run", async () => {

@@ -142,7 +142,7 @@ export class TreeGlobs {
   /**
    * A shell matches `*.txt` at the top only, and a .gitignore at any depth. The first reading may leave files out of an
    * archive or a restore, and the second may expose, overwrite or delete more than was meant. So this throws if the
-   * reading decides about `path`. The error does not name it, since the caller may have no right to read it.
+   * reading decides about `path`. That shows that `path` exists, so ask only about paths that the caller may read.
    */
   private async refuseTwoMeanings(path: string, asked: Asked): Promise<void> {
     const { scope } = this;

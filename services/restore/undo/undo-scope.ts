@@ -18,6 +18,7 @@ export class UndoScope {
   constructor(
     private readonly request: RestoreRequest,
     undone: RestoreRequest | undefined,
+    private readonly mayRead: (path: FilePath) => boolean,
   ) {
     const { path, tree, include, exclude, releases } = request;
     this.globs = new TreeGlobs(request);
@@ -31,8 +32,12 @@ export class UndoScope {
     return !(tree ? isWithin(path, top) : path === top) && !this.isBeside(path);
   }
 
+  /**
+   * An undo may run without the right to read its whole tree. So no glob sees a path that the caller may not read: the
+   * job's counts, or the refusal of an ambiguous include, would confirm a guess of its name.
+   */
   async selects(path: FilePath): Promise<boolean> {
-    return this.isBeside(path) || (await this.globs.selects(path));
+    return this.mayRead(path) && (this.isBeside(path) || (await this.globs.selects(path)));
   }
 
   /** All paths with revisions that are not outside. Not for the undo of a job, whose plan lists its paths. */

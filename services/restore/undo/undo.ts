@@ -67,7 +67,7 @@ export class Undo {
     this.hidden = spill.list();
     this.hardLinks = new HardLinks(spill);
     this.times = spill.map();
-    this.scope = new UndoScope(job.request, undone?.request);
+    this.scope = new UndoScope(job.request, undone?.request, this.mayRead);
     this.oldNames = new OldNames(dependencies.volume);
   }
 
@@ -157,19 +157,14 @@ export class Undo {
     for await (const part of parts) for (const { path } of part?.changes ?? []) yield path;
   }
 
-  /**
-   * Yields the paths that match the request's globs. Paths that the caller may not read go to `hidden` before any glob
-   * is applied. Otherwise the caller could guess their names by trying globs and watching the job's counts.
-   */
+  /** Yields the paths that match the request's globs. Those that the caller may not read go to `hidden`, uncounted. */
   private async *selected(paths: Items<FilePath>, onPath: () => void) {
     for await (const path of paths) {
       await yieldIfDue();
-      if (!this.mayRead(path)) {
-        await this.hidden.push(path);
-        continue;
-      }
-      onPath();
-      if (await this.scope.selects(path)) yield path;
+      const isSelected = await this.scope.selects(path);
+      if (isSelected || this.mayRead(path)) onPath();
+      else await this.hidden.push(path);
+      if (isSelected) yield path;
     }
   }
 
