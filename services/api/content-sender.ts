@@ -146,7 +146,7 @@ export class ContentSender {
   /** Sends an archive as if it were a file at `path`, so that clients check it like any other download. */
   async *archive(
     path: string,
-    { sizeBytes: size, isSizeEstimated, warnings, pointNote, unsteady, chunks }: Export,
+    { sizeBytes: size, isSizeEstimated, warnings, pointNote, unsteady, chunks, lateWarnings }: Export,
     call: Call,
     skipsDigest: boolean,
     excludeWarnings: string[],
@@ -164,7 +164,7 @@ export class ContentSender {
     });
     const digest = skipsDigest ? undefined : createHash("sha256");
     const sentBytes = yield* chunksOf(chunks, [0, size], call, digest);
-    yield trailerOf(sentBytes, digest?.digest());
+    yield trailerOf(sentBytes, digest?.digest(), lateWarnings());
   }
 }
 
@@ -200,9 +200,9 @@ const chunkOf = (data: Uint8Array, offset: number): DownloadMessage => ({
 });
 
 /** Builds the last message of a download. A partial read has no `sha256`. */
-const trailerOf = (sentBytes: number, sha256: Uint8Array | undefined): DownloadMessage => ({
+const trailerOf = (sentBytes: number, sha256: Uint8Array | undefined, warnings: string[] = []): DownloadMessage => ({
   part: {
     case: "trailer",
-    value: { sha256: sha256 ?? new Uint8Array(), sizeBytes: BigInt(sentBytes) },
+    value: { sha256: sha256 ?? new Uint8Array(), sizeBytes: BigInt(sentBytes), warnings },
   },
 });

@@ -80,6 +80,12 @@ exceptions:
   - why: Only the command compares each file of an archive with its digest.
     clients: [python]
     fields: [ExportTreeRequest.skip_digests]
+  - why: Only the command salvages a damaged tree. The client has no warnings after the end of a download.
+    clients: [python]
+    fields: [ExportTreeRequest.skip_damaged]
+  - why: Only the service sets it, in the trailer of an export.
+    clients: [go, python, java, rust]
+    fields: [ContentTrailer.warnings]
   - why: The client reads a revision by ReadRevision.
     clients: [typescript, go, python, java]
     fields: [ReadFileRequest.revision]

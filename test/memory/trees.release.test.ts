@@ -34,7 +34,10 @@ function lowerLimits(t: TestContext): void {
 
 async function exportOf(t: TestContext, core: Core, point?: Point) {
   const managed = new ManagedPaths(core.index, core.tails, core.revisions);
-  const exports = new Exports({ ...core, managed, timeline: new Timeline(core.revisions), states: statesOf(core) });
+  const exports = new Exports(
+    { ...core, managed, timeline: new Timeline(core.revisions), states: statesOf(core) },
+    assert.ifError,
+  );
   const request = { path: at("tree"), point, include: [], exclude: [], allowIncomplete: false };
   const held: number[] = [];
   await using archive = await exports.open(request, t.signal, (bytes) => held.push(bytes));

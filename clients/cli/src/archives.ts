@@ -36,8 +36,9 @@ export async function exportTree(context: CommandContext, typed: string, options
   const asOf = asOfFrom(options);
   const include = treeIncludes(volumePath(typed), options);
   const exclude = await treeExcludes(context, volumePath(typed), options);
-  const download = await client.exportTree(volumePath(typed), { asOf, include, exclude, allowIncomplete, signal });
-  const { warnings, unsteady } = download;
+  const wanted = { asOf, include, exclude, allowIncomplete, skipDamaged: allowIncomplete, signal };
+  const download = await client.exportTree(volumePath(typed), wanted);
+  const { unsteady } = download;
   output.pointNote(download.pointNote);
   // With --json, progress is printed on stdout. If the archive goes there too, turn progress off, or it would corrupt
   // the archive.
@@ -64,13 +65,14 @@ export async function exportTree(context: CommandContext, typed: string, options
         writtenBytes += bytes;
       };
       await writeTarget(target, source, { mode: 0o600, onBytes }, signal);
-      const document = { local, sizeBytes, warnings, ...(unsteady.count > 0 && { unsteady }) };
+      const document = { local, sizeBytes, warnings: download.warnings, ...(unsteady.count > 0 && { unsteady }) };
       await output.result(document, `${shownName(local)}: ${sizeText(writtenBytes)}`);
     }
   } finally {
     download.cancel();
   }
   for (const line of unsteadyLines(unsteady.paths, unsteady.count)) output.note(line);
+  const { warnings } = download;
   if (warnings.length > 0) throw new CliError("the archive is incomplete:", EXIT.partial, { details: warnings });
 }
 

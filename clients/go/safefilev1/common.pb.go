@@ -1582,7 +1582,7 @@ type ContentHeader struct {
 	// For ExportTree: as in Capture. Unlike `warnings`, these do not mean that the archive is incomplete.
 	ExcludeWarnings []string `protobuf:"bytes,72,rep,name=exclude_warnings,json=excludeWarnings,proto3" json:"exclude_warnings,omitempty"`
 	// For ExportTree: the archive has files without a revision. If other programs change those before they are sent, the
-	// chunks have more or fewer bytes than `size_bytes`. The trailer has their number.
+	// chunks have more or fewer bytes than `size_bytes`. The trailer has their number. Always set with `skip_damaged`.
 	SizeEstimated bool `protobuf:"varint,73,opt,name=size_estimated,json=sizeEstimated,proto3" json:"size_estimated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1836,7 +1836,9 @@ type ContentTrailer struct {
 	// SHA-256 of the whole content, 32 bytes, computed from the bytes sent. Empty when only a part was requested.
 	Sha256 []byte `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	// How many bytes were sent.
-	SizeBytes     int64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	SizeBytes int64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// For an export with `skip_damaged`: the damaged files that it has left out. After 100, they are only counted.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1883,6 +1885,13 @@ func (x *ContentTrailer) GetSizeBytes() int64 {
 		return x.SizeBytes
 	}
 	return 0
+}
+
+func (x *ContentTrailer) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // A record of something that went wrong, and of what became of it.
@@ -2718,11 +2727,12 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1b\n" +
 	"\x06crc32c\x18\x03 \x01(\aH\x00R\x06crc32c\x88\x01\x01B\t\n" +
-	"\a_crc32c\"G\n" +
+	"\a_crc32c\"c\n" +
 	"\x0eContentTrailer\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\"\xa3\x04\n" +
+	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xa3\x04\n" +
 	"\bIncident\x12\x1f\n" +
 	"\vincident_id\x18\x01 \x01(\tR\n" +
 	"incidentId\x12\x16\n" +

@@ -4831,7 +4831,10 @@ type ExportTreeRequest struct {
 	// The trailer then has no digest, and the service checks packed contents only by the digests of their blocks.
 	// With `allow_incomplete`, a file that has no whole state to send at its turn does not end the export. Its entry is
 	// empty, and has a SHA-256 of zeros: read that file by itself.
-	SkipDigests   bool `protobuf:"varint,9,opt,name=skip_digests,json=skipDigests,proto3" json:"skip_digests,omitempty"`
+	SkipDigests bool `protobuf:"varint,9,opt,name=skip_digests,json=skipDigests,proto3" json:"skip_digests,omitempty"`
+	// Leaves out files whose stored content is damaged, and lists them in the trailer's `warnings`, which the caller must
+	// read. Each stored content is read once more for that, for at most 20 seconds. Unset, such a file ends the export.
+	SkipDamaged   bool `protobuf:"varint,10,opt,name=skip_damaged,json=skipDamaged,proto3" json:"skip_damaged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4938,6 +4941,13 @@ func (x *ExportTreeRequest) GetAllowIncomplete() bool {
 func (x *ExportTreeRequest) GetSkipDigests() bool {
 	if x != nil {
 		return x.SkipDigests
+	}
+	return false
+}
+
+func (x *ExportTreeRequest) GetSkipDamaged() bool {
+	if x != nil {
+		return x.SkipDamaged
 	}
 	return false
 }
@@ -7056,7 +7066,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\bpolicies\x18\x02 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\x12!\n" +
 	"\fremove_paths\x18\x03 \x03(\tR\vremovePaths\"P\n" +
 	"\x14SetRetentionResponse\x128\n" +
-	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\xd8\x02\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\xfb\x02\n" +
 	"\x11ExportTreeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12:\n" +
@@ -7067,7 +7077,9 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\ainclude\x18\x05 \x03(\tR\ainclude\x12\x18\n" +
 	"\aexclude\x18\x06 \x03(\tR\aexclude\x12)\n" +
 	"\x10allow_incomplete\x18\a \x01(\bR\x0fallowIncomplete\x12!\n" +
-	"\fskip_digests\x18\t \x01(\bR\vskipDigestsB\a\n" +
+	"\fskip_digests\x18\t \x01(\bR\vskipDigests\x12!\n" +
+	"\fskip_damaged\x18\n" +
+	" \x01(\bR\vskipDamagedB\a\n" +
 	"\x05point\"\xbe\x01\n" +
 	"\x12ExportTreeResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +

@@ -106,7 +106,8 @@ impl Import {
             if data.is_empty() {
                 self.unanswered = Outcome::Unknown;
                 let sha256 = Bytes::copy_from_slice(&digest.finalize());
-                self.send(&requests, Part::Trailer(v1::ContentTrailer { sha256, size_bytes: offset })).await?;
+                let trailer = v1::ContentTrailer { sha256, size_bytes: offset, ..Default::default() };
+                self.send(&requests, Part::Trailer(trailer)).await?;
                 break;
             }
             digest.update(&data);

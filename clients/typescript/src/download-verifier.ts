@@ -20,6 +20,8 @@ export class DownloadVerifier {
   readonly sizeBytes: number;
   /** SHA-256 of the whole content, checked against the server's. Undefined before the end, and for a part of a file. */
   sha256: Uint8Array | undefined;
+  /** The warnings of the header and, after the end, of the trailer. */
+  warnings: readonly string[];
   readonly #path: string;
   readonly #start: number;
   readonly #isDigested: boolean;
@@ -33,6 +35,7 @@ export class DownloadVerifier {
     if (first?.part.case !== "header") throw broken(path, "did not begin with a header");
     const { file, revision, offset, sizeBytes } = first.part.value;
     this.header = first.part.value;
+    this.warnings = this.header.warnings;
     this.#path = path;
     this.#start = this.#streamStart = this.#at = Number(offset);
     this.sizeBytes = Number(sizeBytes);
@@ -75,6 +78,7 @@ export class DownloadVerifier {
 
   #end(trailer: ContentTrailer): undefined {
     this.#ended = true;
+    if (trailer.warnings.length > 0) this.warnings = [...this.warnings, ...trailer.warnings];
     const sentBytes = this.#at - this.#start;
     const isAsAnnounced = sentBytes === this.sizeBytes || this.header.sizeEstimated;
     if (Number(trailer.sizeBytes) !== this.#at - this.#streamStart || !isAsAnnounced) {

@@ -77,9 +77,9 @@ export class Download implements AsyncIterable<Uint8Array> {
     return this.#verifier.header.revision;
   }
 
-  /** For the tar archive of `exportTree`: the entries that are missing from it, and why. */
+  /** For the tar archive of `exportTree`: the entries that are missing from it, and why. See `skipDamaged`. */
   get warnings(): readonly string[] {
-    return this.#verifier.header.warnings;
+    return this.#verifier.warnings;
   }
 
   /** For an export: warnings about excludes that probably do not match what was intended. */

@@ -321,11 +321,20 @@ export abstract class HistoryCalls {
 
   /** Opens a file or a tree as a tar archive. It is complete only once the iteration has ended without an error. */
   async exportTree(path: string, options: ExportOptions = {}): Promise<Download> {
-    const { asOf, include = [], exclude = [], allowIncomplete, skipDigests } = options;
+    const { asOf, include = [], exclude = [], allowIncomplete, skipDigests, skipDamaged } = options;
     checkPointKeys(options, "give asOf: a Date, { snapshot: NAME } or { operation: ID }", "asOf");
     const point = asOf && pointOf(asOf);
     const { channel, volume, open } = this.calling(options);
-    const request = { volume, path, point, include: [...include], exclude: [...exclude], allowIncomplete, skipDigests };
+    const request = {
+      volume,
+      path,
+      point,
+      include: [...include],
+      exclude: [...exclude],
+      allowIncomplete,
+      skipDigests,
+      skipDamaged,
+    };
     return open(path || ".", () => channel.serverStream(methods().exportTree, request), skipDigests);
   }
 

@@ -90,6 +90,8 @@ export interface ExportOptions extends Pick<CallOptions, "volume" | "signal"> {
    * download has no `sha256`. Use this only if you verify each file against the SHA-256 in its pax header.
    */
   readonly skipDigests?: boolean;
+  /** Leave out files whose stored content is damaged. The download's `warnings` list them only after its last byte. */
+  readonly skipDamaged?: boolean;
 }
 
 export interface VerifyMirrorOptions extends Pick<CallOptions, "volume" | "signal"> {

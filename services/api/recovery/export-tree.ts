@@ -27,9 +27,9 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
         await history.hold(hold, path, point.snapshot ?? point.timeMs).catch((error: unknown) => {
           if (error instanceof SnapshotNotFoundError || error instanceof SnapshotEditedError) throw error;
         });
-      const { allowIncomplete, skipDigests } = request;
+      const { allowIncomplete, skipDigests, skipDamaged } = request;
       using drawn = drawFor(rights.permit(caller), "exports");
-      const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, skipDigests };
+      const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, skipDigests, skipDamaged };
       await using archive = await exports.open(wanted, signal, drawn.resize);
       yield* reading.archive(named, archive, { signal }, skipDigests, excludeWarnings);
     } finally {

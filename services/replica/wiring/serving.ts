@@ -157,7 +157,7 @@ export function serve(
     states,
     watches,
     past: engine,
-    exports: new Exports({ ...engine, states }),
+    exports: new Exports({ ...engine, states }, (error) => notices.failed(error)),
     imports,
     restores,
     treeJobs,

@@ -48,6 +48,8 @@ export interface ExportRequest {
    * Skips verifying contents on the server, because the client checks each file against the digest in its tar header.
    */
   readonly skipDigests?: boolean;
+  /** Leaves out files whose stored content is damaged. The client reads their names after the archive. */
+  readonly skipDamaged?: boolean;
 }
 
 /** Details of a revision that are known only if its record was read while selecting the entries. */

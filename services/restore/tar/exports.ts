@@ -10,11 +10,12 @@ import { liveFile, liveStampOf } from "../../past/live-file.js";
 import { isUnknown } from "../../past/past-tree.js";
 import { readStoredContent } from "../../past/side.js";
 import { revisionsOf } from "../../read/query/revisions.js";
-import type { Store } from "../../storage/objects/store.js";
+import { digested, type Store } from "../../storage/objects/store.js";
 import { outsideEtagOf } from "../../storage/protocol/heads.js";
 import { Spill } from "../../volume/spill/spill.js";
 import { NotPlainError, unless } from "../../volume/volume.js";
 import { ChangingFiles, seemsInUse, type TakenFile } from "./changing-files.js";
+import { DamagedFiles } from "./damaged-files.js";
 import { ExportOvertakenError, TORN } from "./errors.js";
 import {
   type ExportEntry,
@@ -41,12 +42,14 @@ const WINDOW_ENTRY_BYTES = 4_800;
 
 export interface Export extends AsyncDisposable {
   readonly sizeBytes: number;
-  /** The archive has files of other programs. If they change, it gets another size. */
+  /** The archive gets another size if files of other programs change, or if damaged files are left out. */
   readonly isSizeEstimated: boolean;
   readonly warnings: string[];
   readonly pointNote: string;
   readonly unsteady: ExportPlan["unsteady"];
   readonly chunks: AsyncIterable<Uint8Array>;
+  /** After the last chunk: the files that were left out at their turn. */
+  lateWarnings(): string[];
 }
 
 /** A selected entry, with the properties that depend on the rest of the archive. */
@@ -68,7 +71,10 @@ interface Found {
  * Makes tar archives of trees. Takes no lease: a revision never changes, and any other file is checked as it is read.
  */
 export class Exports {
-  constructor(private readonly parts: ExportParts & { readonly store: Store }) {}
+  constructor(
+    private readonly parts: ExportParts & { readonly store: Store },
+    private readonly onDamage: (error: unknown) => void,
+  ) {}
 
   /** `onHeld` is called with the number of bytes in memory, and throws if they are too many. */
   async open(request: ExportRequest, signal: AbortSignal, onHeld: (bytes: number) => void): Promise<Export> {
@@ -88,7 +94,7 @@ export class Exports {
         : { ...entry, path: nameOf(entry.path), ...(entry.hardLinkOf && { hardLinkOf: nameOf(entry.hardLinkOf) }) };
     const all = spill.list<Member>();
     let sizeBytes = END_BYTES;
-    let isSizeEstimated = false;
+    let isSizeEstimated = request.skipDamaged === true;
     for await (const window of batchesOf(membersOf(plan.select(spill), spill, archivedPath !== tree), WINDOW)) {
       if (all.length === 0) hold({ windowBytes: WINDOW_ENTRY_BYTES * window.length });
       const unsized = window.filter(({ archivedBytes }) => archivedBytes === 0);
@@ -99,6 +105,7 @@ export class Exports {
       await all.pushAll(window);
     }
     const kept = onFailure.move();
+    const damaged = request.skipDamaged ? new DamagedFiles(signal, this.onDamage) : undefined;
     return {
       [Symbol.asyncDispose]: () => kept.disposeAsync(),
       sizeBytes,
@@ -106,7 +113,8 @@ export class Exports {
       warnings: plan.warnings.sentences,
       unsteady: plan.unsteady,
       pointNote: plan.isTorn ? `The tree ${TORN}.` : noteOn(request.point),
-      chunks: writeTar(this.sent(all, request, spill, renamed, signal)),
+      chunks: writeTar(this.sent(all, request, spill, renamed, damaged, signal)),
+      lateWarnings: () => damaged?.warnings.sentences ?? [],
     };
   }
 
@@ -116,6 +124,7 @@ export class Exports {
     { point, allowIncomplete, skipDigests = false }: ExportRequest,
     spill: Spill,
     renamed: (entry: WrittenEntry) => WrittenEntry,
+    damaged: DamagedFiles | undefined,
     signal: AbortSignal,
   ): AsyncGenerator<WrittenEntry[]> {
     const changing = new ChangingFiles(this.parts, spill, signal);
@@ -140,14 +149,24 @@ export class Exports {
       for (const { member, entry } of batch) {
         const { planned, firstName } = member;
         const isCutOff = firstName !== undefined && unlinkable.size > 0 && (await unlinkable.has(firstName));
-        if (entry && !isCutOff) entries.push(renamed(entry));
-        else if (planned.from !== "live") entries.push(renamed(await this.entryOf(planned, undefined, skipDigests)));
-        else {
+        const found = isCutOff ? undefined : entry;
+        if (!found && planned.from === "live") {
           yield entries.splice(0);
           using taken = await take(planned);
           if (planned.hardLinkId && !taken.isAsSelected) await unlinkable.add(planned.path);
           if (taken.entry) yield [renamed(taken.entry)];
+          continue;
         }
+        const named = renamed(found ?? (await this.entryOf(planned, undefined, skipDigests)));
+        if (!damaged || planned.from !== "revision") {
+          entries.push(named);
+          continue;
+        }
+        // The checks of a batch of large files must not add up to one long silence.
+        if (named.sizeBytes > AHEAD_BYTES_MAX) yield entries.splice(0);
+        const sound = await damaged.sound(named, () => this.fromLive(planned, named));
+        if (sound) entries.push(sound);
+        else if (planned.hardLinkId) await unlinkable.add(planned.path);
       }
       yield entries;
     }
@@ -201,6 +220,17 @@ export class Exports {
     return entry.link
       ? entry
       : { ...entry, read: () => readStoredContent(store, info.content!, path, revision, skipDigests) };
+  }
+
+  /** In an export of the live tree: `entry` with the bytes of the live file, which must have the same digest. */
+  private async fromLive(
+    { path, revision, wasLive }: Extract<ExportEntry, { from: "revision" }>,
+    entry: WrittenEntry,
+  ): Promise<WrittenEntry | undefined> {
+    const { sha256 } = entry;
+    const stamp = wasLive && (await this.stampOfHead(path, revision));
+    const read = stamp && (await this.liveEntryOf(path, stamp)).read;
+    return read && sha256 ? { ...entry, read: () => digested(read(), { sha256 }, "live file") } : undefined;
   }
 
   private async liveEntryOf(path: FilePath, stamp: string): Promise<WrittenEntry> {

@@ -392,8 +392,8 @@ export class Store {
 
 /** Passes `chunks` on, and compares them with the digest of `content` at their end. */
 export async function* digested(
-  chunks: AsyncIterable<Uint8Array>,
-  { sha256 }: Content,
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  { sha256 }: Pick<Content, "sha256">,
   where: string,
 ): AsyncGenerator<Uint8Array> {
   const digest = createHash("sha256");

@@ -1,18 +1,21 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { chown, mkdir, readdir, readFile, stat, utimes, writeFile } from "node:fs/promises";
+import { chown, link, mkdir, readdir, readFile, stat, utimes, writeFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
-import type { ExportOptions } from "@safefile/client";
+import { type ExportOptions, SafefileClient } from "@safefile/client";
 import { allOf } from "../../conformance/typescript/facts.js";
+import { flip, stored } from "../../integrity/verify/store.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { safefile, tempDir } from "../../support/cli.js";
+import { until } from "../../support/eventually.js";
+import { startReplica } from "../../support/replica.js";
 import { startWorld } from "../../support/world.js";
 import { factsOf, imported, tar } from "./archives.js";
 
 const cleanup = Cleanup.of({ after });
-const { client, volume, replica } = await startWorld(cleanup);
+const { client, volume, replica, redis } = await startWorld(cleanup);
 const cwd = await tempDir(cleanup);
 const run = (...args: string[]) => safefile(args, { address: replica.address, cwd });
 const write = (path: string, content: string | Buffer = path) => client.write(path, Buffer.from(content));
@@ -112,4 +115,42 @@ test("I9: a damaged content is never complete in an archive, and leaves no local
   assert.throws(() => namesIn(Buffer.from(stdout, "latin1")), /Unexpected EOF/);
   assert.equal((await run("export", "d", "-o", "d.tgz")).code, 1);
   await assert.rejects(stat(`${cwd}/d.tgz`), { code: "ENOENT" });
+});
+
+test("I18: an export that may be incomplete leaves out and names each damaged file, and has the others", async () => {
+  const damaged = [randomBytes(600_000), randomBytes(20_000)];
+  const sound = randomBytes(700_000);
+  // It gets a pack of its own, and so shares no block with the others.
+  await write("holes/c", sound);
+  await client.applyRetention();
+  await write("holes/a", damaged[0]);
+  await link(`${volume}/holes/a`, `${volume}/holes/a-link`);
+  await write("holes/b", damaged[1]);
+  await client.snapshots.create("holes", "holes");
+  for (const bytes of damaged) {
+    const part = bytes.subarray(0, 24);
+    for (const file of ["objects/*/*", "history/packs/*"].flatMap((each) => stored(volume, each))) {
+      const at = (await readFile(file)).indexOf(part);
+      if (at >= 0) flip(file, at);
+    }
+  }
+  // A new replica has none of the contents in its caches.
+  const { address } = await startReplica({ cleanup, volume, redis: [redis.url] });
+  const exporting = (...args: string[]) =>
+    safefile(["export", "holes", "--allow-incomplete", ...args], { address, cwd });
+  for (const output of ["-", "holes.tar"]) {
+    const { code, stdout, stderr } = await exporting("--snapshot", "holes", "-o", output);
+    assert.equal(code, 7, stderr);
+    assert.match(stderr, /incomplete:\n.*holes\/a has a damaged.*\n.*holes\/a-link has.*\n.*holes\/b has.*\n$/);
+    const archive = output === "-" ? Buffer.from(stdout, "latin1") : await readFile(`${cwd}/${output}`);
+    assert.deepEqual(namesIn(archive), ["holes/", "holes/c"]);
+    assert(tar(cwd, ["xO"], archive).equals(sound));
+  }
+  const program = cleanup.closing(new SafefileClient({ address }));
+  await until(async () => (await allOf(program.incidents())).some(({ path }) => path === "holes/b"));
+  const download = await program.exportTree("holes", { asOf: { snapshot: "holes" }, allowIncomplete: true });
+  await assert.rejects(buffer(download), { reason: "REVISION_CORRUPT" }, "it reads only the header's warnings");
+
+  assert.equal((await exporting("-o", "live.tar")).code, 0, "the live files are sound");
+  assert(tar(cwd, ["xOf", "live.tar", "holes/a", "holes/b"]).equals(Buffer.concat(damaged)));
 });

@@ -11,7 +11,7 @@ export function addArchives(program: Command, { connected, around }: Invocation)
     .addOption(include())
     .addOption(exclude())
     .addOption(excludeFrom())
-    .option("--allow-incomplete", "leave out and name what cannot be exported, such as sockets and pipes")
+    .option("--allow-incomplete", "leave out and name what cannot be exported, such as pipes and damaged files")
     .option("-o, --output <file>", "write this file, which appears only when complete; .gz and .tgz are compressed")
     .action(connected(exportTree, () => ({ rpc: "ExportTree", isCopy: true })));
   program

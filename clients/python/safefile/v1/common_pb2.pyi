@@ -402,12 +402,14 @@ class ContentChunk(_message.Message):
     def __init__(self, data: _Optional[bytes] = ..., offset: _Optional[int] = ..., crc32c: _Optional[int] = ...) -> None: ...
 
 class ContentTrailer(_message.Message):
-    __slots__ = ("sha256", "size_bytes")
+    __slots__ = ("sha256", "size_bytes", "warnings")
     SHA256_FIELD_NUMBER: _ClassVar[int]
     SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     sha256: bytes
     size_bytes: int
-    def __init__(self, sha256: _Optional[bytes] = ..., size_bytes: _Optional[int] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, sha256: _Optional[bytes] = ..., size_bytes: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Incident(_message.Message):
     __slots__ = ("incident_id", "volume", "kind", "create_time", "resolve_time", "incarnation", "subject_incarnation", "operation_id", "outcome", "path", "revision", "message", "trace_id", "alarm")

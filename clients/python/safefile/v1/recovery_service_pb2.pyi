@@ -839,7 +839,7 @@ class SetRetentionResponse(_message.Message):
     def __init__(self, policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ...) -> None: ...
 
 class ExportTreeRequest(_message.Message):
-    __slots__ = ("volume", "path", "as_of_time", "as_of_operation", "as_of_snapshot", "include", "exclude", "allow_incomplete", "skip_digests")
+    __slots__ = ("volume", "path", "as_of_time", "as_of_operation", "as_of_snapshot", "include", "exclude", "allow_incomplete", "skip_digests", "skip_damaged")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     AS_OF_TIME_FIELD_NUMBER: _ClassVar[int]
@@ -849,6 +849,7 @@ class ExportTreeRequest(_message.Message):
     EXCLUDE_FIELD_NUMBER: _ClassVar[int]
     ALLOW_INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     SKIP_DIGESTS_FIELD_NUMBER: _ClassVar[int]
+    SKIP_DAMAGED_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     as_of_time: _timestamp_pb2.Timestamp
@@ -858,7 +859,8 @@ class ExportTreeRequest(_message.Message):
     exclude: _containers.RepeatedScalarFieldContainer[str]
     allow_incomplete: bool
     skip_digests: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., allow_incomplete: _Optional[bool] = ..., skip_digests: _Optional[bool] = ...) -> None: ...
+    skip_damaged: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., allow_incomplete: _Optional[bool] = ..., skip_digests: _Optional[bool] = ..., skip_damaged: _Optional[bool] = ...) -> None: ...
 
 class ExportTreeResponse(_message.Message):
     __slots__ = ("header", "chunk", "trailer")

@@ -12,7 +12,7 @@ fn chunk(offset: i64, data: &'static [u8]) -> Part {
 
 fn trailer(data: &[u8]) -> Part {
     let sha256 = crate::digest::sha256(data);
-    Part::Trailer(v1::ContentTrailer { sha256, size_bytes: data.len() as i64 })
+    Part::Trailer(v1::ContentTrailer { sha256, size_bytes: data.len() as i64, warnings: Vec::new() })
 }
 
 async fn read(parts: Vec<Part>) -> Result<Bytes> {

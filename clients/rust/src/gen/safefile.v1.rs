@@ -344,7 +344,7 @@ pub struct ContentHeader {
     #[prost(string, repeated, tag="72")]
     pub exclude_warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// For ExportTree: the archive has files without a revision. If other programs change those before they are sent, the
-    /// chunks have more or fewer bytes than `size_bytes`. The trailer has their number.
+    /// chunks have more or fewer bytes than `size_bytes`. The trailer has their number. Always set with `skip_damaged`.
     #[prost(bool, tag="73")]
     pub size_estimated: bool,
 }
@@ -383,6 +383,9 @@ pub struct ContentTrailer {
     /// How many bytes were sent.
     #[prost(int64, tag="2")]
     pub size_bytes: i64,
+    /// For an export with `skip_damaged`: the damaged files that it has left out. After 100, they are only counted.
+    #[prost(string, repeated, tag="3")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A record of something that went wrong, and of what became of it.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5889,6 +5892,10 @@ pub struct ExportTreeRequest {
     /// empty, and has a SHA-256 of zeros: read that file by itself.
     #[prost(bool, tag="9")]
     pub skip_digests: bool,
+    /// Leaves out files whose stored content is damaged, and lists them in the trailer's `warnings`, which the caller must
+    /// read. Each stored content is read once more for that, for at most 20 seconds. Unset, such a file ends the export.
+    #[prost(bool, tag="10")]
+    pub skip_damaged: bool,
     /// The point in the past. Unset takes the changes through the service as of one instant during the call, and the files
     /// of other programs as they are.
     #[prost(oneof="export_tree_request::Point", tags="3, 4, 8")]
