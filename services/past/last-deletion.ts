@@ -36,7 +36,7 @@ export function deletedBefore(
   captures: readonly Capture[],
 ): { files: number; pointsMs: number[] } {
   const captureAt = (ms: number) => captures.findLast(({ timeMs }) => timeMs <= ms);
-  // A restore to just before a deletion through the service uses no capture (`isAtOwnDeletion`).
+  // A restore to just before a deletion through the service uses no capture (`ownDeletionMs`).
   const ownMs = deletions[0]?.isOutside === false ? deletions[0].firstMs - 1 : undefined;
   // Whether a restore to the time `ms` would lack the files of this deletion. A restore reflects other programs'
   // changes only as of the last capture before `ms`. So for a deletion by another program, compare with the time of

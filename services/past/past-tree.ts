@@ -157,9 +157,28 @@ export class PastTree {
    */
   async parentAt(path: FilePath, onUnread?: () => void): Promise<SourceRevision | undefined> {
     const live = await this.directories.at(path);
-    const then = await this.thenOf(path).catch(ignoreUnknown);
-    if (!then) onUnread?.();
-    return await this.directory(path, live, then ?? NO_HISTORY, true);
+    try {
+      return await this.directory(path, live, await this.thenOf(path), true);
+    } catch (error) {
+      ignoreUnknown(error);
+      const deleted = this.asDeleted(error);
+      if (deleted) return deleted;
+      onUnread?.();
+      // A lost revision may have closed the directory, so the records of the paths below it do not say what is safe.
+      if (live?.type !== "directory" && !(error instanceof RevisionRemovedError)) return undefined;
+      return await this.directory(path, live, NO_HISTORY, true);
+    }
+  }
+
+  /**
+   * The directory whose revision `error` reports as lost, if the point is the moment before its deletion. That deletion
+   * has recorded it. At any earlier point, the directory may have had narrower rights, or been a file.
+   */
+  private asDeleted(error: unknown): SourceRevision | undefined {
+    const { timeMs = 0, deletedMs = 0 } = this.point ?? {};
+    const next = error instanceof RevisionLostError ? error.next : undefined;
+    if (next?.kind !== "REMOVE_DIRECTORY" || isOutside(next) || next.timeMs > deletedMs) return undefined;
+    return directoryThen({ ...NO_HISTORY, next }, { timeMs, isSeen: false }, true);
   }
 
   /** Returns what each of `paths` held at the point. */
@@ -198,8 +217,9 @@ export class PastTree {
     const thens = new Map(found.map((then, at) => [wanted[at]!, then]));
     const answer = async (each: AskedPath): Promise<PastPath> => {
       const path = pathOf(each);
+      let live: FileInfo | undefined;
       try {
-        const live = needsLive(path) ? (lives ?? (await this.directories.entriesAt([path]))).get(path) : undefined;
+        live = needsLive(path) ? (lives ?? (await this.directories.entriesAt([path]))).get(path) : undefined;
         const then = orThrow(thens.get(path) ?? (needsHistory(each, live) ? await this.thenOf(path) : NO_HISTORY));
         const held = await this.heldAt(path, live, then, wholes.get(path));
         const revision = held.is === "content" ? then.revision : undefined;
@@ -207,6 +227,8 @@ export class PastTree {
         return { path, live, held, revision, isCaptured: hasCaptured(path), ...(isAhead && { isAhead }) };
       } catch (error) {
         if (isDenied(error)) return { path, live: undefined, held: { is: "unknown", why: OUT_OF_REACH } };
+        const source = this.asDeleted(error);
+        if (source) return { path, live, held: { is: "content", source } };
         const damage = error instanceof RevisionLostError ? "is lost" : "is damaged";
         const what = error instanceof RevisionRemovedError ? "retention has removed" : damage;
         return { path, live: undefined, held: { is: "unknown", why: `had a revision then that ${what}`, error } };

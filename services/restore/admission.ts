@@ -8,7 +8,7 @@ import { withCaptures } from "../past/lacking.js";
 import { ignoreUnknown } from "../past/past-tree.js";
 import type { Point } from "../read/query/timeline.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import { isAtOwnDeletion } from "./own-deletion.js";
+import { ownDeletionMs } from "./own-deletion.js";
 import type { RestoreRequest } from "./request.js";
 
 export async function findRecord(
@@ -26,7 +26,8 @@ export async function restorePointOf(
   const point = { timeMs: asOfMs, askedMs, snapshot, operation: await findRecord(dependencies, asOfOperation) };
   const isRebuild = !snapshot && !point.operation && asOfMs === (await dependencies.history.rebuiltMs());
   const isTime = !point.snapshot && !point.operation && !isRebuild;
-  if (isTime && (await isAtOwnDeletion(dependencies.revisions, path, point.timeMs))) return point;
+  const deletedMs = isTime && (await ownDeletionMs(dependencies.revisions, path, point.timeMs));
+  if (deletedMs) return { ...point, deletedMs };
   return withCaptures({ ...point, isRebuild }, path, await dependencies.history.captures());
 }
 

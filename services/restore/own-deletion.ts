@@ -13,18 +13,18 @@ export const jobOf = ({ labels, requestId }: OperationRecord): string | undefine
   [restoreIdIn(requestId), labels["tree-job"]].find((id) => isJobId(id ?? ""));
 
 /**
- * Whether the service was about to delete the directory `path` at `timeMs`, and has not made it again. That deletion
- * has stored each file that it met, so it knows the directory better than the last capture does.
+ * If the service was about to delete the directory `path` at `timeMs`, and has not made it again, returns when that
+ * deletion ended. It has stored each file that it met, so it knows the directory better than the last capture does.
  */
-export async function isAtOwnDeletion(
+export async function ownDeletionMs(
   revisions: Pick<Revisions, "head">,
   path: string,
   timeMs: number,
-): Promise<boolean> {
+): Promise<number | undefined> {
   const head = path === "" ? undefined : await revisions.head(path as FilePath).catch(ignoreUnknown);
   const last = head && revisionsOf(head.change.path, head).at(-1);
-  if (last?.kind !== "REMOVE_DIRECTORY" || isOutside(last)) return false;
+  if (last?.kind !== "REMOVE_DIRECTORY" || isOutside(last)) return undefined;
   const job = jobOf(last.record);
   const beginMs = job ? Math.min(decodeTime(job), last.timeMs) : last.timeMs;
-  return beginMs - 1 <= timeMs && timeMs < last.timeMs;
+  return beginMs - 1 <= timeMs && timeMs < last.timeMs ? last.timeMs : undefined;
 }

@@ -1,7 +1,7 @@
 /** Protection goes on after a loss: captures store sound files again, and a person can accept what is gone (I18). */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { listOf, noise } from "../history/packs/fixture.js";
 import { exitsWith, safefile, stdoutOf } from "../support/cli.js";
@@ -149,3 +149,31 @@ test("I18: an undo brings back deleted directories whose earlier records are los
   await stdoutOf(["undo", "--operation", operation!], served);
   assert.equal(statSync(`${root}/share/empty`).mode & 0o777, 0o710);
 });
+
+for (const flags of [[], ["--in-batches"]])
+  test(`I18: a restore after ${["rm -r", ...flags].join(" ")} brings back directories whose records are lost, and opens none`, async (t) => {
+    const { root, site } = await start(t, { leaseMs: 5_000 });
+    const modes = { share: 0o750, "share/empty": 0o710, "share/opened": 0o700 };
+    for (const [name, mode] of Object.entries(modes)) mkdirSync(`${root}/${name}`, { mode });
+    const modeOf = (name: string) => statSync(`${root}/${name}`).mode & 0o777;
+    let pack: string;
+    {
+      await using served = await site.serve();
+      await capture(served);
+      await served.client.applyRetention();
+      pack = stored(root, "history/packs/*[0-9]")[0]!;
+      await served.client.write("share/opened/a", "sound");
+      await stdoutOf(["snapshot", "create", "share", "monday", "--no-capture"], served);
+    }
+    rmSync(pack);
+    await using served = await site.serve();
+    chmodSync(`${root}/share/opened`, 0o755);
+    await stdoutOf(["rm", "-r", "share", ...flags], served);
+    // The lost record may have closed the directory, so no other record says what was safe on that day.
+    const { code } = await safefile(["restore", "share", "--snapshot", "monday", "--to", "copy"], served);
+    assert.deepEqual([code, readFileSync(`${root}/copy/opened/a`, "utf8")], [1, "sound"]);
+    assert.deepEqual(["copy", "copy/opened"].map(modeOf), [0o700, 0o700]);
+    await stdoutOf(["restore", "share"], served);
+    assert.deepEqual(Object.keys(modes).map(modeOf), [0o750, 0o710, 0o755]);
+    assert.equal(readFileSync(`${root}/share/opened/a`, "utf8"), "sound");
+  });

@@ -1,9 +1,15 @@
 import { BackupError } from "../../errors/index.js";
+import type { RevisionInfo } from "../../model/file-info.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 
 /** The record of the revision that was asked for, by its number or by a time, is damaged or missing (I18). */
 export class RevisionLostError extends BackupError {
-  constructor(path: string, revision: number) {
+  constructor(
+    path: string,
+    revision: number,
+    /** If it was asked for by a point: the revision after it. */
+    readonly next?: RevisionInfo,
+  ) {
     super(
       "REVISION_CORRUPT",
       "DATA_LOSS",

@@ -36,6 +36,8 @@ export interface Point {
    * means the state that the mirror had, even if the live files already differed from it.
    */
   readonly isRebuild?: boolean;
+  /** If the point is the moment before the service deleted the tree: when that deletion ended. */
+  readonly deletedMs?: number;
 }
 
 /** What a path held at a point. */
@@ -115,7 +117,7 @@ export class Timeline {
         // guess.
         const first = (changeOf(revision.record, path)?.baseRevision ?? 0) + 1;
         const mayBeMade = named === undefined ? revision.timeMs <= point.timeMs : first <= named;
-        if (mayBeMade) throw new RevisionLostError(path, revision.revision);
+        if (mayBeMade) throw new RevisionLostError(path, revision.revision, next);
         next = revision;
         continue;
       }
