@@ -136,7 +136,7 @@ test("an error says that the path is a directory, a link or a file without histo
     ["cat link", 2, /link is a symbolic link to old/],
     ["diff old", 3, /old has no history.*\[BACKUP_VERSION\]\n.*`safefile capture old`/],
     ["rollback old 1", 3, /old has no history/],
-    ["purge old --dry-run", 2, /old has no history/],
+    ["purge old --dry-run", 2, /old has no revisions, so there is nothing to purge/],
     ["rm old --if-revision 1", 4, /old has no history.*\n.*--etag/],
     ["rm touched --if-revision 1", 4, /another program has changed it/],
     ["restore nothing", 3, /Nothing is at nothing, and it has no history/],

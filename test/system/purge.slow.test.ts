@@ -54,6 +54,21 @@ test("a purge that finds nothing does not say that nothing was changed, since it
   assert.doesNotMatch(stderr, /Nothing was changed/);
 });
 
+test("a repeated purge with --keep-live names the copy, or says that an earlier one may have done the work", async () => {
+  for (const path of ["live/a", "live-tree/a", "live/copied", "live/copy"])
+    await write(path, path.includes("cop") ? "twice on the volume" : path);
+  for (const target of [["live/a"], ["-r", "live-tree"]]) {
+    assert.equal((await run("purge", ...target, "--keep-live", "--yes")).code, 0);
+    const { code, stderr } = await run("purge", ...target, "--keep-live", "--yes");
+    assert.deepEqual([code, /Nothing was changed|capture/.test(stderr)], [2, false], stderr);
+    assert.match(stderr, /nothing to purge.*an earlier attempt/);
+  }
+  for (const attempt of ["first", "repeated"]) {
+    const { code, stdout } = await run("purge", "live/copied", "--keep-live", "--yes");
+    assert.deepEqual([code, /r1 of live\/copy remains/.test(stdout)], [7, true], attempt);
+  }
+});
+
 test("many revisions that remain for one reason share a line", async () => {
   for (const name of "abcd") await write(`many/${name}`, name);
   assert.match((await run("purge", "-r", "many", "--yes")).stdout, /^4 revisions \(.*\) remain: /m);

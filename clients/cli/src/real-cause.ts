@@ -62,6 +62,8 @@ export async function withRealCause(error: unknown, context: CommandContext, com
   }
   // The rewritten messages say "Nothing was changed", so they must not be used if the change may have committed.
   if (!(error instanceof SafefileError) || error.outcome === "UNKNOWN" || error.outcome === "COMMITTED") return error;
+  // Nor for a purge that finds no revisions: an earlier attempt may have removed them.
+  if (command.name() === "purge" && error.metadata.lacks === "revisions") return error;
   const probing = { ...context, signal: AbortSignal.any([context.signal, AbortSignal.timeout(PROBE_MS_MAX)]) };
   const isAboutOne = Object.hasOwn(FOR_DIRECTORY, command.name()) && !command.opts().recursive;
   const probe = hasMetLink(error) ? linkCauseOf : isAboutOne && causeOf;

@@ -61,10 +61,18 @@ interface Result {
 }
 
 /** A library repeats a purge whose answer was lost, so this may be the answer to a call that has removed everything. */
-export const nothingToPurge = (path: FilePath): PathNotFoundError =>
-  Object.assign(new PathNotFoundError({ path }), {
-    message: `There is no file at ${path}, and it has no revisions either, so there is nothing to purge. Check the path. If it is right, an earlier attempt whose answer was lost may have removed them.`,
+export function nothingToPurge(path: FilePath, isLive = false): SafeOperationError {
+  const [error, what] = isLive
+    ? [
+        new ArgumentInvalidError({ field: "path", problem: "has no revisions", lacks: "revisions" }),
+        `${path} has no revisions`,
+      ]
+    : [new PathNotFoundError({ path }), `There is no file at ${path}, and it has no revisions either`];
+  const live = isLive ? " A purge changes no live file." : "";
+  return Object.assign(error, {
+    message: `${what}, so there is nothing to purge.${live} Check the path. If it is right, an earlier attempt whose answer was lost may have removed them.`,
   });
+}
 
 export interface PurgeSteps {
   /** Runs a barrier: packs all changes begun so far, and deletes their journal segments and content files. */
@@ -272,12 +280,8 @@ export class Purge implements AsyncDisposable {
     if (heads.length > 0 || this.notes.hasEarlier) return heads;
     const { path } = this.target;
     // Retention or another purge may have forgotten the path since the call began.
-    if (!(await unless(["ENOENT", "ENOTDIR"], this.dependencies.volume.peek(path)))) throw nothingToPurge(path);
-    throw new ArgumentInvalidError({
-      field: "path",
-      problem: "has no revisions, and a purge changes no live file. An earlier attempt may have removed them",
-      lacks: "revisions",
-    });
+    const live = await unless(["ENOENT", "ENOTDIR"], this.dependencies.volume.peek(path));
+    throw nothingToPurge(path, live !== undefined);
   }
 
   /**
