@@ -52,8 +52,9 @@ export async function purge(context: CommandContext, typed: string, flags: Purge
     throw new CliError(`The purge got no answer: ${error.message}`, EXIT.unknown, { details: [REPEAT], cause: error });
   });
   await show(context, answer, dryRun);
-  if (!answer.complete)
-    throw new CliError(`The content ${dryRun ? "would not be" : "is not"} gone from all of the store.`, EXIT.partial);
+  if (answer.complete) return;
+  const verb = answer.remaining.length === 0 ? "may not be" : dryRun ? "would not be" : "is not";
+  throw new CliError(`The content ${verb} gone from all of the store.`, EXIT.partial);
 }
 
 async function show(context: CommandContext, answer: PurgeRevisionsResponse, dryRun: boolean): Promise<void> {

@@ -106,6 +106,7 @@ type RecoveryServiceClient interface {
 	// forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
 	// copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
 	// for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+	// After that it is not `complete`, unless a call has found no copy by then.
 	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
 	PurgeRevisions(ctx context.Context, in *PurgeRevisionsRequest, opts ...grpc.CallOption) (*PurgeRevisionsResponse, error)
 	// Tells how far the mirror lags: the second copy of the history, which replicas keep when they have `mirrorUrl`. It does
@@ -523,6 +524,7 @@ type RecoveryServiceServer interface {
 	// forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
 	// copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
 	// for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+	// After that it is not `complete`, unless a call has found no copy by then.
 	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
 	PurgeRevisions(context.Context, *PurgeRevisionsRequest) (*PurgeRevisionsResponse, error)
 	// Tells how far the mirror lags: the second copy of the history, which replicas keep when they have `mirrorUrl`. It does

@@ -176,7 +176,7 @@ export class Purge implements AsyncDisposable {
     if (leftovers.length > 0) leftovers = await run.removeSources().catch(unlessFull).then(probe);
     const purged = await this.report(survey, { removed: run.removed, gone, leftovers, isDoubtful });
     const hasCopies = purged.remaining.some(({ reason }) => reason === "SAME_CONTENT" || reason === "SHARED_BYTES");
-    // A damaged pack may hide copies. A note that cannot be removed only costs a search, and expires.
+    // A damaged pack may hide copies. A note that cannot be removed only costs the next purge a search.
     if (!hasCopies && !purged.hasMoreRemaining && !purged.unreached.some((name) => name.endsWith("history/packs")))
       await this.notes.remove().catch(() => undefined);
     return purged;
@@ -322,7 +322,7 @@ export class Purge implements AsyncDisposable {
       warnings.push("The live files stay, unprotected. Exclude them, or the next capture stores them again.");
     if (notes.isPartial)
       warnings.push(
-        "A full volume kept an earlier purge of this path from noting all that it removed. Copies of the rest were not looked for.",
+        `An earlier purge of this path has found copies or was interrupted, and its digests have expired or did not fit on a full volume. So copies of what it removed were not looked for. Look for them yourself, and then remove .safefile/${notes.mark}.`,
       );
     else if (notes.hasEarlier)
       warnings.push("The copies of what an earlier purge of this path has removed were looked for, too.");

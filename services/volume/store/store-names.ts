@@ -18,7 +18,7 @@ const TOP = [
   "staging|fenced|committed|batons|births|closed|journal|checkpoints|objects|uploads|imports|trees|history",
   "incarnations|members|generations|starts|locks|incidents|audit|redis|clock|mirror|reports|notified|reserve|lifted",
   `${JOBS}|dependents|found|server|rebuild|verification|repairing|repaired|outdated|unconfirmed`,
-  `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}|purged\\.[0-9a-f]+\\.${OPERATION}`,
+  `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}|purged\\.[0-9a-f]+\\.(${OPERATION}|unsearched)`,
   // The names that occur only if the history has its own directory (the setting `historyRoot`). That directory may be a
   // mount point, and so may contain `lost+found`.
   "volume|packed|lost\\+found|move\\.lock",

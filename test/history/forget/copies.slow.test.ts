@@ -1,6 +1,6 @@
 /** What a purge says of the revisions that it was not asked to remove. */
 import assert from "node:assert/strict";
-import { readdir, rm } from "node:fs/promises";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { test } from "node:test";
 import type { Purged } from "../../../services/history/purge/purge.js";
 import { PurgeNotes } from "../../../services/history/purge/purge-notes.js";
@@ -41,7 +41,16 @@ test("a purge names what was made of a small file by edits, and the copies of th
   await PurgeNotes.removeOld(core, Date.now() + 6 * DAY_MS);
   assert.equal((await notesIn(world)).length, 1);
   await PurgeNotes.removeOld(core, Date.now() + 8 * DAY_MS);
-  assert.match(String((await purge(core, "env", { revision: 3 })).warnings), /copies were not looked for/);
+  const [mark, ...others] = await notesIn(world);
+  assert.deepEqual([await readFile(`${world.root}/.safefile/${mark}`, "utf8"), others], ["", []], "no digest stays");
+  for (const attempt of ["first", "repeated"]) {
+    const { unreached, warnings } = await purge(core, "env", { revision: 3 });
+    assert.deepEqual([unreached, String(warnings).includes(`.safefile/${mark}`)], [["history/packs"], true], attempt);
+    await PurgeNotes.removeOld(core, Date.now() + 30 * DAY_MS);
+  }
+  await rm(`${world.root}/.safefile/${mark}`);
+  const { unreached, warnings } = await purge(core, "env", { revision: 3 });
+  assert.deepEqual([unreached, /copies were not looked for/.test(String(warnings))], [[], true]);
 });
 
 test("a purge that is repeated after a failure or a lost answer names the copies, until they are gone", async (t) => {
@@ -92,6 +101,26 @@ test("a repeated purge is not complete if a full volume had room for only a part
   const { unreached, warnings } = await purge(core, "env", { revision: 1 });
   assert.deepEqual(unreached, ["history/packs"]);
   assert.match(String(warnings), /full volume/);
+});
+
+test("a repeated purge is not complete if even the reserve had no room for its note", async (t) => {
+  const world = await World.start(t);
+  const tamper: Tamper = {
+    ...NOTES_NEED_RESERVE,
+    async create(real, name, ...rest) {
+      const handle = await real.create(name, ...rest);
+      const write = async (bytes: Uint8Array) => {
+        if (bytes.length > 0) throw ioError("ENOSPC");
+      };
+      return name.at.includes("purged.") ? Object.assign(handle, { write }) : handle;
+    },
+  };
+  const core = await world.core({ ...FAST, tamper });
+  for (const content of ["without a copy", SECRET, "harmless"]) await core.write("env", content);
+  await core.write("copy", SECRET);
+  assert.deepEqual([(await purge(core, "env", { revision: 1 })).unreached, await notesIn(world)], [[], []]);
+  assert.deepEqual(leftOf(await purge(core, "env", { revision: 2 })), ["copy 1"]);
+  assert.deepEqual((await purge(core, "env", { revision: 2 })).unreached, ["history/packs"]);
 });
 
 test("a purge is not complete while a pack that may have a copy cannot be read", async (t) => {

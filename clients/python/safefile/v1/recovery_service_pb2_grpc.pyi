@@ -96,6 +96,7 @@ class RecoveryServiceStub:
     forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
     copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
     for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+    After that it is not `complete`, unless a call has found no copy by then.
     PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
     """
     GetMirror: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.GetMirrorRequest, _recovery_service_pb2.GetMirrorResponse]
@@ -216,6 +217,7 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
     copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
     for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+    After that it is not `complete`, unless a call has found no copy by then.
     PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
     """
     GetMirror: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.GetMirrorRequest, _recovery_service_pb2.GetMirrorResponse]  # type: ignore[assignment]
@@ -423,6 +425,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
         copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
         for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+        After that it is not `complete`, unless a call has found no copy by then.
         PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
         """
 

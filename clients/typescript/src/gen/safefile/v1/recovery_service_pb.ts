@@ -4184,6 +4184,7 @@ export const RecoveryService: GenService<{
    * forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
    * copies may still hold the content. A call that fails or gets no answer may have removed revisions. Call it again:
    * for seven days, it still reports the copies of what an earlier call with that path and revision has removed.
+   * After that it is not `complete`, unless a call has found no copy by then.
    * PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it and found no copy.
    *
    * @generated from rpc safefile.v1.RecoveryService.PurgeRevisions
