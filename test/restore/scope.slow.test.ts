@@ -175,3 +175,11 @@ test("an include that may be meant for deeper files is refused where there are s
   assert.deepEqual(await exported(["*.txt"], ["sub"]), ["a.txt"]);
   assert.deepEqual(await exported(["*.txt", "sub"]), ["a.txt", "b.txt"]);
 });
+
+test("an export whose patterns select nothing blames them, unless its path is missing", async () => {
+  await write("unmatched/a.txt", "a");
+  const include = ["**/*.nope"];
+  const message = /^The patterns select nothing in unmatched\./;
+  await assert.rejects(client.exportTree("unmatched", { include }), { reason: "PATH_NOT_FOUND", message });
+  await assert.rejects(client.exportTree("unmatched/no", { include }), /There is no file at unmatched\/no/);
+});

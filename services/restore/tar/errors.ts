@@ -25,6 +25,18 @@ export class ExportIncompleteError extends ValidationError {
   }
 }
 
+/** The path of an export exists, but its patterns leave no entry. */
+export class NothingSelectedError extends ValidationError {
+  constructor(path: string) {
+    super(
+      "PATH_NOT_FOUND",
+      "NOT_FOUND",
+      `The patterns select nothing in ${path}. Nothing was exported; check the includes and excludes, which are relative to that path.`,
+      { metadata: { path } },
+    );
+  }
+}
+
 export const TORN =
   "could not be read at one instant, because too many of its files have changed meanwhile, or a journal is damaged";
 

@@ -19,7 +19,7 @@ import { isDenied } from "../../volume/denied.js";
 import type { Spill, SpillList, SpillSet } from "../../volume/spill/spill.js";
 import { volumeUser } from "../../volume/user.js";
 import { TAR_ENTRIES_MAX } from "./entry.js";
-import { ExportIncompleteError, ExportTornError, inExport, TORN } from "./errors.js";
+import { ExportIncompleteError, ExportTornError, inExport, NothingSelectedError, TORN } from "./errors.js";
 import { atOneInstant } from "./instant.js";
 import { archivedBytesOf, type WrittenEntry } from "./tar-writer.js";
 import { storedEntry } from "./written-entries.js";
@@ -110,7 +110,7 @@ export class ExportPlan {
     using found = this.request.point ? spill.list<ExportEntry>() : await this.findLive(spill);
     if (this.request.point) await this.find(found, superseded);
     if (found.length === 0 && this.warnings.sentences.length === 0 && (tree !== "" || include.length > 0))
-      throw new PathNotFoundError({ path: tree || "." });
+      throw (await this.hasAnyEntry()) ? new NothingSelectedError(tree || ".") : new PathNotFoundError({ path: tree });
     for await (const batch of batchesOf(this.withParents(found, superseded), BATCH)) {
       this.signal.throwIfAborted();
       const parents = new Map<FilePath, ExportEntry>();
@@ -127,6 +127,16 @@ export class ExportPlan {
         if (planned) yield planned;
       }
     }
+  }
+
+  /** Whether an export without the patterns would find anything. */
+  private async hasAnyEntry(): Promise<boolean> {
+    const { path, include, exclude } = this.request;
+    if (path === "" || include.length + exclude.length === 0) return path === "";
+    const whole = { path, tree: true, include: [], exclude: [] };
+    for await (const batch of this.past.within(whole, () => this.signal.throwIfAborted()))
+      if (batch.some(({ held }) => held.is !== "nothing")) return true;
+    return false;
   }
 
   /** The entries of the live tree, with the changes through the service as of one instant. */
