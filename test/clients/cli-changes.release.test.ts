@@ -55,7 +55,7 @@ test("mv, cp, mkdir and rm -r work on directories, and replace nothing unless to
   assert.equal((await run("mv", "a", "b")).code, 4);
   const moved = await json("mv", "-f", "a", "b");
   assert.deepEqual([moved.file.path, moved.backupRevision, moved.sourceRevision.revision], ["b", 2, 3]);
-  assert.match((await run("mv", "copies", "kept")).stdout, /^copies is now kept, revision 1$/m);
+  assert.match((await run("mv", "copies", "kept")).stdout, /^copies is now kept, revision 1; undo with /m);
   assert.equal(await text("kept/a"), "one");
 
   assert.equal((await run("mkdir", "made/deep", "--mode", "700")).stdout, "made/deep is made\n");

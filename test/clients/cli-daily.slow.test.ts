@@ -149,3 +149,13 @@ test("an error says that the path is a directory, a link or a file without histo
   }
   assert.match((await edit("found", "true")).stderr, /found is a directory/);
 });
+
+test("mv prints the command that takes it back", async () => {
+  await client.write("moving/a", "a");
+  for (const source of ["moving/a", "moving"]) {
+    const { stdout } = await run("mv", source, "moved");
+    const [, undo] = /; undo with `safefile (.*)`$/m.exec(stdout) ?? assert.fail(stdout);
+    assert.equal((await run(...undo!.split(" "))).code, 0);
+    assert.deepEqual([await text("moving/a"), existsSync(path.join(volume, "moved"))], ["a", false]);
+  }
+});

@@ -31,7 +31,7 @@ async function removeAll(context: CommandContext, paths: readonly string[], opti
   const tops = [...named].filter((path) => !recursive || !isBelowAnother(path));
   const steps = tops.map((path) => ({ action: "remove", path, recursive }) as const);
   const { result } = await client.changeTree(steps, { ...changeOptions(options), signal });
-  const undo = output.proposal`undo --operation ${result.operationId} --keep-times`;
+  const undo = undoOfOperation(output, result);
   await output.result(
     { ...resultDocument(result), paths: tops },
     `${count(named.size, "path")} deleted; undo with ${undo}`,
@@ -40,15 +40,14 @@ async function removeAll(context: CommandContext, paths: readonly string[], opti
 }
 
 /** The command that brings back what was deleted. */
-function undoOf(
-  output: Output,
-  path: string,
-  { revision, backupRevision, operationId }: MutationResult,
-): string | undefined {
+function undoOf(output: Output, path: string, result: MutationResult): string | undefined {
+  const { revision, backupRevision } = result;
   if (backupRevision > 0n) return output.proposal`restore ${path} --revision ${backupRevision}`;
-  if (revision?.kind !== RevisionKind.REMOVE_DIRECTORY) return undefined;
-  return output.proposal`undo --operation ${operationId} --keep-times`;
+  return revision?.kind === RevisionKind.REMOVE_DIRECTORY ? undoOfOperation(output, result) : undefined;
 }
+
+export const undoOfOperation = (output: Output, { operationId }: MutationResult): string =>
+  output.proposal`undo --operation ${operationId} --keep-times`;
 
 /** `rollback PATH REVISION` */
 export async function rollback(

@@ -1,4 +1,4 @@
-import { changedLine, changeOptions, revisionLine } from "./change.js";
+import { changedLine, changeOptions, revisionLine, undoOfOperation } from "./change.js";
 import type { ChangeFlags } from "./change-flags.js";
 import { baseName, type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
@@ -28,7 +28,8 @@ export async function mv(context: CommandContext, from: string, to: string, opti
     ...resultDocument(result),
     sourceRevision: sourceRevision ? revisionDocument(sourceRevision) : null,
   };
-  await output.result(document, `${source} is now ${target}, ${revisionLine(result)}`);
+  const undo = undoOfOperation(output, result);
+  await output.result(document, `${source} is now ${target}, ${revisionLine(result)}; undo with ${undo}`);
   output.warn(result.warnings);
 }
 
