@@ -112,6 +112,7 @@ check-version: build ## every package, lock file, deployment file and page has t
 ##@ Test
 
 # The name of a test file says its tier. TESTS=test/locks/leases runs the files of every tier there.
+# With test-slow and test-release, TESTS selects within that tier.
 test: build ## the fast tier: every RPC and every promise, without root or other toolchains; or the files whose path holds $TESTS
 	@$(redis) && node scripts/test.mjs $(or $(TESTS),--tier fast)
 
@@ -121,7 +122,7 @@ test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and
 
 # WITHIN_SECONDS leaves out the files of test/rotation.txt that would end later.
 test-slow: build ## what CI runs beside `make test`: power cuts, network volumes, kills, all clients
-	@$(redis) && node scripts/test.mjs --tier slow $(if $(WITHIN_SECONDS),--seconds $(WITHIN_SECONDS))
+	@$(redis) && node scripts/test.mjs --tier slow $(if $(WITHIN_SECONDS),--seconds $(WITHIN_SECONDS)) $(TESTS)
 
 # PART=plants runs one of the parts in scripts/test/tiers.ts. Each should end within 30 minutes.
 long = SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-360}

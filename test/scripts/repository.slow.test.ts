@@ -18,6 +18,14 @@ test("each generated file is marked", () => {
   for (const line of git("check-attr", "linguist-generated", ...whole)) assert.match(line, /: true$/);
 });
 
+test("each target that runs a tier selects within it by TESTS", () => {
+  for (const tier of ["slow", "release"]) {
+    const words = ["--dry-run", "--assume-old=build", `test-${tier}`, "TESTS=some/files"];
+    const commands = execFileSync("make", words, { cwd: ROOT, encoding: "utf8", env: { PATH: process.env.PATH } });
+    assert.match(commands, new RegExp(`--tier ${tier} .*some/files$`, "m"));
+  }
+});
+
 test("Dependabot covers each Go module outside the benchmarks, and each other client", () => {
   const updates: { directories: string[] }[] = parse(read(".github/dependabot.yml")).updates;
   const covered = updates.flatMap(({ directories }) => directories);
