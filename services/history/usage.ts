@@ -66,9 +66,17 @@ export async function usageOf(dependencies: HistoryDependencies, counted?: Map<s
   });
 }
 
-/** Content packs count by the totals in `manifest`, since there may be too many for a stat of each. */
-export async function storeBytesOf(volume: Volume, { packs }: Pick<Manifest, "packs">): Promise<number> {
-  let sizeBytes = packs.reduce((sum, { contents }) => sum + (contents?.sizeBytes ?? 0), 0);
+/**
+ * Content packs count by the totals in `manifest`, since there may be too many for a stat of each. Those totals lack the
+ * ones that are kept for repair.
+ */
+export async function storeBytesOf(volume: Volume, manifest: Pick<Manifest, "packs" | "keptForRepair">) {
+  let sizeBytes = manifest.packs.reduce((sum, { contents }) => sum + (contents?.sizeBytes ?? 0), 0);
+  const kept = [...new Set(manifest.keptForRepair)].filter((name) => name.startsWith(`${CONTENTS_DIRECTORY}/`));
+  await eachOf(kept, STATS_PARALLEL, async (name) => {
+    const stats = await volume.stat(volume.control(name));
+    sizeBytes += stats?.sizeBytes ?? 0;
+  });
   for (const directory of STORE)
     sizeBytes += await sumOf(directory, async (name) => {
       const stats = name === CONTENTS_DIRECTORY ? undefined : await volume.stat(volume.control(name));

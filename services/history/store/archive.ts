@@ -343,7 +343,7 @@ export class Archive implements Packed, PackedContents {
       if (copy) return yield* copy(from, to);
     }
     const object = "object" in content.body && !content.body.packed && content.body.object;
-    throw new ContentCorruptError(object ? `object ${object} is missing` : "lost before it was packed");
+    throw new ContentCorruptError(object ? `object ${object} is missing` : "no pack has its bytes");
   }
 
   /** Finds the change that a content belongs to, from its object name: an operation id and the index of a change. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { type TestContext, test } from "node:test";
+import { storeBytesOf } from "../../../services/history/usage.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { ContentCorruptError } from "../../../services/storage/objects/store.js";
 import { findingsOf, flip, revisionOf, stored } from "../../integrity/verify/store.js";
@@ -67,6 +68,8 @@ test("a content pack without a copy stays when it is given up, and serves again 
     [["hit", false]],
   );
   await pack(core);
+  const storeBytes = await storeBytesOf(core.volume, (await core.history.manifests.current()).manifest);
+  assert(storeBytes > 2 * SIZE_BYTES, `the size of the store, ${storeBytes}, includes the file that was given up`);
   writeFileSync(hit, sound);
   assert.deepEqual(
     (await findingsOf(core)).map(({ path, repaired }) => [path, repaired]),
