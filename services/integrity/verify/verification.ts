@@ -152,14 +152,6 @@ export class Verification {
   private async *checkPacks(): AsyncGenerator<Finding> {
     const { scope } = this;
     const seen = new Set<string>();
-    // A small tree has too few revisions for a table of the store's size.
-    const { packs: all } = await scope.manifest();
-    scope.seen.reset(
-      Math.min(
-        scope.tree === "" ? Infinity : LOOKED_UP_MAX,
-        all.reduce((sum, { changes }) => sum + changes, 0),
-      ),
-    );
     for (let isDue = true; isDue; ) {
       isDue = false;
       const { packs, heads } = await scope.manifest();
