@@ -13,6 +13,9 @@ import type { PastParts } from "../past/dependencies.js";
 import { lastAccessOf, type OwnAccess } from "../past/last-access.js";
 import { SeenParents, THOROUGH } from "../past/seen-parents.js";
 import { storedRights } from "../past/stored-rights.js";
+import type { Heads } from "../storage/protocol/heads.js";
+import { lastDirectoryIn } from "../write/pipeline/last-rights.js";
+import { FilePermissions } from "../write/pipeline/rights.js";
 
 /**
  * The most revisions that are searched for a directory's rights. They are nearly always in one of the newest two,
@@ -49,6 +52,18 @@ export class RecordedParents {
   async storedAt(path: FilePath) {
     const last = await this.at(path);
     return last && { mode: last.mode, rights: storedRights(last.rights) };
+  }
+
+  /**
+   * As `storedAt`, for a parent of entries that come from elsewhere. It gets what a write would give it, so it is also
+   * private after a private file or a lost record.
+   */
+  async madeAgainAt(path: FilePath, heads: Heads, umask: number | undefined) {
+    const { archive, revisions, volume } = this.parts;
+    const own = await lastDirectoryIn(heads, revisions.head(path), () => ownAccessOf(revisions, path));
+    const last = lastAccessOf(archive.manifests.known.manifest, path, own, await this.seen.at(path));
+    const made = last && (await new FilePermissions(volume).ofDirectory({ path, mode: undefined }, { umask }, last));
+    return made && { mode: made.mode, rights: storedRights(made.rights) };
   }
 }
 

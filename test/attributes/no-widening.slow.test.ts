@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { after, before, test } from "node:test";
 import type { SafefileClient } from "@safefile/client";
+import { run as restored } from "../restore/jobs.js";
+import { archiveOf, imported, tar } from "../restore/tar/archives.js";
 import { Cleanup } from "../support/cleanup.js";
 import { MAIN, NODE, stdoutOf, tempDir } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
@@ -330,6 +332,12 @@ const AS_DIRECTORY: typeof AS_FILE = {
   parent: (path) => world.client.write(`${path}/file`, "new"),
   "tree parent": (path) => WAYS.tree!(world.client, `${path}/file`, {}),
   "tree copy": (path) => COPIES.tree!("public", path),
+  "import parent": async (path) => imported(world.client, path, await archiveOf([["sub/file", "new"]])),
+  "restore parent": async (path) => {
+    const { operationId } = await world.client.write("restored", path);
+    const point = { case: "asOfOperation", value: operationId } as const;
+    await restored(world.client, { path: "restored", point, targetPath: `${path}/file` });
+  },
 };
 
 for (const [type, ways, old, expected] of [
@@ -351,6 +359,15 @@ for (const [type, ways, old, expected] of [
         if (mode.endsWith("0")) assert.deepEqual([made.uid, made.gid], [uid, gid], way);
       }
   });
+
+test("the directory that an import strips does not open a deleted private target", async () => {
+  const { client } = world;
+  shell(local, "mkdir -m 750 stripped; touch stripped/file");
+  await client.write("unpacked", "old", { mode: 0o600 });
+  await client.remove("unpacked");
+  await imported(client, "unpacked", tar(local, ["c", "stripped"]), { stripComponents: 1 });
+  assert.equal(modes("unpacked"), "700");
+});
 
 test("the group bits of a file with an ACL do not open the directory that follows it", async () => {
   shell(world.volume, "touch masked");

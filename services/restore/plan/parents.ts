@@ -1,10 +1,8 @@
 import { type Items, mapped } from "../../model/async/sequences.js";
-import { modeAgain } from "../../model/attributes/umask.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { PastTree } from "../../past/past-tree.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Spill, SpillSet } from "../../volume/spill/spill.js";
-import type { RecordedParents } from "../recorded-parents.js";
 import type { RestoreRequest } from "../request.js";
 import { blank, type RestoreStep } from "../step.js";
 import { type Parent, UNKNOWN_PARENT } from "./layout.js";
@@ -21,8 +19,8 @@ export class Parents {
 
   constructor(
     private readonly past: PastTree,
-    private readonly recorded: RecordedParents,
-    private readonly request: Pick<RestoreRequest, "path" | "target" | "umask">,
+    private readonly madeAgainAt: (directory: FilePath) => Promise<Parent | undefined>,
+    private readonly request: Pick<RestoreRequest, "path" | "target">,
     spill: Spill,
   ) {
     this.unread = spill.set();
@@ -31,7 +29,7 @@ export class Parents {
   /** The past attributes for `directory`, which is a path at the restore's destination. Undefined for a new one. */
   async at(directory: FilePath): Promise<Parent | undefined> {
     const { path, target = path } = this.request;
-    if (this.isAboveTarget(directory)) return await this.lastAt(directory);
+    if (this.isAboveTarget(directory)) return await this.madeAgainAt(directory).catch(ignoreDamage);
     const source = (target === path ? directory : `${path}${directory.slice(target.length)}`) as FilePath;
     let isUnread = false;
     const found = await this.past.parentAt(source, () => {
@@ -45,12 +43,6 @@ export class Parents {
   private isAboveTarget(directory: FilePath): boolean {
     const { target } = this.request;
     return target !== undefined && directory.length < target.length;
-  }
-
-  /** A directory that is made again gets its own last rights, as from a write. The service must be able to fill it. */
-  private async lastAt(directory: FilePath): Promise<Parent | undefined> {
-    const last = await this.recorded.storedAt(directory).catch(ignoreDamage);
-    return last && { ...last, mode: modeAgain(last.mode, { umask: this.request.umask }) | 0o700 };
   }
 
   /** The directory's mtime at the point. An error is noted for `leftBeside`, and does not fail the restore. */

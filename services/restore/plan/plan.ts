@@ -188,7 +188,7 @@ export class Planner {
     const wanted = await logs.addTo(selected, selection, this.comparison());
     this.remarks = { ...selection.extra, pointNote: noteOn(point), alarm: alarm?.incident };
     if (selected.length === 0 && (await past.hasLostRecords())) this.remarks.hasLostRecords = true;
-    const parents = new Parents(past, new RecordedParents(dependencies), request, spill);
+    const parents = new Parents(past, this.newParentSearch(), request, spill);
     const parentOf = (directory: FilePath) => parents.at(directory);
     const { snapshot } = request;
     const globs = snapshot && globsOf(snapshot);
@@ -215,12 +215,21 @@ export class Planner {
     };
     using wanted = await this.stepsOf(this.compare(mapped(archives.select(request), (batch) => batch.map(selectedOf))));
     // An archive need not have the directories above its entries.
-    const last = new RecordedParents(this.dependencies);
-    const { topMode: mode } = request.archive ?? {};
-    const parentOf = async (path: FilePath) => (mode && path === request.path ? { mode } : await last.storedAt(path));
+    const madeAgainAt = this.newParentSearch();
+    const { topMode } = request.archive ?? {};
+    const parentOf = async (path: FilePath) => {
+      const last = await madeAgainAt(path);
+      return topMode && path === request.path ? { ...last, mode: topMode & (last?.mode ?? topMode) } : last;
+    };
     const steps = await this.arrange(wanted, { mayReplace: false, parentOf });
     const after = await timesAfter(this.dependencies, this.job, this.spill, this.directories, steps, this.times);
     return { steps, after };
+  }
+
+  /** Finds the rights of missing parents that the source of the job does not have. */
+  private newParentSearch() {
+    const recorded = new RecordedParents(this.dependencies);
+    return (path: FilePath) => recorded.madeAgainAt(path, this.dependencies.heads, this.job.request.umask);
   }
 
   private comparison(): RestoreComparison {
