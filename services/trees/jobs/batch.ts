@@ -6,7 +6,7 @@ import { ChangedMeanwhileError } from "../../errors/index.js";
 import { allOf, batchesOf } from "../../model/async/each.js";
 import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import { type SpecialFile, TREE_NAMES_MAX, type TreeIntent } from "../../model/large-change.js";
-import { type FilePath, parentOf } from "../../model/paths/path.js";
+import { ancestorsOf, type FilePath, isWithin, parentOf } from "../../model/paths/path.js";
 import { peekAnew } from "../../read/query/tree.js";
 import { type Stat, unless, type Volume } from "../../volume/volume.js";
 import { ANYTHING, arrivalOf, removalOf, specialIn } from "../expansion.js";
@@ -46,27 +46,35 @@ export class TreeJobBatch {
   private constructor(
     private readonly volume: Volume,
     private readonly work: TreeWork,
+    private readonly sourceTimesNs: Map<FilePath, bigint>,
   ) {}
 
-  /** Splits `steps` into batches. The last one may have no intent. */
+  /**
+   * Splits `steps` into batches. The last one may have no intent. `sourceTimesNs` has the times that source directories
+   * had before a batch took entries out of them. Pass the same map to each attempt.
+   */
   static async *split(
     volume: Volume,
     work: TreeWork,
     steps: AsyncIterable<TreeJobStep>,
     entriesMax: number,
+    sourceTimesNs: Map<FilePath, bigint>,
   ): AsyncGenerator<TreeJobBatch> {
     // A file's stat only serves to size the batch, so it may come from a cache. Other entries need a fresh stat.
     const probe = ({ kind, path }: TreeJobStep) =>
       kind === "file" ? unless(["ENOENT"], volume.peek(path)) : peekAnew(volume, path);
-    let batch = new TreeJobBatch(volume, work);
+    let batch = new TreeJobBatch(volume, work, sourceTimesNs);
     for await (const some of batchesOf(steps, STATS_PARALLEL)) {
       const stats = await allOf<(Stat | undefined)[]>(some.map(probe));
       for (const [at, step] of some.entries()) {
         const { entries, entered, sizeBytes, characters } = batch;
         const begun = entries + (work.action === "move" ? entered.size : 0);
         if (begun >= entriesMax || sizeBytes >= BYTES_MAX || characters >= CHARACTERS_MAX) {
+          const open = await batch.noteSourceTimes(step);
           yield batch.leftOpen();
-          batch = new TreeJobBatch(volume, work);
+          // The batch has committed, so the directories that it has left are gone.
+          for (const path of sourceTimesNs.keys()) if (!open.includes(path)) sourceTimesNs.delete(path);
+          batch = new TreeJobBatch(volume, work, sourceTimesNs);
         }
         await batch.add(step, stats[at]);
       }
@@ -93,8 +101,10 @@ export class TreeJobBatch {
       return this.arrive(step, stat);
     }
     const isWhole = entered.delete(path);
-    // An undo takes the directory's time from the record of its removal.
-    const directoryTimeNs = work.action === "move" && !isWhole ? await this.keepTime(path) : undefined;
+    const targetTimeNs = work.action === "move" && !isWhole ? await this.keepTime(path) : undefined;
+    // An undo takes the directory's time from the record of its removal. A target that the job has made has that time
+    // even after a takeover, but the target of a merge may have a time of its own.
+    const directoryTimeNs = (work.merge ? undefined : targetTimeNs) ?? this.sourceTimesNs.get(path);
     // `isListed` would tell the transaction that all entries of the directory are known, so that it need not list them.
     // Clear it, because the walk may have listed the directory many batches ago.
     if (work.action !== "copy")
@@ -106,10 +116,19 @@ export class TreeJobBatch {
     if (work.target && !isWhole) await this.close(targetOf(work, path), stat.mode);
   }
 
-  /**
-   * Keeps and returns the time of a directory that an earlier batch has moved in part. Only its target still has that
-   * time, since the batch has taken entries out of the source.
-   */
+  /** Returns the source directories that stay after this batch, and notes their times. `next` follows the batch. */
+  private async noteSourceTimes(next: TreeJobStep): Promise<FilePath[]> {
+    const { volume, work, sourceTimesNs } = this;
+    if (work.action === "copy") return [];
+    const open = [...(next.kind === "leave" ? [next.path] : []), ...ancestorsOf(next.path)];
+    for (const path of open) {
+      const found = isWithin(path, work.path) && !sourceTimesNs.has(path) && (await peekAnew(volume, path));
+      if (found) sourceTimesNs.set(path, found.mtimeNs);
+    }
+    return open;
+  }
+
+  /** Keeps and returns the time of the target of a directory that an earlier batch has moved in part. */
   private async keepTime(source: FilePath): Promise<bigint | undefined> {
     const target = targetOf(this.work, source);
     const timeNs = this.directoryTimesNs.get(target) ?? (await peekAnew(this.volume, target))?.mtimeNs;

@@ -9,6 +9,7 @@ import { Runner, type Summary } from "../../jobs/runner.js";
 import { TREE_JOB_LABEL } from "../../jobs/tree-job-label.js";
 import type { TreeLease } from "../../locks/leases/tree-lease.js";
 import type { LargeChange } from "../../model/large-change.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { unknownKind } from "../../model/unknown-kind.js";
 import { type StoredWarnings, Warnings } from "../../model/warnings.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
@@ -53,6 +54,8 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   private unowned = 0;
   private stripped = 0;
   private warnings: StoredWarnings | undefined;
+  /** The earlier times of the source directories that span batches. They lie on one path, so they are few. */
+  private readonly sourceTimesNs = new Map<FilePath, bigint>();
 
   constructor(
     private readonly dependencies: TreeJobDependencies,
@@ -72,7 +75,14 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     const read = changed.splice(0, job.request.action === "copy" ? 1 : 0);
     using lease = await jobLease(dependencies, job, changed, this.stop, { prepare: (held) => this.count(held) }, read);
     const { volume, limits } = dependencies;
-    for await (const batch of TreeJobBatch.split(volume, job.request, this.remainder(), limits.treeBatchEntriesMax)) {
+    const batches = TreeJobBatch.split(
+      volume,
+      job.request,
+      this.remainder(),
+      limits.treeBatchEntriesMax,
+      this.sourceTimesNs,
+    );
+    for await (const batch of batches) {
       const { intents, specials, directoryTimesNs, entries, isLast } = batch;
       if (intents.length === 0) continue;
       await this.checkWanted();

@@ -22,6 +22,7 @@ let tree: Record<string, string>;
 
 const shell = (script: string) => execFileSync("bash", ["-ec", script], { cwd: volume });
 const run = (code: number, ...args: string[]) => outputOf(code, args, { address: replica.address });
+const timesIn = (top: string) => String(shell(`cd ${top}; find . -type d -printf '%p %T@\\n' | sort`));
 
 before(async () => {
   volume = await tempVolume(cleanup);
@@ -122,7 +123,6 @@ test("every kind of move keeps the times of directories, and so does its undo", 
       return () => run(0, ...(/undo dated .*--keep-times/.exec(reported)?.[0].split(" ") ?? []));
     },
   };
-  const timesIn = (top: string) => String(shell(`cd ${top}; find . -type d -printf '%p %T@\\n' | sort`));
   for (const [way, move] of Object.entries(ways)) {
     const [path, target] = [`dated/${way}`, `dated/${way}-moved`];
     shell(`mkdir -p ${path}/{empty,shut,sub/deep}; cd ${path}; touch shut/1 sub/{1,2,3,4,5} sub/deep/1 z
@@ -136,3 +136,17 @@ test("every kind of move keeps the times of directories, and so does its undo", 
     assert.equal(timesIn(path), before, `the undo of ${way}`);
   }
 });
+
+for (const [name, words] of [
+  ["merge", ["mv", "merge/from", "merge/into", "--merge"]],
+  ["deletion", ["rm", "-r", "deletion/from"]],
+] as const)
+  test(`the undo of a ${name} in batches gives directories their own times`, async () => {
+    shell(`mkdir -p ${name}/{from,into}/{empty,sub/deep} ${name}/from/new; cd ${name}
+      touch from/{a,z} from/{new,sub}/{1,2,3,4,5} from/sub/deep/1
+      for each in $(find from into -type d); do touch -d @$((++n))000000.5 $each; done`);
+    const before = timesIn(`${name}/from`);
+    const reported = await run(0, ...words, "--in-batches");
+    await run(0, ...(/undo \S+ --label .*--keep-times/.exec(reported)?.[0].split(" ") ?? []));
+    assert.equal(timesIn(`${name}/from`), before);
+  });
