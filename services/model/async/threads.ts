@@ -1,5 +1,5 @@
 import { type Options, Tinypool } from "tinypool";
-import { announceBuild } from "../build.js";
+import { prepareThread } from "./new-thread.js";
 
 /** An idle thread ends after this time, and its memory is free again. */
 const IDLE_MS = 30_000;
@@ -22,8 +22,8 @@ export class Threads {
   }
 
   private open(): Tinypool {
-    announceBuild();
     const opened = new Tinypool({
+      resourceLimits: prepareThread(),
       minThreads: 0,
       idleTimeout: IDLE_MS,
       // Do not inherit Node's command-line options. They include an `--import` of OpenTelemetry, which threads do not

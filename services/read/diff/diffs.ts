@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { drawFor } from "../../admission/call-memory.js";
 import { type Permit, Shares } from "../../admission/shares.js";
+import { prepareThread } from "../../model/async/new-thread.js";
 import { retry } from "../../model/async/waiting.js";
-import { announceBuild } from "../../model/build.js";
 import { type Pair, type UnifiedDiff, unified } from "./unified.js";
 
 /** Larger contents are compared by their digests only. */
@@ -16,9 +16,6 @@ const SMALL_BYTES_MAX = 128 * 1024;
 const SMALL_MS_MAX = 10;
 /** Added to the input size when memory is reserved for a large diff, to cover the overhead of the worker thread. */
 const THREAD_BYTES = 4 * 1024 * 1024;
-
-/** Caps the worker's young heap. By default, a hundred megabytes of short-lived strings would pile up before a GC. */
-const resourceLimits = { maxYoungGenerationSizeMb: 8 };
 
 /** The quota of concurrent large diffs, shared by all calls of the process. */
 const LARGE = new Shares("diffs", {});
@@ -57,13 +54,12 @@ export class Diffs {
 
 async function inThread(pair: Pair, signal: AbortSignal): Promise<UnifiedDiff> {
   const transferList = [pair.base, pair.target].flatMap((side) => (side ? [side.buffer as ArrayBuffer] : []));
-  announceBuild();
   // `execArgv` is empty because the process's Node.js arguments would start telemetry in the worker, too.
   const worker = new Worker(new URL("./worker.js", import.meta.url), {
     workerData: pair,
     transferList,
     execArgv: [],
-    resourceLimits,
+    resourceLimits: prepareThread(),
   });
   try {
     const [difference] = await once(worker, "message", { signal });

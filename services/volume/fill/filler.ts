@@ -41,7 +41,6 @@ const threadsOf = (maxThreads: number, concurrentTasksPerWorker = 1): Threads =>
     concurrentTasksPerWorker,
     // The workers open descriptors through libc, so Node would warn when they close them.
     trackUnmanagedFds: false,
-    resourceLimits: { maxYoungGenerationSizeMb: 8 },
   });
 
 function send<Result>(threads: Threads, job: FillJob): Promise<Result> {

@@ -28,7 +28,6 @@ const threads = new Threads({
   concurrentTasksPerWorker: JOBS_AHEAD_MAX,
   // The workers open descriptors through libc, so Node would warn when they close them.
   trackUnmanagedFds: false,
-  resourceLimits: { maxYoungGenerationSizeMb: 8 },
 });
 
 const run = <T>(job: ScanJob): Promise<T> => threads.run(job);

@@ -4,7 +4,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import { announceBuild } from "../../model/build.js";
+import { prepareThread } from "../../model/async/new-thread.js";
 import type { FileCalls, FileFill } from "../calls.js";
 import { pool, readInPool } from "../pool.js";
 import { stallDetector } from "../stall-detector.js";
@@ -180,8 +180,8 @@ class CallThread {
   }
 
   private start(): Worker {
-    announceBuild();
     const worker = new Worker(new URL("./kernel.js", import.meta.url), {
+      resourceLimits: prepareThread(),
       // Descriptors belong to the whole process, and must not be closed when this thread ends.
       trackUnmanagedFds: false,
       workerData: slots.memory,
