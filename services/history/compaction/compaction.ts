@@ -25,7 +25,7 @@ import { expiredUnpacked } from "../retention/unpacked.js";
 import { Layouts } from "../store/layouts.js";
 import { hasObjects, objectToLeave } from "../writers/loose.js";
 import { headAfter, headsOf } from "../writers/new-heads.js";
-import { gapOf, idOf, NewPack, successorOf } from "../writers/new-pack.js";
+import { gapOf, idOf, NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";
 import { ClosedCuts } from "./closed-cuts.js";
 import { CommitStatus, type KnownRecords } from "./commit-status.js";
 import { CompactionInput, type PackingTarget, type Portion, stopAt } from "./input.js";
@@ -238,6 +238,8 @@ export class Compaction {
           deltas.noteWhole(id, content);
           return added;
         }
+        // Another replica may have packed the content, and removed its object. That is no damage.
+        if ((await this.dependencies.archive.refresh()) !== manifest.generation) throw new OvertakenError();
         const copy = await liveCopyOf(this.dependencies.volume, content, path);
         const saved = copy && (await pack.addContent(content, copy));
         if (saved && !(saved instanceof Error)) {
