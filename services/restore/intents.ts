@@ -8,6 +8,7 @@ import { liveFile } from "../past/live-file.js";
 import { rightsOf } from "../past/stored-rights.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
+import type { ArchiveIntent } from "./archives.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreJob } from "./job.js";
 import { switchIntent } from "./release-switch.js";
@@ -76,6 +77,13 @@ export class RestoreIntents {
     return { path, kind, source, isLink: false, mode, mtimeNs, hardLink, precondition };
   }
 
+  /** As `of`, for a transaction. */
+  async joined(step: RestoreStep, change: StepChange, made?: Head): Promise<ArchiveIntent> {
+    const intent = await this.of(step, change, made, true);
+    // A transaction applies content rules to ranges before it stages a file, while its time limit runs.
+    return this.dependencies.contents?.rules.at(step.path) ? { ...intent, range: undefined } : intent;
+  }
+
   /** Reads the records of the steps' source revisions in one batch. Some results may be missing. */
   sourcesOf(steps: readonly RestoreStep[]): Promise<(Head | undefined)[]> {
     return this.dependencies.heads.headsAt(
@@ -90,9 +98,12 @@ export class RestoreIntents {
    * Builds the intent of a step, without a precondition. If the caller has already read the source revision's record
    * (see `sourcesOf`), it passes that as `made`, which saves a read.
    */
-  async of(step: RestoreStep, change: StepChange, made?: Head): Promise<Intent> {
+  async of(step: RestoreStep, change: StepChange, made?: Head, isJoined = false): Promise<Intent> {
     if (change.switchText) return switchIntent(step, change.switchText);
-    const intent = await this.plainOf(step, change, made);
+    const { archives } = this.dependencies;
+    const intent = await (archives && change.at !== undefined
+      ? archives.intent(this.job.request, step.path, change.at, isJoined)
+      : this.plainOf(step, change, made));
     if (change.kind === "MAKE_DIRECTORY" && change.mtimeNs && this.job.request.keepTimes)
       return { ...intent, directoryTimeNs: BigInt(change.mtimeNs) };
     return change.hardLink ? { ...intent, hardLink: change.hardLink } : intent;
@@ -104,9 +115,7 @@ export class RestoreIntents {
     made?: Head,
   ): Promise<Intent> {
     const { request } = this.job;
-    const { archives } = this.dependencies;
     const { kind, mode, keepsDirectory = false, from = path } = change;
-    if (archives && change.at !== undefined) return await archives.intent(request, path, change.at);
     if (kind !== "RESTORE")
       return { path, kind, mode, rights: rightsOf(change.rights), keepsDirectory, source: undefined, precondition };
     if (change.stamp) return await this.copyOf(from, change.stamp, path);

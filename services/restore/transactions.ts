@@ -1,8 +1,8 @@
 import { byText } from "../model/async/event-loop.js";
 import { type Items, runsOf } from "../model/async/sequences.js";
 import { NAMED_CHANGES_MAX, PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
-import type { Intent } from "../model/operation-request.js";
 import type { Spill } from "../volume/spill/spill.js";
+import type { ArchiveIntent } from "./archives.js";
 import type { RestoreStep } from "./step.js";
 
 const MIB = 1024 * 1024;
@@ -106,14 +106,8 @@ export async function* withTransactions(
 }
 
 /** The intent of a step as a large transaction takes it. */
-export function inTransaction(intent: Intent, labels: TreeIntent["labels"]): TreeIntent {
-  const { path, kind, source } = intent;
+export function inTransaction({ range, ...intent }: ArchiveIntent, labels: TreeIntent["labels"]): TreeIntent {
+  const source = range ?? (intent as TreeIntent).source;
   // `isListed: false` makes the deletion of a file fail if the path has become a directory.
-  const same = { ...(intent as TreeIntent), labels, ...(kind === "DELETE" && { isListed: false }) };
-  if (source?.from !== "bytes") return same;
-  const read = async function* () {
-    yield source.bytes;
-  };
-  const open = async () => ({ content: undefined, attributes: undefined, read });
-  return { ...same, source: { from: "copy", path, revision: 0, check: async () => undefined, open } };
+  return { ...intent, source, labels, ...(intent.kind === "DELETE" && { isListed: false }) };
 }

@@ -82,7 +82,7 @@ export class Planner {
 
   async run(reopening: Reopening): Promise<RestorePlan> {
     const { spill } = this;
-    const { dryRun, tree, allowWriters, undo, archive } = this.job.request;
+    const { dryRun, tree, allowWriters, undo } = this.job.request;
     this.demandRead();
     const { steps, after, drops: listed } = dryRun ? await this.outline() : await this.reopened(reopening);
     this.demandRead();
@@ -97,10 +97,9 @@ export class Planner {
     const existing = async ({ path }: DirectoryState) =>
       !(await touched.has(path)) && (await isReachable(this.dependencies, path)) ? path : undefined;
     for await (const batch of inBatches(after, existing)) for (const path of batch) await touched.add(path);
-    // Use the largest (bulk) transactions only for a tree restore on a local volume. An undo would need a lease for
-    // each path, and an import would hold too many files in memory. On a network volume, progress would stall for
-    // minutes.
-    const isBulk = tree && !undo && !archive && volume.kind === "local";
+    // Use the largest (bulk) transactions only for a tree on a local volume. An undo would need a lease for each path.
+    // On a network volume, progress would stall for minutes.
+    const isBulk = tree && !undo && volume.kind === "local";
     const grouped = repeatable(() => withTransactions(spill, steps, limits.restoreGroupMin, isBulk));
     return {
       steps: batches ?? (allowWriters ? steps : grouped),

@@ -5,6 +5,7 @@ import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";
 import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import { filterInSlices } from "../../model/async/event-loop.js";
+import { xattrBytes } from "../../model/attributes/xattrs.js";
 import type { Content } from "../../model/content.js";
 import { inodeOfHardLink } from "../../model/hard-link.js";
 import { PART_CHANGES_MAX, type TreeIntent } from "../../model/large-change.js";
@@ -26,6 +27,8 @@ import { DROPPED, UNDO_TO } from "../undo/undo-history.js";
 
 /** How long changes are retried while all of them fail with transient errors, such as an unresponsive Redis. */
 const AGAIN_MS_MAX = 60_000;
+/** A bulk transaction takes no further parts once its intents hold this much of extended attributes (I14). */
+const ATTRIBUTE_BYTES_MAX = 8 * 1024 * 1024;
 const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"];
 const SINCE_PLAN =
   "It was changed after the plan was made, and was left as it is. Restore it again to replace that change.";
@@ -102,7 +105,9 @@ export class StepExecutor {
   async readyIntents(steps: readonly RestoreStep[]): Promise<Map<FilePath, TreeIntent>> {
     const { intents } = this;
     const ready = new Map<FilePath, TreeIntent>();
+    let attributeBytes = 0;
     const add = (step: RestoreStep, intent: Intent) => {
+      attributeBytes += xattrBytes(intent.xattrs?.set);
       const guarded = intent.kind === "REMOVE_DIRECTORY" ? intent : this.guarded(intent, step);
       const { discards, sameAs } = step;
       ready.set(step.path, { ...inTransaction(guarded, this.labelsOf(step)), discards, sameAs });
@@ -126,9 +131,10 @@ export class StepExecutor {
       return !intent;
     });
     for await (const batch of batchesOf(others, PART_CHANGES_MAX)) {
+      if (attributeBytes > ATTRIBUTE_BYTES_MAX) break;
       const made = await intents.sourcesOf(batch).catch(() => []);
       const prepare = async (step: RestoreStep, at: number) =>
-        (await this.awaitedBy(step)) ?? add(step, await intents.of(step, step.change as StepChange, made[at]));
+        (await this.awaitedBy(step)) ?? add(step, await intents.joined(step, step.change as StepChange, made[at]));
       await eachOf(batch, BATCH, (step, at) => prepare(step, at).catch(() => undefined));
     }
     return ready;

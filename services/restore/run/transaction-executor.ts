@@ -152,6 +152,7 @@ export class TransactionExecutor {
     isTight: boolean,
   ): Promise<Receipt> {
     const { dependencies, job, executor } = this;
+    const { archives } = dependencies;
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
     const late = new AbortController();
     // CANCELLED, so that monitoring does not count a failure: the job goes on with individual steps.
@@ -171,7 +172,13 @@ export class TransactionExecutor {
       const { receipt } = await dependencies.submit({
         ...executor.submission(requestId, executor.standing, AbortSignal.any([signal, late.signal])),
         intents: [],
-        large: { intents, sparesNew: executor.isGuarded, yields: !executor.standing, onProgress },
+        large: {
+          intents,
+          sparesNew: executor.isGuarded,
+          yields: !executor.standing,
+          onProgress,
+          ...(archives && { read: (range) => archives.read(job.request, range) }),
+        },
         // A retry with the same request id must have the same `asked`. Leave the steps out of it, so that a retry with
         // different steps gets the result of the first commit instead of an error.
         asked: [requestId],

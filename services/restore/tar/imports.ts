@@ -1,4 +1,5 @@
 import { inBatches } from "../../model/async/batches.js";
+import type { SentRange } from "../../model/large-change.js";
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -7,7 +8,7 @@ import { isMember } from "../../storage/journal/members.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { Spill } from "../../volume/spill/spill.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
-import type { ArchiveEntry, Archives } from "../archives.js";
+import type { ArchiveEntry, ArchiveIntent, Archives } from "../archives.js";
 import { hasEnded } from "../job.js";
 import type { RestoreRequest } from "../request.js";
 import type { Restores } from "../restores.js";
@@ -91,7 +92,7 @@ export class Imports implements Archives {
     });
   }
 
-  async intent(request: RestoreRequest, path: FilePath, at: number): Promise<Intent> {
+  async intent(request: RestoreRequest, path: FilePath, at: number, isJoined = false): Promise<ArchiveIntent> {
     await using reader = await this.open(request);
     const { spool } = reader;
     const entry = await spool.entryAt(at);
@@ -101,9 +102,19 @@ export class Imports implements Archives {
     const written = { ...plain, kind: "WRITE" as const, mtimeNs: BigInt(entry.mtimeNs) };
     if (entry.type === "symlink")
       return { ...written, isLink: true, source: { from: "link", target: await spool.bytesOf(entry) } };
-    const source =
-      entry.sizeBytes <= this.limits.inlineBytesMax ? await inMemory(spool, entry) : this.streamed(request, entry);
-    return { ...written, source, hasDigest: true, replacesLink: true, ...xattrs };
+    const { contentAt: offset, sizeBytes } = entry;
+    const sha256 = Buffer.from(entry.sha256, "hex");
+    const source: Source =
+      isJoined || sizeBytes > this.limits.inlineBytesMax
+        ? this.streamed(request, entry)
+        : { from: "bytes", bytes: await spool.bytesOf(entry), sha256 };
+    const range = { from: "sent", offset, sizeBytes, sha256 } as const;
+    return { ...written, source, hasDigest: true, replacesLink: true, ...xattrs, ...(isJoined && { range }) };
+  }
+
+  async *read(request: RestoreRequest, { offset, sizeBytes }: Pick<SentRange, "offset" | "sizeBytes">) {
+    await using reader = await this.open(request);
+    yield* reader.spool.rangeAt(offset, sizeBytes);
   }
 
   async attributes(request: RestoreRequest, at: number): Promise<Pick<Intent, "owner" | "xattrs">> {
@@ -112,11 +123,11 @@ export class Imports implements Archives {
   }
 
   private streamed(request: RestoreRequest, entry: SpooledEntry): Source {
-    const copied = { content: undefined, attributes: undefined, read: () => this.read(request, entry) };
+    const copied = { content: undefined, attributes: undefined, read: () => this.contentOf(request, entry) };
     return { from: "copy", path: entry.target, revision: 0, check: async () => undefined, open: async () => copied };
   }
 
-  private async *read(request: RestoreRequest, entry: SpooledEntry): AsyncGenerator<Uint8Array> {
+  private async *contentOf(request: RestoreRequest, entry: SpooledEntry): AsyncGenerator<Uint8Array> {
     await using reader = await this.open(request);
     yield* reader.spool.contentOf(entry);
   }
@@ -151,8 +162,4 @@ function attributesOf({ archive }: RestoreRequest, entry: SpooledEntry): Pick<In
   const set = Object.fromEntries(entry.xattrs.map(([name, value]) => [name, Buffer.from(value, "base64")]));
   const owner = archive?.keepOwners ? entry.owner : undefined;
   return { owner, ...(entry.xattrs.length > 0 && { xattrs: { set, remove: [] } }) };
-}
-
-async function inMemory(spool: ImportSpool, entry: SpooledEntry): Promise<Source> {
-  return { from: "bytes", bytes: await spool.bytesOf(entry), sha256: Buffer.from(entry.sha256, "hex") };
 }

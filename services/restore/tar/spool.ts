@@ -97,11 +97,15 @@ export class ImportSpool implements AsyncDisposable {
   /** Throws after the last chunk when the digest differs. */
   async *contentOf({ contentAt, sizeBytes, sha256 }: SpooledContent): AsyncGenerator<Uint8Array> {
     const digest = createHash("sha256");
-    for await (const chunk of readHandle(this.handle, contentAt, contentAt + sizeBytes)) {
+    for await (const chunk of this.rangeAt(contentAt, sizeBytes)) {
       digest.update(chunk);
       yield chunk;
     }
     if (digest.digest("hex") !== sha256) throw new SpoolDamagedError();
+  }
+
+  rangeAt(at: number, sizeBytes: number): AsyncIterable<Uint8Array> {
+    return readHandle(this.handle, at, at + sizeBytes);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
