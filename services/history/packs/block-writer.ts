@@ -5,6 +5,8 @@
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { type PackBlock, PackBlockSchema, PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
+import { mapBatches } from "../../model/async/batches.js";
+import { batchesOf } from "../../model/async/each.js";
 import type { OperationId } from "../../model/operation.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import type { Handle } from "../../volume/volume.js";
@@ -36,6 +38,9 @@ const FIRST_UNLISTED = 2 ** 31;
  * second copy would be too large.
  */
 const PARITY_BLOCKS_MAX = 8;
+
+/** How many blocks of a table share a round trip to a thread. */
+const RUN_BLOCKS = 16;
 
 const NO_KEYS: KeyRange = { firstKey: "", lastKey: "" };
 
@@ -117,7 +122,14 @@ export class BlockWriter implements AsyncDisposable {
 
   async addTable(kind: BlockKind, blocks: AsyncIterable<KeyRange & { raw: Buffer }>): Promise<void> {
     await this.endContents();
-    for await (const block of blocks) await this.add(kind, block.raw, block);
+    let number = this.blocks.length;
+    // A thread seals one run of blocks while the next is made.
+    const sealed = mapBatches(batchesOf(blocks, RUN_BLOCKS), async (run) => {
+      const work = this.workFor({ length: run.reduce((sum, { raw }) => sum + raw.length, 0) });
+      const jobs = run.map(({ raw }) => [raw, kind, this.options.level, { key: this.key, block: number++ }] as const);
+      return (await work("sealRun", jobs)).map((each, at) => [each, run[at]!] as const);
+    });
+    for await (const run of sealed) for (const [block, keys] of run) await this.list(kind, block, keys);
   }
 
   /** Writes directory and trailer, and makes the file's content durable. */
@@ -197,7 +209,7 @@ export class BlockWriter implements AsyncDisposable {
     return this.workFor(raw)("seal", raw, kind, this.options.level, { key: this.key, block });
   }
 
-  private workFor({ length }: Uint8Array): Work {
+  private workFor({ length }: { readonly length: number }): Work {
     return length > INLINE_BYTES_MAX ? this.packs.work : inline;
   }
 

@@ -104,6 +104,9 @@ export function seal(raw: Uint8Array, kind: BlockKind, level: number, cipher: Ci
   return sealed;
 }
 
+export const sealRun = (blocks: readonly Readonly<Parameters<typeof seal>>[]): Sealed[] =>
+  blocks.map((block) => seal(...block));
+
 /** `sealSampled` compresses `count` ranges of `sizeBytes` to see whether they shrink to `share` of their size. */
 const SAMPLES = { count: 4, sizeBytes: 4096, share: 0.98 };
 

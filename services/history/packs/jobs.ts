@@ -4,6 +4,7 @@ import {
   isBlockIntact,
   seal,
   sealCompressed,
+  sealRun,
   sealSampled,
   sumRanges,
   unseal,
@@ -13,6 +14,7 @@ import {
 /** The CPU-heavy operations on pack blocks. They are pure functions, so any thread can run them. */
 const JOBS = {
   seal,
+  sealRun,
   sealCompressed,
   sealSampled,
   isSound: isBlockIntact,

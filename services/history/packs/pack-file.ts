@@ -219,6 +219,10 @@ export class PackFile {
 const RUN_BLOCKS_MAX = 32;
 const RUN_BYTES_MAX = 256 * 1024;
 
+/** Whether a run is worth the round trip to a thread. The tables of a small pack are not. */
+export const isLargeRun = (run: readonly Block[]): boolean =>
+  run.length > 4 || run.some(({ length }) => length > INLINE_BYTES_MAX / 4);
+
 /** Divides blocks, in the order of their file, into runs for `readRun` and `checkRun`. */
 export function runsOf(blocks: readonly Block[], blocksMax = RUN_BLOCKS_MAX): Block[][] {
   const runs: Block[][] = [];

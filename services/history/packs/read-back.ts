@@ -3,7 +3,7 @@ import { eachOf } from "../../model/async/each.js";
 import { BlockKind } from "./block.js";
 import type { PackLocation } from "./entries.js";
 import { PackDamagedError } from "./pack.js";
-import type { PackFile } from "./pack-file.js";
+import { isLargeRun, type PackFile, runsOf } from "./pack-file.js";
 import type { Throttle } from "./throttle.js";
 
 /** How many blocks are verified concurrently, so that reading overlaps with decompression. */
@@ -33,13 +33,16 @@ export async function readBack(
     await throttle.spend(0);
   }
   const sums = new Map<number, number[]>();
-  await eachOf(file.blocks, PARALLEL, async (block) => {
+  await eachOf(file.blocksOf(BlockKind.contents), PARALLEL, async (block) => {
     const own = ranges.get(block.number);
     if (own) sums.set(block.number, (await file.sumRanges(block, own)).reverse());
-    // A block with parity needs `check`, because `read` alone would hide damage by reconstructing the block.
-    else if (block.kind === BlockKind.contents || block.parity) await file.check(block);
-    if (block.kind !== BlockKind.contents) await file.read(block);
+    else await file.check(block);
     await throttle.spend(block.length);
+  });
+  // `read` would hide the damage of a block that has parity. `readRun` does not reconstruct blocks.
+  await eachOf(runsOf(file.blocks.filter(({ kind }) => kind !== BlockKind.contents)), PARALLEL, async (run) => {
+    await file.readRun(run, isLargeRun(run));
+    await throttle.spend(run.reduce((sum, { length }) => sum + length, 0));
   });
   for (const { crc, locations } of contents()) {
     let found = 0;
