@@ -4,7 +4,7 @@ import { allOf } from "../model/async/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
-import { changeOf } from "../model/record.js";
+import { changeOf, type PathChange } from "../model/record.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
 import type { EntryType } from "../volume/volume.js";
@@ -44,6 +44,8 @@ export class DeletedPaths {
     private readonly parts: PastDependencies,
     private readonly walk: TreeWalk,
     private readonly reader: Reader,
+    /** Leaves out `last` below the top path, and takes a deleted link for a file, where that saves reading a record. */
+    private readonly isBrief = false,
   ) {}
 
   /** Resumes after the path `after`. */
@@ -100,10 +102,18 @@ export class DeletedPaths {
     const { revisions } = this.parts;
     const heads = paths.length > 0 ? (await revisions.headsOf(paths)).filter((head) => head !== undefined) : [];
     const changes = new Map(heads.map((head) => [head.change.path, [head]]));
-    const deletions = heads.map(({ change }) => change).filter(({ content, baseRevision }) => !content && baseRevision);
+    const deletions = heads
+      .map(({ change }) => change)
+      .filter((change) => !change.content && change.baseRevision && !this.isEnough(change));
     for (const [at, base] of (deletions.length > 0 ? await revisions.basesOf(deletions) : []).entries())
       if (base?.change.revision === deletions[at]!.baseRevision) changes.get(base.change.path)?.push(base);
     return changes;
+  }
+
+  /** Whether a change tells all that is wanted. The service removes only files and links with these two kinds. */
+  private isEnough({ path, kind, content, captured, external }: PathChange): boolean {
+    const isOwn = !content && !captured && !external && (kind === "DELETE" || kind === "MOVE");
+    return this.isBrief && isOwn && path !== this.walk.tree;
   }
 
   private async *back(path: FilePath, head: Head | undefined, base: Head | undefined): AsyncGenerator<RevisionInfo> {
@@ -118,6 +128,8 @@ export class DeletedPaths {
   ): Promise<DeletedPath | undefined> {
     const head = newest ?? (await this.parts.revisions.head(path));
     if (!head && !hasBelow) return undefined;
+    if (head && this.isEnough(head.change))
+      return { type: "file", last: undefined, deletion: revisionsOf(path, head)[0] };
     let deletion: RevisionInfo | undefined;
     for await (const info of this.back(path, head, base)) {
       const { content, kind } = info;

@@ -150,8 +150,13 @@ export class PastListing {
     const children = this.walk.children(directory, position);
     for (let count = depth > this.depthMax ? BATCH_MIN : BATCH_MAX; ; count = Math.min(BATCH_MAX, 2 * count)) {
       const batch: Child[] = [];
-      for (let next = await children.next(); !next.done; next = await children.next())
-        if (batch.push(next.value) === count) break;
+      let next = await children.next();
+      // Descend while the walk still has the paths below these entries, or it reads them twice.
+      for (let descends = false; !next.done; next = await children.next()) {
+        const { found, endsRun } = next.value;
+        descends ||= depth < this.depthMax && !isObstacle(found) && found.hasBelow;
+        if (batch.push(next.value) === count || (descends && endsRun)) break;
+      }
       const owns = await this.ownsOf(
         batch.map(({ found }) => found),
         depth > this.depthMax,
@@ -166,7 +171,7 @@ export class PastListing {
         if (isOver()) return yield run;
       }
       yield run;
-      if (batch.length < count) return;
+      if (next.done) return;
     }
   }
 

@@ -44,6 +44,8 @@ export interface WalkRequest {
 export interface Child {
   readonly found: PathNode | WalkObstacle;
   readonly inside?: readonly Buffer[];
+  /** To find the next entry, the walk may have to read on, and drop the paths below this and earlier entries. */
+  readonly endsRun?: boolean;
 }
 
 /**
@@ -118,7 +120,9 @@ export class TreeWalk {
     const resumed = await this.resumedIn(directory, position);
     if (resumed) yield { found: resumed, inside: position.slice(1) };
     for await (const entries of this.entriesIn(directory, position[0]))
-      for (const found of entries) if (isObstacle(found) || (await this.request.filter.shows(found))) yield { found };
+      for (const found of entries)
+        if (isObstacle(found) || (await this.request.filter.shows(found)))
+          yield { found, endsRun: found === entries.at(-1) };
   }
 
   /** The entry of `directory` that contains the cursor; undefined if the cursor does not lie below any entry. */

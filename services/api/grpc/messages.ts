@@ -1,11 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import {
-  type Duration,
-  DurationSchema,
-  type Timestamp,
-  TimestampSchema,
-  timestampFromMs,
-} from "@bufbuild/protobuf/wkt";
+import { type Duration, DurationSchema, type Timestamp, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/common_pb.js";
 import { plainModeOf, shownAttributesOf } from "../../model/attributes/file-metadata.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
@@ -37,27 +31,29 @@ const STAGES: Record<Exclude<StageName, "prepare">, v1.Stage> = {
 };
 const NO_BYTES = new Uint8Array();
 
-export const toFileInfo = (volume: string, info: FileInfo): v1.FileInfo =>
-  create(v1.FileInfoSchema, {
-    volume,
-    path: info.path,
-    type: TYPES[info.type],
-    sizeBytes: BigInt(info.type === "file" ? info.sizeBytes : 0),
-    mode: info.mode,
-    updateTime: timestampFromNs(info.mtimeNs),
-    etag: info.etag,
-    revision: BigInt(info.revision),
-    operationId: info.operation ?? "",
-    sha256: (info.type === "file" && info.sha256) || NO_BYTES,
-    linkTarget: info.link ?? NO_BYTES,
-    externallyChanged: info.externallyChanged,
-    xattrs: info.xattrs ?? {},
-    plainMode: info.plainMode,
-    selinuxType: info.selinuxType,
-    unsteady: info.isUnsteady ?? false,
-    hardLinkId: info.hardLinkId ?? "",
-    ...info.owner,
-  });
+export const toFileInfo = (volume: string, info: FileInfo): v1.FileInfo => ({
+  $typeName: "safefile.v1.FileInfo",
+  volume,
+  path: info.path,
+  type: TYPES[info.type],
+  sizeBytes: BigInt(info.type === "file" ? info.sizeBytes : 0),
+  mode: info.mode,
+  updateTime: timestampFromNs(info.mtimeNs),
+  etag: info.etag,
+  revision: BigInt(info.revision),
+  operationId: info.operation ?? "",
+  sha256: (info.type === "file" && info.sha256) || NO_BYTES,
+  linkTarget: info.link ?? NO_BYTES,
+  externallyChanged: info.externallyChanged,
+  xattrs: info.xattrs ?? {},
+  plainMode: info.plainMode,
+  selinuxType: info.selinuxType,
+  unsteady: info.isUnsteady ?? false,
+  hardLinkId: info.hardLinkId ?? "",
+  releasePath: "",
+  uid: info.owner?.uid,
+  gid: info.owner?.gid,
+});
 
 /**
  * Converts nanoseconds since 1970 to a Timestamp. `nanos` must not be negative, even before 1970. Times outside the
@@ -67,7 +63,7 @@ function timestampFromNs(ns: bigint): Timestamp {
   const nanos = ((ns % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
   const exact = (ns - nanos) / 1_000_000_000n;
   const seconds = exact < SECONDS_MIN ? SECONDS_MIN : exact > SECONDS_MAX ? SECONDS_MAX : exact;
-  return create(TimestampSchema, { seconds, nanos: Number(nanos) });
+  return { $typeName: "google.protobuf.Timestamp", seconds, nanos: Number(nanos) };
 }
 
 /**
