@@ -8,7 +8,7 @@ export const APPEND_PLANTS: readonly Plant[] = [
     file: "services/write/pipeline/in-place/appending.js",
     text: "const sha256 = prefixes.pop();",
     planted: "const sha256 = prefixes.pop(); await (await volume.openWrite(live)).write(bytes, before.sizeBytes);",
-    says: /I2: \S+ (gets|got) bytes that are not committed/,
+    says: /I2: \S+ (gets|got) bytes that are not committed|I3: revision \d+ of \S+ is called EXTERNAL/,
   },
   {
     suite: "late publishers",

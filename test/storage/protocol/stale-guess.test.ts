@@ -25,7 +25,8 @@ test("I4: a live file read beside a stale guess of its baton does not become the
   await core.write("f", "one");
   // The rival writes just before the replica renames the baton from the state that it remembers.
   between = () => rival.write("f", "two, which is longer");
-  const { record } = await core.write("f", "three");
+  // A file that was read too early would look like the write of another program, and so fail the precondition.
+  const { record } = await core.write("f", "three", "", { ifRevision: 2 });
   assert.deepEqual(
     record?.changes.map(({ revision, backupRevision, external }) => [revision, backupRevision, external]),
     [[3, 2, undefined]],
