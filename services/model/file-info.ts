@@ -71,6 +71,8 @@ export interface RevisionInfo {
   readonly isCaptured?: boolean;
   /** The bytes are unchanged, and only details such as the modification time or the hard links differ. */
   readonly isMinor?: true | undefined;
+  /** An EXTERNAL revision that no other program is known to have caused. Users see it as a kind of its own. */
+  readonly isStoredAgain?: true | undefined;
   /** The record of `operation`. */
   readonly record: OperationRecord;
   /** undefined for a delete. */

@@ -100,6 +100,11 @@ export interface PathChange {
    * never applies it to the tree.
    */
   readonly captured?: Captured | undefined;
+  /**
+   * `external`, or the captured change, stores a file that no other program is known to have changed: the history has
+   * lost or lacks a part of the base.
+   */
+  readonly isStoredAgain?: true | undefined;
   /** The previous mode and rights, if a MAKE_DIRECTORY has changed an existing directory in place. */
   readonly directoryBefore?: { readonly mode: number; readonly rights: DirectoryRights } | undefined;
   /**

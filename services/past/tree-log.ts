@@ -1,5 +1,5 @@
 import { BackupError } from "../errors/index.js";
-import { entriesOf, type RevisionKind } from "../index/redis/entries.js";
+import { entriesOf, type ShownKind, shownKindOf } from "../index/redis/entries.js";
 import { allOf } from "../model/async/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
@@ -29,7 +29,7 @@ export interface TreeLogEntry extends LogPosition {
   readonly identity: string;
   readonly labels: OperationRecord["labels"];
   /** How many paths got a revision of each kind. */
-  readonly kinds: Map<RevisionKind, number>;
+  readonly kinds: Map<ShownKind, number>;
   revisions: RevisionInfo[];
   /** A key that is equal for all operations of one capture; undefined if the operation is not part of a capture. */
   readonly capture: string | undefined;
@@ -133,7 +133,7 @@ export class TreeLog {
 
   private summaryOf(record: OperationRecord): Summary | undefined {
     const changes = record.changes.filter(({ path, captured }) => !captured?.isMinor && this.shows(path));
-    const kinds = new Map<RevisionKind, number>();
+    const kinds = new Map<ShownKind, number>();
     for (const change of changes) {
       const kind = kindOf(record, change);
       kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
@@ -190,14 +190,15 @@ export class TreeLog {
   }
 }
 
-const kindOf = (record: OperationRecord, change: PathChange): RevisionKind => entriesOf(record, change).at(-1)!.kind;
+const kindOf = (record: OperationRecord, change: PathChange): ShownKind =>
+  shownKindOf(entriesOf(record, change).at(-1)!);
 
 function addKinds(sum: TreeLogEntry["kinds"], more: TreeLogEntry["kinds"]): void {
   for (const [kind, paths] of more) sum.set(kind, (sum.get(kind) ?? 0) + paths);
 }
 
 function sumOf(parts: readonly Summary[]): Summary {
-  const kinds = new Map<RevisionKind, number>();
+  const kinds = new Map<ShownKind, number>();
   for (const part of parts) addKinds(kinds, part.kinds);
   const sorted = parts.toSorted((left, right) => byBytes(left.first[0]!.path, right.first[0]!.path));
   const first = sorted.flatMap((part) => part.first).slice(0, TRIED_MAX);

@@ -1,4 +1,3 @@
-import { LRUCache } from "lru-cache";
 import { SafeOperationError } from "../errors/index.js";
 import { ManifestLostError } from "../history/manifest/witness.js";
 import type { RebuiltIndex } from "../index/feed/rebuild.js";
@@ -33,8 +32,6 @@ const VOLUME_REASONS: Readonly<Record<string, string>> = {
  */
 export class Notices {
   private readonly damages = new Set<string>();
-  /** The damaged revisions whose files are stored again. The records show those copies as changes from outside. */
-  private readonly storedAgain = new LRUCache<string, true>({ max: DAMAGES_MAX });
   /** Changes that were stopped because the replica drains. */
   aborted = 0;
   /** Whether the outcome of every operation is certain. If one is in doubt, another replica has to resolve it (I7). */
@@ -160,7 +157,6 @@ export class Notices {
 
   backupDamaged({ path, revision }: RevisionId): void {
     const key = `${path}@${revision}`;
-    this.storedAgain.set(key, true);
     const message = `The stored copy of revision ${revision} of ${path} is damaged or unreadable. Before the file is changed, it is stored again as revision ${revision + 1}, and the replica then repairs the store from that copy. Check the disk, and run \`safefile verify\`.`;
     this.incidents.report({ kind: "CORRUPTION", message, path, revision }, key);
   }
@@ -251,8 +247,8 @@ export class Notices {
     for (const reason of Object.keys(VOLUME_REASONS))
       if (reason !== "VOLUME_FULL" || !isFreeing(operation)) this.incidents.close(reason);
     if (record?.operation !== operation.id) return;
-    for (const { path, external, revision, baseRevision } of record.changes) {
-      if (!external || this.storedAgain.delete(`${path}@${baseRevision}`)) continue;
+    for (const { path, external, revision, isStoredAgain } of record.changes) {
+      if (!external || isStoredAgain) continue;
       const what = external.deleted ? "removed" : "changed";
       this.incidents.report({
         kind: "EXTERNAL_CHANGE",

@@ -59,6 +59,13 @@ export interface CurrentFile {
 export const isExternal = (base: TreeBase): boolean =>
   !base.isHead || base.head?.body === "lost" || base.lacksHardLink === true;
 
+/** Whether `saved`, the live file, may well be the newest revision, which the history has lost or lacks a part of. */
+export const isStoredAgain = (base: TreeBase, saved: Content): boolean => {
+  const { entry, head } = base;
+  if (base.isHead || head?.change.isLost) return isExternal(base);
+  return !head && entry !== undefined && sameBytes(entry.sha256, saved.sha256);
+};
+
 /** Whether the newest revision of the base is `wanted`, and has the digest `sha256`. */
 export const isHeadOf = (
   { path, head }: TreeBase,

@@ -24,7 +24,7 @@ import { outsideSinceMs } from "../storage/protocol/heads.js";
 import { cancellable } from "../volume/cancellation.js";
 import { succeeded } from "../volume/volume.js";
 import { readLive } from "../write/pipeline/filling.js";
-import { type CurrentFile, isExternal, isHeadOf, type TreeBase } from "./bases.js";
+import { type CurrentFile, isExternal, isHeadOf, isStoredAgain, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { Drafts } from "./drafts.js";
 import { HeadDeltas } from "./head-deltas.js";
@@ -260,6 +260,7 @@ export class Packing {
       baseOperation: entry?.operation ?? NO_OPERATION,
       baseRevision: entry?.revision ?? 0,
       external: isExternal(base) ? (found ? { deleted: false, ...found } : { deleted: true }) : undefined,
+      ...(found && isStoredAgain(base, found.content) && { isStoredAgain: true }),
       revision: before + 1,
       content: undefined,
       createOnly: isCreateOnly(asIntent(intent)),

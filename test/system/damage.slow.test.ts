@@ -187,7 +187,7 @@ test("I18: a change whose base record is damaged keeps the live file as a revisi
   await client.write("base.bin", Buffer.from("over it"));
   const kinds: RevisionKind[] = [];
   for await (const { kind } of client.revisions("base.bin")) kinds.push(kind);
-  assert.deepEqual(kinds, [RevisionKind.WRITE, RevisionKind.EXTERNAL, RevisionKind.LOST]);
+  assert.deepEqual(kinds, [RevisionKind.WRITE, RevisionKind.STORED_AGAIN, RevisionKind.LOST]);
   assert(bytes.equals((await client.readRevision("base.bin", 2)).bytes));
   assertDataLoss(await failure(client.readRevision("base.bin", 1)));
 });

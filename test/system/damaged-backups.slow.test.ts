@@ -1,7 +1,7 @@
 /** Each call that destroys a file meets a flipped bit in that file's stored head, and must keep the old bytes (I4). */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { IncidentKind } from "@safefile/client";
 import { runHere } from "../clients/in-process.js";
@@ -9,7 +9,10 @@ import { flip, stored } from "../integrity/verify/store.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { until } from "../support/eventually.js";
-import { startWorld } from "../support/world.js";
+import { startReplica } from "../support/replica.js";
+import { connect, startWorld } from "../support/world.js";
+
+const BLAME = /external|another program/;
 
 test("I4: no change destroys the last sound copy of a file", async (t) => {
   const { client, volume, replica, cleanup } = await startWorld(Cleanup.of(t));
@@ -69,6 +72,7 @@ test("I4: no change destroys the last sound copy of a file", async (t) => {
       // The replica's own repair may have come first.
       const kept = await client.readRevision(path, 2).catch(() => client.readRevision(path, 3));
       assert(bytes.equals(kept.bytes));
+      assert.doesNotMatch((await runHere(["log", path], { SAFEFILE_ADDRESS: replica.address })).stdout, BLAME);
     });
   const incidents = () => Array.fromAsync(client.incidents());
   await until(async () => (await incidents()).some(({ message }) => /revision 2 of t0\/file is damaged/.test(message)));
@@ -105,4 +109,24 @@ test("I18: a pack that is lost under a running replica misleads no restore, and 
   const synced = await command("sync", local, "d");
   assert.equal(synced.code, 0, synced.stderr);
   assert(bytes.equals((await client.readRevision("d/synced", 2)).bytes));
+});
+
+test("I18: after the loss of a pack, the log blames another program only for a file that one has changed", async (t) => {
+  const { client, volume, redis, replica, cleanup } = await startWorld(Cleanup.of(t));
+  for (const path of ["written", "d/captured"]) await client.write(path, randomBytes(70_000));
+  await client.snapshots.create("", "packed");
+  await replica.stop();
+  for (const pack of stored(volume, "history/packs/*[0-9]")) rmSync(pack);
+  const next = await startReplica({ cleanup, volume, redis: [redis.url] });
+  const { client: again } = connect(cleanup, next);
+  const log = async (path: string) => (await runHere(["log", path], { SAFEFILE_ADDRESS: next.address })).stdout;
+  await again.write("written", "new");
+  await again.captures.run("d/captured");
+  for (const path of ["written", "d/captured", "d"]) {
+    assert.doesNotMatch(await log(path), BLAME, path);
+    assert.match(await log(path), /stored.again/, path);
+  }
+  writeFileSync(`${volume}/d/captured`, "from outside");
+  await again.captures.run("d/captured");
+  for (const path of ["d/captured", "d"]) assert.match(await log(path), /external.* by another program/);
 });

@@ -257,6 +257,9 @@ const (
 	// The store is damaged, and has lost this revision. Only its number is certain; reading it fails with
 	// REVISION_CORRUPT. Only ListRevisions returns this kind.
 	RevisionKind_REVISION_KIND_LOST RevisionKind = 14
+	// The service stored the live file again, because the revision before is damaged or lost, or lacks a hard link. No
+	// other program is known to have changed the file.
+	RevisionKind_REVISION_KIND_STORED_AGAIN RevisionKind = 15
 )
 
 // Enum value maps for RevisionKind.
@@ -277,6 +280,7 @@ var (
 		12: "REVISION_KIND_MAKE_DIRECTORY",
 		13: "REVISION_KIND_REMOVE_DIRECTORY",
 		14: "REVISION_KIND_LOST",
+		15: "REVISION_KIND_STORED_AGAIN",
 	}
 	RevisionKind_value = map[string]int32{
 		"REVISION_KIND_UNSPECIFIED":      0,
@@ -294,6 +298,7 @@ var (
 		"REVISION_KIND_MAKE_DIRECTORY":   12,
 		"REVISION_KIND_REMOVE_DIRECTORY": 13,
 		"REVISION_KIND_LOST":             14,
+		"REVISION_KIND_STORED_AGAIN":     15,
 	}
 )
 
@@ -2813,7 +2818,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x0eFILE_TYPE_FILE\x10\x01\x12\x17\n" +
 	"\x13FILE_TYPE_DIRECTORY\x10\x02\x12\x15\n" +
 	"\x11FILE_TYPE_SYMLINK\x10\x03\x12\x13\n" +
-	"\x0fFILE_TYPE_OTHER\x10\x04*\xb5\x03\n" +
+	"\x0fFILE_TYPE_OTHER\x10\x04*\xd5\x03\n" +
 	"\fRevisionKind\x12\x1d\n" +
 	"\x19REVISION_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13REVISION_KIND_WRITE\x10\x01\x12\x18\n" +
@@ -2830,7 +2835,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x18REVISION_KIND_ATTRIBUTES\x10\v\x12 \n" +
 	"\x1cREVISION_KIND_MAKE_DIRECTORY\x10\f\x12\"\n" +
 	"\x1eREVISION_KIND_REMOVE_DIRECTORY\x10\r\x12\x16\n" +
-	"\x12REVISION_KIND_LOST\x10\x0e*\xbd\x03\n" +
+	"\x12REVISION_KIND_LOST\x10\x0e\x12\x1e\n" +
+	"\x1aREVISION_KIND_STORED_AGAIN\x10\x0f*\xbd\x03\n" +
 	"\fIncidentKind\x12\x1d\n" +
 	"\x19INCIDENT_KIND_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aINCIDENT_KIND_REPLICA_DEAD\x10\x01\x12\"\n" +

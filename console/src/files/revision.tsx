@@ -41,6 +41,7 @@ const KINDS: Partial<Record<RevisionKind, readonly [string, Tone]>> = {
   [RevisionKind.EXTERNAL_DELETE]: ["Deleted outside", "bad"],
   [RevisionKind.MAKE_DIRECTORY]: ["Directory made", "plain"],
   [RevisionKind.REMOVE_DIRECTORY]: ["Directory removed", "bad"],
+  [RevisionKind.STORED_AGAIN]: ["Stored again", "plain"],
   [RevisionKind.LOST]: ["Lost", "bad"],
 };
 

@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type Duration, DurationSchema, type Timestamp, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/common_pb.js";
+import { shownKindOf } from "../../index/redis/entries.js";
 import { plainModeOf, shownAttributesOf } from "../../model/attributes/file-metadata.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
 import { typeOfContent } from "../../model/link.js";
@@ -89,7 +90,7 @@ export function toRevision(volume: string, info: RevisionInfo, rights?: Pick<Rig
     path: info.path,
     revision: BigInt(info.revision),
     operationId: info.operation === UNKNOWN_OPERATION ? "" : info.operation,
-    kind: v1.RevisionKind[info.kind],
+    kind: v1.RevisionKind[shownKindOf(info)],
     baseRevision: BigInt(info.revision - 1),
     // Report no size or digest for a symlink. A client without symlink support would otherwise mistake it for a file
     // that contains the link's target.
@@ -102,7 +103,7 @@ export function toRevision(volume: string, info: RevisionInfo, rights?: Pick<Rig
     etag: info.sha256 ? etag : "",
     labels: made ? { ...record.labels } : {},
     identity: made && !info.isCaptured ? record.identity : "",
-    outside: isOutside(info),
+    outside: isOutside(info) && !info.isStoredAgain,
     capturedBy: info.isCaptured ? record.identity : "",
     directoryMode: (made?.directoryMode ?? 0) & 0o777,
     sourceRevision: BigInt(made?.sourceRevision ?? 0),

@@ -2,6 +2,7 @@
 
 import { hasExtendedAttributes, metadataOf, NO_ATTRIBUTES } from "../../model/attributes/file-metadata.js";
 import type { Content } from "../../model/content.js";
+import { sameBytes } from "../../model/content.js";
 import { linkContent } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -10,7 +11,7 @@ import { timeAfter } from "../../storage/protocol/clock.js";
 import type { Missing, ScannedEntry } from "../../volume/scan/scanner.js";
 import type { Volume } from "../../volume/volume.js";
 import { parentsFor } from "../../write/pipeline/parent-rights.js";
-import type { Item } from "./item.js";
+import { hasLostHead, type Item } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import type { Walked } from "./walk.js";
 
@@ -55,6 +56,8 @@ export function capturedChangeOf(
   const entry = probed.is === "entry" ? probed : undefined;
   const gone = head?.type === "directory" ? "REMOVE_DIRECTORY" : "DELETE";
   const baseRevision = head?.revision ?? 0;
+  const isStoredAgain =
+    content && (item.record?.change.isLost || (hasLostHead(item) && sameBytes(head!.sha256, content.sha256)));
   return {
     path,
     kind: content ? "WRITE" : entry ? "MAKE_DIRECTORY" : gone,
@@ -72,6 +75,7 @@ export function capturedChangeOf(
     directoryMode: entry?.rights ? entry.stat.mode : 0,
     directoryRights: entry?.rights,
     ...(parents && { parents }),
+    ...(isStoredAgain && { isStoredAgain }),
     captured: {
       sinceMs: sinceMsOf(item, probed),
       ctimeNs: provingCtimeNs(item),

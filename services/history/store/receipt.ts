@@ -51,7 +51,8 @@ export const outlineOf = (record: OperationRecord): OperationRecord => ({
   changes: record.changes.map((change) => outlineOfChange(change, record.large ? change.baseRevision : 0)),
 });
 
-export function outlineOfChange({ path, kind, revision, captured, inPlace }: PathChange, baseRevision: number) {
+export function outlineOfChange(change: PathChange, baseRevision: number) {
+  const { path, kind, revision, captured, inPlace, isStoredAgain } = change;
   const outline: PathChange = {
     path,
     kind,
@@ -67,6 +68,7 @@ export function outlineOfChange({ path, kind, revision, captured, inPlace }: Pat
     sourceRevision: 0,
     backupRevision: 0,
     directoryMode: 0,
+    ...(isStoredAgain && { isStoredAgain }),
   };
   // An append in place may still wait to be published, and must not pass for a deletion.
   if (inPlace) Object.assign(outline, IN_PLACE);

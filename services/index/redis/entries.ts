@@ -41,6 +41,7 @@ export function entriesOf(record: OperationRecord, change: PathChange): Revision
       sizeBytes: found?.sizeBytes ?? 0,
       mtimeNs: change.external.deleted ? undefined : change.external.mtimeNs,
       sha256: found?.sha256,
+      ...(change.isStoredAgain && { isStoredAgain: true }),
     });
   }
   entries.push({
@@ -52,6 +53,13 @@ export function entriesOf(record: OperationRecord, change: PathChange): Revision
     sizeBytes: change.content?.sizeBytes ?? 0,
     mtimeNs: change.content && change.mtimeNs,
     sha256: change.content?.sha256,
+    ...(change.captured && change.isStoredAgain && { isStoredAgain: true }),
   });
   return entries;
 }
+
+/** The kind of a revision as users see it. */
+export type ShownKind = RevisionKind | "STORED_AGAIN";
+
+export const shownKindOf = ({ kind, isStoredAgain }: RevisionEntry): ShownKind =>
+  isStoredAgain ? "STORED_AGAIN" : kind;

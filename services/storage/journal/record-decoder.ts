@@ -107,6 +107,7 @@ function decodeChange(fields: WireFields, operation: OperationId): PathChange {
   if (inPlace) change.inPlace = { offset: inPlace.number(IN_PLACE.offset), mtimeNs: inPlace.int64(IN_PLACE.mtimeNs) };
   const parents = fields.bytes(CHANGE.parents);
   if (parents.length > 0) change.parents = parents;
+  if (fields.number(CHANGE.storedAgain)) change.isStoredAgain = true;
   return change;
 }
 

@@ -153,6 +153,7 @@ export const encodeChange = (change: PathChange): stored.PathChange => ({
   directoryRightsBefore: change.directoryBefore && encodeRights(change.directoryBefore.rights),
   directoryModeBefore: change.directoryBefore?.mode ?? 0,
   parents: change.parents ?? NO_BYTES,
+  storedAgain: change.isStoredAgain ?? false,
   movedFrom: change.movedFrom && encodeMoveEnd(change.movedFrom),
   movedTo: change.movedTo && encodeMoveEnd(change.movedTo),
   inPlace: change.inPlace && {

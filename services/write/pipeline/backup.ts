@@ -362,7 +362,8 @@ export class Backup {
     const hash = delta?.hash;
     const stat = content && seen.stat;
     const found = { stat, isYoung: wasYoung, mtimeNs, inode, hasWholeSeconds };
-    return { intent, live, head, external, content, revision, ...found, hash, lastRights };
+    const isStoredAgain = !isStored && content && (seen.isHead || head?.change.isLost);
+    return { intent, live, head, external, isStoredAgain, content, revision, ...found, hash, lastRights };
   }
 
   private lastRightsAt({ change, record }: Head) {
@@ -391,7 +392,7 @@ export class Backup {
       // Unlike the check above, this asks the newest manifest, and also covers a content that is too large to read.
       if (await this.store.holds(content).catch(ignoreDamage)) return true;
     }
-    // The check reports the damage. Without that, the new copy would pass for a change by another program.
+    // The check reports the damage.
     await stored.isSound(head);
     return false;
   }

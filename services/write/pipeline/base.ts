@@ -21,6 +21,8 @@ export interface PathBase {
   readonly head: Head | undefined;
   /** What another program did to the path after `head`. */
   readonly external: ExternalChange | undefined;
+  /** Whether `external` is saved only because the history has lost or lacks a part of `head`. */
+  readonly isStoredAgain?: boolean | undefined;
   /** What the live file holds; undefined when there is none. */
   readonly content: Content | undefined;
   /**

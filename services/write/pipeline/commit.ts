@@ -156,6 +156,7 @@ export class Commit {
         baseOperation: locked.attempt.batonOf(intent.path).last,
         baseRevision: head?.change.revision ?? 0,
         external,
+        ...(path.isStoredAgain && { isStoredAgain: true }),
         revision: path.revision + 1,
         content: file?.content,
         createOnly: isCreateOnly(intent),

@@ -99,7 +99,8 @@ function linesOf(operation: LoggedOperation) {
   const counts = kinds.map((each) => `${each.paths} ${nameOf(RevisionKind, each.kind)}`).join(", ");
   const isSingle = paths === 1n && !capture;
   const what = isSingle ? named[0] : `${capture ? "capture of " : ""}${count(Number(paths), "path")}: ${counts}`;
-  const by = authorText({ ...operation, outside: capture });
+  const outside = capture && kinds.some(({ kind }) => kind !== RevisionKind.STORED_AGAIN);
+  const by = authorText({ ...operation, outside });
   const labelled = Object.entries(labels).map(([key, value]) => ` ${shellWord(key)}=${shellWord(value)}`);
   const more = Number(paths) - named.length;
   const below = isSingle ? [] : [...named, ...(more > 0 ? [`and ${more} more`] : [])];

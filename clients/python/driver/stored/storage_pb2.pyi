@@ -78,7 +78,7 @@ class ReceiptPart(_message.Message):
     def __init__(self, part: _Optional[int] = ..., change_count: _Optional[int] = ..., size_bytes: _Optional[int] = ..., trees: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PathChange(_message.Message):
-    __slots__ = ("path", "kind", "epoch", "base_operation_id", "base_revision", "revision", "content", "external", "create_only", "inode", "mtime_ns", "source_revision", "backup_revision", "directory_mode", "directory_rights", "mtime_era", "directory_rights_before", "directory_mode_before", "moved_from", "moved_to", "captured", "in_place", "parents")
+    __slots__ = ("path", "kind", "epoch", "base_operation_id", "base_revision", "revision", "content", "external", "create_only", "inode", "mtime_ns", "source_revision", "backup_revision", "directory_mode", "directory_rights", "mtime_era", "directory_rights_before", "directory_mode_before", "moved_from", "moved_to", "captured", "in_place", "parents", "stored_again")
     PATH_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -102,6 +102,7 @@ class PathChange(_message.Message):
     CAPTURED_FIELD_NUMBER: _ClassVar[int]
     IN_PLACE_FIELD_NUMBER: _ClassVar[int]
     PARENTS_FIELD_NUMBER: _ClassVar[int]
+    STORED_AGAIN_FIELD_NUMBER: _ClassVar[int]
     path: str
     kind: ChangeKind
     epoch: int
@@ -125,7 +126,8 @@ class PathChange(_message.Message):
     captured: Captured
     in_place: InPlace
     parents: bytes
-    def __init__(self, path: _Optional[str] = ..., kind: _Optional[_Union[ChangeKind, str]] = ..., epoch: _Optional[int] = ..., base_operation_id: _Optional[str] = ..., base_revision: _Optional[int] = ..., revision: _Optional[int] = ..., content: _Optional[_Union[Content, _Mapping]] = ..., external: _Optional[_Union[ExternalChange, _Mapping]] = ..., create_only: _Optional[bool] = ..., inode: _Optional[int] = ..., mtime_ns: _Optional[int] = ..., source_revision: _Optional[int] = ..., backup_revision: _Optional[int] = ..., directory_mode: _Optional[int] = ..., directory_rights: _Optional[_Union[DirectoryRights, _Mapping]] = ..., mtime_era: _Optional[int] = ..., directory_rights_before: _Optional[_Union[DirectoryRights, _Mapping]] = ..., directory_mode_before: _Optional[int] = ..., moved_from: _Optional[_Union[MoveEnd, _Mapping]] = ..., moved_to: _Optional[_Union[MoveEnd, _Mapping]] = ..., captured: _Optional[_Union[Captured, _Mapping]] = ..., in_place: _Optional[_Union[InPlace, _Mapping]] = ..., parents: _Optional[bytes] = ...) -> None: ...
+    stored_again: bool
+    def __init__(self, path: _Optional[str] = ..., kind: _Optional[_Union[ChangeKind, str]] = ..., epoch: _Optional[int] = ..., base_operation_id: _Optional[str] = ..., base_revision: _Optional[int] = ..., revision: _Optional[int] = ..., content: _Optional[_Union[Content, _Mapping]] = ..., external: _Optional[_Union[ExternalChange, _Mapping]] = ..., create_only: _Optional[bool] = ..., inode: _Optional[int] = ..., mtime_ns: _Optional[int] = ..., source_revision: _Optional[int] = ..., backup_revision: _Optional[int] = ..., directory_mode: _Optional[int] = ..., directory_rights: _Optional[_Union[DirectoryRights, _Mapping]] = ..., mtime_era: _Optional[int] = ..., directory_rights_before: _Optional[_Union[DirectoryRights, _Mapping]] = ..., directory_mode_before: _Optional[int] = ..., moved_from: _Optional[_Union[MoveEnd, _Mapping]] = ..., moved_to: _Optional[_Union[MoveEnd, _Mapping]] = ..., captured: _Optional[_Union[Captured, _Mapping]] = ..., in_place: _Optional[_Union[InPlace, _Mapping]] = ..., parents: _Optional[bytes] = ..., stored_again: _Optional[bool] = ...) -> None: ...
 
 class Parents(_message.Message):
     __slots__ = ("runs",)

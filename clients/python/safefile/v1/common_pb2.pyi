@@ -54,6 +54,7 @@ class RevisionKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REVISION_KIND_MAKE_DIRECTORY: _ClassVar[RevisionKind]
     REVISION_KIND_REMOVE_DIRECTORY: _ClassVar[RevisionKind]
     REVISION_KIND_LOST: _ClassVar[RevisionKind]
+    REVISION_KIND_STORED_AGAIN: _ClassVar[RevisionKind]
 
 class IncidentKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -123,6 +124,7 @@ REVISION_KIND_ATTRIBUTES: RevisionKind
 REVISION_KIND_MAKE_DIRECTORY: RevisionKind
 REVISION_KIND_REMOVE_DIRECTORY: RevisionKind
 REVISION_KIND_LOST: RevisionKind
+REVISION_KIND_STORED_AGAIN: RevisionKind
 INCIDENT_KIND_UNSPECIFIED: IncidentKind
 INCIDENT_KIND_REPLICA_DEAD: IncidentKind
 INCIDENT_KIND_OPERATION_FENCED: IncidentKind

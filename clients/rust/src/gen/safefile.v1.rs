@@ -737,6 +737,9 @@ pub enum RevisionKind {
     /// The store is damaged, and has lost this revision. Only its number is certain; reading it fails with
     /// REVISION_CORRUPT. Only ListRevisions returns this kind.
     Lost = 14,
+    /// The service stored the live file again, because the revision before is damaged or lost, or lacks a hard link. No
+    /// other program is known to have changed the file.
+    StoredAgain = 15,
 }
 impl RevisionKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -760,6 +763,7 @@ impl RevisionKind {
             Self::MakeDirectory => "REVISION_KIND_MAKE_DIRECTORY",
             Self::RemoveDirectory => "REVISION_KIND_REMOVE_DIRECTORY",
             Self::Lost => "REVISION_KIND_LOST",
+            Self::StoredAgain => "REVISION_KIND_STORED_AGAIN",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -780,6 +784,7 @@ impl RevisionKind {
             "REVISION_KIND_MAKE_DIRECTORY" => Some(Self::MakeDirectory),
             "REVISION_KIND_REMOVE_DIRECTORY" => Some(Self::RemoveDirectory),
             "REVISION_KIND_LOST" => Some(Self::Lost),
+            "REVISION_KIND_STORED_AGAIN" => Some(Self::StoredAgain),
             _ => None,
         }
     }

@@ -368,7 +368,10 @@ type PathChange struct {
 	// Set for an APPEND that is published by a write into the live file `inode`. Only with the feature lean-commits.
 	InPlace *InPlace `protobuf:"bytes,33,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
 	// An encoded Parents: the directories above the path when the change was made. Only in format 4.
-	Parents       []byte `protobuf:"bytes,34,opt,name=parents,proto3" json:"parents,omitempty"`
+	Parents []byte `protobuf:"bytes,34,opt,name=parents,proto3" json:"parents,omitempty"`
+	// True when `external`, or the captured change, stores a file that no other program is known to have changed, because
+	// the history has lost or lacks a part of its newest revision. Only in format 4.
+	StoredAgain   bool `protobuf:"varint,35,opt,name=stored_again,json=storedAgain,proto3" json:"stored_again,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -562,6 +565,13 @@ func (x *PathChange) GetParents() []byte {
 		return x.Parents
 	}
 	return nil
+}
+
+func (x *PathChange) GetStoredAgain() bool {
+	if x != nil {
+		return x.StoredAgain
+	}
+	return false
 }
 
 // The directories above a path, from the top down and without the root. The list ends early where the rest is not known.
@@ -1653,7 +1663,7 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\fchange_count\x18\x02 \x01(\rR\vchangeCount\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x14\n" +
-	"\x05trees\x18\x04 \x03(\tR\x05trees\"\xa0\b\n" +
+	"\x05trees\x18\x04 \x03(\tR\x05trees\"\xc3\b\n" +
 	"\n" +
 	"PathChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
@@ -1681,7 +1691,8 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\bmoved_to\x18\x19 \x01(\v2\x1c.safefile.storage.v1.MoveEndR\amovedTo\x129\n" +
 	"\bcaptured\x18  \x01(\v2\x1d.safefile.storage.v1.CapturedR\bcaptured\x127\n" +
 	"\bin_place\x18! \x01(\v2\x1c.safefile.storage.v1.InPlaceR\ainPlace\x12\x18\n" +
-	"\aparents\x18\" \x01(\fR\aparents\"=\n" +
+	"\aparents\x18\" \x01(\fR\aparents\x12!\n" +
+	"\fstored_again\x18# \x01(\bR\vstoredAgain\"=\n" +
 	"\aParents\x122\n" +
 	"\x04runs\x18\x01 \x03(\v2\x1e.safefile.storage.v1.ParentRunR\x04runs\"s\n" +
 	"\tParentRun\x12\x14\n" +

@@ -129,6 +129,10 @@ pub struct PathChange {
     /// An encoded Parents: the directories above the path when the change was made. Only in format 4.
     #[prost(bytes="bytes", tag="34")]
     pub parents: ::prost::bytes::Bytes,
+    /// True when `external`, or the captured change, stores a file that no other program is known to have changed, because
+    /// the history has lost or lacks a part of its newest revision. Only in format 4.
+    #[prost(bool, tag="35")]
+    pub stored_again: bool,
 }
 /// The directories above a path, from the top down and without the root. The list ends early where the rest is not known.
 #[derive(Clone, PartialEq, ::prost::Message)]
