@@ -28,7 +28,7 @@ import { Warnings } from "../model/warnings.js";
 import { annotateStage } from "../monitoring/telemetry/stage-span.js";
 import { acrossMove } from "../redis/moves.js";
 import { toClientError } from "../storage/protocol/client-error.js";
-import { copiedForOldName, warnOfCopies } from "../storage/protocol/moved-files.js";
+import { copiedForOldName, undated, warnOfCopies } from "../storage/protocol/moved-files.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { type Finished, observedStages, type Stage } from "../write/pipeline/pipeline.js";
 import { notPublished } from "../write/pipeline/published.js";
@@ -119,6 +119,10 @@ export class LargeTransactions {
     const attempt = new LargeAttempt(this.dependencies, operation, change, trees, lease, (each) =>
       change.onProgress?.(each),
     );
+    // In a job, the batch that made a directory has warned of it already.
+    using _undated = this.dependencies.claims.watchUndated(operation.id, (path) => {
+      if (!change.directoryTimesNs?.has(path)) warnings.add(undated(path));
+    });
     const receiptOf = async (record: OperationRecord): Promise<Receipt> => {
       const receipt = await this.published(operation, record, change);
       if (!receipt.unpublished) await warnOfCopies(volume, attempt.copied, warnings);

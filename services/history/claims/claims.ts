@@ -60,6 +60,7 @@ export class Claims implements TreeClaims {
   readonly published = new Emitter<[claim: TreeClaim], Promise<void>>();
   /** Emitted if this replica may have set `mode` after another one had finished the publication. */
   readonly lateRights = new Emitter<[path: FilePath, mode: number], Promise<void>>();
+  private readonly onUndated = new Map<OperationId, (path: FilePath) => void>();
   private readonly manifests: Manifests;
   private readonly finishing = new Map<OperationId, Promise<void>>();
   /** For each blocked transaction: the error of the last attempt to publish it, and the end of its backoff. */
@@ -113,6 +114,12 @@ export class Claims implements TreeClaims {
     });
   }
 
+  /** Tells of the moved directories that do not get their times, whichever call of this replica publishes them. */
+  watchUndated(operation: OperationId, listener: (path: FilePath) => void): Disposable {
+    this.onUndated.set(operation, listener);
+    return { [Symbol.dispose]: () => this.onUndated.delete(operation) };
+  }
+
   /** Publishes the transaction if it has committed, and ends its claim. Throws UnpublishedError. */
   finish(operation: OperationId, onSteps?: (count: number) => void): Promise<void> {
     let finishing = this.finishing.get(operation);
@@ -133,8 +140,9 @@ export class Claims implements TreeClaims {
     if (met && startMs < met.untilMs) throw met.error;
     const onDoubt = (error: DoubtError): void => this.archive.onDamage(error);
     const onLate = (path: FilePath, mode: number) => Promise.all(this.lateRights.emit(path, mode));
+    const onUndated = (path: FilePath) => this.onUndated.get(operation)?.(path);
     const run = () =>
-      new TreePublication(this.volume, operation, pages, { onDoubt, onLate, onSteps })
+      new TreePublication(this.volume, operation, pages, { onDoubt, onLate, onUndated, onSteps })
         .run()
         .catch(async (error: unknown) => {
           throw error instanceof ObstacleError ? await this.unpublished(operation, error) : error;

@@ -65,6 +65,8 @@ export interface PublicationListener {
   onDoubt(error: DoubtError): void;
   /** Rights with `mode` were set in place, perhaps after a later change of the path. */
   onLate(path: FilePath, mode: number): Promise<unknown>;
+  /** The service may not give this moved directory the time of its source. */
+  readonly onUndated?: ((path: FilePath) => void) | undefined;
   readonly onSteps?: ((count: number) => void) | undefined;
 }
 
@@ -104,7 +106,8 @@ export class TreePublication {
       // Deletions come second, so that a moved file is always at one of its paths (I2).
       if (await this.has("gone")) await this.removeAll("gone");
       await this.eachStep("times", PARALLEL, async ([path, mtimeNs]) => {
-        if (await this.has("put")) await dateMoved(volume, path, BigInt(mtimeNs));
+        if ((await this.has("put")) && !(await dateMoved(volume, path, BigInt(mtimeNs))))
+          this.listener.onUndated?.(path);
       });
       await this.eachStep("rights", 1, async ([path, mode, rights]) => {
         if (!(await this.has("put"))) return;

@@ -3,6 +3,7 @@ import { allOf } from "../../model/async/each.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
+import { Warnings } from "../../model/warnings.js";
 import {
   codeOf,
   DurabilityError,
@@ -66,6 +67,8 @@ export interface AttemptDependencies {
 export class Attempt implements AsyncDisposable {
   /** Parent directories created for the new files. They are removed if the operation does not commit. */
   readonly madeDirectories: FilePath[] = [];
+  /** What the answer must tell the caller if the attempt commits. */
+  readonly warnings = new Warnings();
   /** The backup copies (objects) that the operation has added to the history. Removed if it does not commit. */
   readonly objects: string[] = [];
   /** Progress on the volume. `published`: every live path is changed, and no temporary name is left. */
@@ -390,7 +393,9 @@ export class Attempt implements AsyncDisposable {
     const isLeft = this.asDirectory && this.reached !== "published";
     // A moved file will be renamed over its staged copy. Close the copy: NFS cannot replace an open file atomically.
     if (isLeft && this.record?.changes.some(followsCopy)) await this.closeFiles();
-    const left = isLeft ? await resolver.publishAll(this.operation, this.lastCheck?.expected ?? []) : undefined;
+    const left = isLeft
+      ? await resolver.publishAll(this.operation, this.lastCheck?.expected ?? [], this.warnings)
+      : undefined;
     const paths = this.paths.filter((path) => this.owned.has(path) && !left?.paths.includes(path));
     const release = async (): Promise<void> => {
       // The publisher of an append in place has removed its directory already.

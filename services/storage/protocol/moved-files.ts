@@ -40,12 +40,15 @@ export async function linkMoved(volume: Volume, { path, inode }: Identified, nam
 
 /**
  * Gives a moved directory the time of its source. Call it when its entries have arrived, since each of them changes
- * that time. A directory that is gone, or whose time the service may not set, must not hold up the move.
+ * that time. A directory that is gone must not hold up the move. False if the service may not set the time.
  */
-export async function dateMoved(volume: Volume, path: FilePath, mtimeNs: bigint): Promise<void> {
-  const dating = volume.dateDirectory(path, mtimeNs).catch(ignoreNotPlain);
-  await succeeded(dating, ["ENOENT", "ENOTDIR", "ESTALE", "EACCES", "EPERM"]);
+export function dateMoved(volume: Volume, path: FilePath, mtimeNs: bigint): Promise<boolean> {
+  const dating = unless(["ENOENT", "ENOTDIR", "ESTALE"], volume.dateDirectory(path, mtimeNs));
+  return succeeded(dating.catch(ignoreNotPlain), ["EACCES", "EPERM"]);
 }
+
+export const undated = (path: string): string =>
+  `${path} did not keep its modification time, because the service may not set it`;
 
 /**
  * Whether `change` is the source of a move whose target gets a copy first. `change.inode` is then the inode of that

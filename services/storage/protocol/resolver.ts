@@ -14,7 +14,7 @@ import type { Expected } from "./expected.js";
 import { keepFound } from "./found.js";
 import { type Head, ignoreDamage, isDamage, MissingRecordError } from "./heads.js";
 import { correctLateRights } from "./late-rights.js";
-import { dateMoved, followsCopy, movedFilesIn, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
+import { dateMoved, followsCopy, movedFilesIn, undated, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
 import {
   attributesLeaf,
   closedName,
@@ -151,7 +151,11 @@ export class Resolver {
    * As `finish`, but returns the error. The operation's own call passes what it has `expected` at its paths. Most likely
    * all of its names are still there, so the existence checks are skipped. It then calls `removeCommitted` itself.
    */
-  async publishAll(operation: OperationId, expected?: readonly Expected[]): Promise<UnpublishedError | undefined> {
+  async publishAll(
+    operation: OperationId,
+    expected?: readonly Expected[],
+    warnings?: Warnings,
+  ): Promise<UnpublishedError | undefined> {
     const isFresh = expected !== undefined;
     const expectedAt = new Map(expected?.map((each) => [each.path, each]));
     const failures = new Map<FilePath, unknown>();
@@ -205,9 +209,11 @@ export class Resolver {
       await this.publishDirectory(directory, step, isFresh);
     });
     if (isDating && failures.size === 0)
-      await goThrough(moved, PARALLEL, ({ path, mtimeNs }) => dateMoved(this.volume, path, mtimeNs));
+      await goThrough(moved, PARALLEL, async ({ path, mtimeNs }) => {
+        if (!(await dateMoved(this.volume, path, mtimeNs))) warnings?.add(undated(path));
+      });
     // The failures may only mean that another replica has finished the operation. Retry with existence checks.
-    if (isFresh && failures.size > 0) return this.publishAll(operation);
+    if (isFresh && failures.size > 0) return this.publishAll(operation, undefined, warnings);
     const [first, ...others] = failures.keys();
     if (first) {
       const cause = failures.get(first);
@@ -224,8 +230,8 @@ export class Resolver {
   }
 
   /** Warnings for the moved files of a published operation that ended up as copies, with a new inode. */
-  async warningsOf(record: OperationRecord): Promise<Warnings> {
-    const warnings = new Warnings();
+  async warningsOf(record: OperationRecord, earlier?: Warnings): Promise<Warnings> {
+    const warnings = new Warnings(earlier?.stored);
     if (this.volume.keepsOldNames) warnOfAllCopies(record, warnings);
     else await warnOfCopies(this.volume, movedFilesIn(record), warnings);
     return warnings;

@@ -8,8 +8,10 @@ import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import { type SpecialFile, TREE_NAMES_MAX, type TreeIntent } from "../../model/large-change.js";
 import { ancestorsOf, type FilePath, isWithin, parentOf } from "../../model/paths/path.js";
 import { peekAnew } from "../../read/query/tree.js";
-import { type Stat, unless, type Volume } from "../../volume/volume.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { type Stat, unless } from "../../volume/volume.js";
 import { ANYTHING, arrivalOf, removalOf, specialIn } from "../expansion.js";
+import type { TreeJobDependencies } from "./dependencies.js";
 import type { TreeWork } from "./job.js";
 import { isCounted, type TreeJobStep, targetOf } from "./remainder.js";
 
@@ -27,6 +29,8 @@ const STATS_PARALLEL = 32;
 /** The owner's rwx bits. A new directory keeps them for as long as later batches must create entries in it. */
 const OWN_BITS = 0o700;
 
+type BatchParts = Pick<TreeJobDependencies, "volume" | "revisions">;
+
 /** The steps that one large transaction carries out. */
 export class TreeJobBatch {
   readonly intents: TreeIntent[] = [];
@@ -42,9 +46,11 @@ export class TreeJobBatch {
    * the creating intent in `intents`.
    */
   private readonly entered = new Map<FilePath, number>();
+  /** The target directories that no move of this source has made. Their times must show that entries have arrived. */
+  private readonly mergedInto = new Set<FilePath>();
 
   private constructor(
-    private readonly volume: Volume,
+    private readonly parts: BatchParts,
     private readonly work: TreeWork,
     private readonly sourceTimesNs: Map<FilePath, bigint>,
   ) {}
@@ -54,16 +60,17 @@ export class TreeJobBatch {
    * had before a batch took entries out of them. Pass the same map to each attempt.
    */
   static async *split(
-    volume: Volume,
+    parts: BatchParts,
     work: TreeWork,
     steps: AsyncIterable<TreeJobStep>,
     entriesMax: number,
     sourceTimesNs: Map<FilePath, bigint>,
   ): AsyncGenerator<TreeJobBatch> {
+    const { volume } = parts;
     // A file's stat only serves to size the batch, so it may come from a cache. Other entries need a fresh stat.
     const probe = ({ kind, path }: TreeJobStep) =>
       kind === "file" ? unless(["ENOENT"], volume.peek(path)) : peekAnew(volume, path);
-    let batch = new TreeJobBatch(volume, work, sourceTimesNs);
+    let batch = new TreeJobBatch(parts, work, sourceTimesNs);
     for await (const some of batchesOf(steps, STATS_PARALLEL)) {
       const stats = await allOf<(Stat | undefined)[]>(some.map(probe));
       for (const [at, step] of some.entries()) {
@@ -74,7 +81,7 @@ export class TreeJobBatch {
           yield batch.leftOpen();
           // The batch has committed, so the directories that it has left are gone.
           for (const path of sourceTimesNs.keys()) if (!open.includes(path)) sourceTimesNs.delete(path);
-          batch = new TreeJobBatch(volume, work, sourceTimesNs);
+          batch = new TreeJobBatch(parts, work, sourceTimesNs);
         }
         await batch.add(step, stats[at]);
       }
@@ -103,8 +110,8 @@ export class TreeJobBatch {
     const isWhole = entered.delete(path);
     const targetTimeNs = work.action === "move" && !isWhole ? await this.keepTime(path) : undefined;
     // An undo takes the directory's time from the record of its removal. A target that the job has made has that time
-    // even after a takeover, but the target of a merge may have a time of its own.
-    const directoryTimeNs = (work.merge ? undefined : targetTimeNs) ?? this.sourceTimesNs.get(path);
+    // even after a takeover.
+    const directoryTimeNs = targetTimeNs ?? this.sourceTimesNs.get(path);
     // `isListed` would tell the transaction that all entries of the directory are known, so that it need not list them.
     // Clear it, because the walk may have listed the directory many batches ago.
     if (work.action !== "copy")
@@ -118,11 +125,11 @@ export class TreeJobBatch {
 
   /** Returns the source directories that stay after this batch, and notes their times. `next` follows the batch. */
   private async noteSourceTimes(next: TreeJobStep): Promise<FilePath[]> {
-    const { volume, work, sourceTimesNs } = this;
+    const { parts, work, sourceTimesNs } = this;
     if (work.action === "copy") return [];
     const open = [...(next.kind === "leave" ? [next.path] : []), ...ancestorsOf(next.path)];
     for (const path of open) {
-      const found = isWithin(path, work.path) && !sourceTimesNs.has(path) && (await peekAnew(volume, path));
+      const found = isWithin(path, work.path) && !sourceTimesNs.has(path) && (await peekAnew(parts.volume, path));
       if (found) sourceTimesNs.set(path, found.mtimeNs);
     }
     return open;
@@ -131,9 +138,20 @@ export class TreeJobBatch {
   /** Keeps and returns the time of the target of a directory that an earlier batch has moved in part. */
   private async keepTime(source: FilePath): Promise<bigint | undefined> {
     const target = targetOf(this.work, source);
-    const timeNs = this.directoryTimesNs.get(target) ?? (await peekAnew(this.volume, target))?.mtimeNs;
-    if (timeNs !== undefined) this.directoryTimesNs.set(target, timeNs);
-    return timeNs;
+    if (this.directoryTimesNs.has(target) || this.mergedInto.has(target)) return this.directoryTimesNs.get(target);
+    const isKept = !this.work.merge || (await this.isMovedInPart(source, target));
+    const found = isKept ? await peekAnew(this.parts.volume, target) : undefined;
+    if (found) this.directoryTimesNs.set(target, found.mtimeNs);
+    else this.mergedInto.add(target);
+    return found?.mtimeNs;
+  }
+
+  /** Whether a move has made `target`, and has not yet removed `source`. */
+  private async isMovedInPart(source: FilePath, target: FilePath): Promise<boolean> {
+    const [left, made] = await allOf(
+      [source, target].map((path) => this.parts.revisions.head(path).catch(ignoreDamage)),
+    );
+    return made?.change.movedFrom?.path === source && (left?.record.timeMs ?? 0) < made.record.timeMs;
   }
 
   private arrive(step: TreeJobStep, found: Stat | undefined): void {
@@ -164,7 +182,7 @@ export class TreeJobBatch {
   /** Sets the final mode of a completed target directory, which removes the bits that `leftOpen` added. */
   private async close(path: FilePath, wanted: number): Promise<void> {
     if ((wanted & OWN_BITS) === OWN_BITS) return;
-    const found = await peekAnew(this.volume, path);
+    const found = await peekAnew(this.parts.volume, path);
     const mode = [wanted, modeWithoutGroup(wanted)].find((each) => found?.mode === (each | OWN_BITS));
     if (mode === undefined) return;
     this.push({ path, kind: "MAKE_DIRECTORY", source: undefined, mode, precondition: ANYTHING });

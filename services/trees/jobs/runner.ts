@@ -74,9 +74,9 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     const changed = treesOfJob(job.request);
     const read = changed.splice(0, job.request.action === "copy" ? 1 : 0);
     using lease = await jobLease(dependencies, job, changed, this.stop, { prepare: (held) => this.count(held) }, read);
-    const { volume, limits } = dependencies;
+    const { limits } = dependencies;
     const batches = TreeJobBatch.split(
-      volume,
+      dependencies,
       job.request,
       this.remainder(),
       limits.treeBatchEntriesMax,

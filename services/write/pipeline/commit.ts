@@ -89,7 +89,7 @@ export class Commit {
     else announcement.finished();
     locked.committed();
     for (const [part, file] of verified.files.entries()) if (file) this.remember(file, operation.id, published[part]);
-    const caveats = caveatsOf(base, verified);
+    const caveats = { ...caveatsOf(base, verified), ...(attempt.warnings.stored && { warnings: attempt.warnings }) };
     return { operation: operation.id, requestId: operation.requestId, record, replayed: false, ...caveats };
   }
 

@@ -80,7 +80,7 @@ async function runInPipeline(parts: SubmitParts, operation: Operation, { append 
   const { record, replayed, unpublished } = receipt;
   if (replayed) receipt = await republished(parts, receipt);
   else if (!unpublished && record?.changes.some(({ movedTo }) => movedTo))
-    receipt = { ...receipt, warnings: await parts.resolver.warningsOf(record) };
+    receipt = { ...receipt, warnings: await parts.resolver.warningsOf(record, receipt.warnings) };
   // The first call of a repeated plain append may have gone in place, too.
   return append || record?.changes[0]?.inPlace
     ? explained({ receipt, timings }, append?.obstacle)

@@ -150,3 +150,20 @@ for (const [name, words] of [
     await run(0, ...(/undo \S+ --label .*--keep-times/.exec(reported)?.[0].split(" ") ?? []));
     assert.equal(timesIn(`${name}/from`), before);
   });
+
+test("a merge gives a directory that gets new entries the present time, unless it goes on with its move", async () => {
+  const fill = () => shell("mkdir -p time/from/sub; mktemp -p time/from; mktemp -p time/from/sub");
+  const isOld = () => timesIn("time/into").match(/ 1000\./g)?.length ?? 0;
+  const merge = async () => {
+    fill();
+    shell("mkdir -p time/into/sub; touch -d @1000 time/into time/into/sub");
+    await run(0, "mv", "time/from", "time/into", "--in-batches", "--merge");
+    assert.equal(isOld(), 0);
+  };
+  await merge();
+  await run(0, "rm", "-r", "time/into");
+  fill();
+  await run(0, "mv", "time/from", "time/into", "--in-batches");
+  // That move has ended, so its target counts as any other.
+  await merge();
+});

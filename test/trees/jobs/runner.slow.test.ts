@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { AdminService, SafefileClient, TreeJobState } from "@safefile/client";
 import { jobRights } from "../../../services/jobs/job-rights.js";
@@ -110,6 +110,7 @@ test("a job keeps to the rights of its caller, and goes on by merge after a canc
   shell(site.volume, "mkdir -p top/a top/kept; cd top/a; for n in {1..9}; do echo $n > $n; done; truncate -s 1T 7");
   const shrink = (name: string) => shell(site.volume, `echo ${name} > top/a/${name}`);
   const move = { action: "move", path: "top/a", target: "top/b" } as const;
+  shell(site.volume, "touch -d @1000 top/a");
   const replica = await start();
   const amy = as("amy", replica);
   await assert.rejects(amy.treeJobs.start({ action: "remove", path: "top/kept" }), { reason: "PERMISSION_DENIED" });
@@ -124,6 +125,7 @@ test("a job keeps to the rights of its caller, and goes on by merge after a canc
   assert.equal((await amy.treeJobs.run({ ...move, merge: true })).progress?.entriesDone, 5n);
   const files = Object.fromEntries(Array.from({ length: 9 }, (_, at) => [at + 1, `${at + 1}\n`]));
   assert.deepEqual([await shown(site.volume, "top/b"), existsSync(`${site.volume}/top/a`)], [files, false]);
+  assert.equal(statSync(`${site.volume}/top/b`).mtimeMs, 1_000_000);
   const filter = { identity: "token:amy", method: "StartTreeJob" };
   const { events } = await as("root", replica).call(AdminService.method.listAuditEvents, filter);
   assert(events.some(({ paths, operationId }) => operationId && paths.includes("top/b/9")));
