@@ -128,7 +128,8 @@ export class LargeTransactions {
       if (!receipt.unpublished) await warnOfCopies(volume, attempt.copied, warnings);
       for (const { path } of attempt.forOldNames) warnings.add(copiedForOldName(path));
       const { unowned, stripped, modesWidened } = attempt.caveats ?? {};
-      return { ...receipt, unowned, stripped, modesWidened, named: attempt.named, warnings };
+      const all = new Warnings(warnings.stored, attempt.caveats?.warnings.stored);
+      return { ...receipt, unowned, stripped, modesWidened, named: attempt.named, warnings: all };
     };
     let earlier: OperationRecord | undefined;
     try {

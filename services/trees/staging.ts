@@ -24,7 +24,7 @@ import type { StageStep } from "../volume/fill/job.js";
 import type { Attributes, Handle, Stat } from "../volume/volume.js";
 import { stepAttributesOf } from "../volume/xattr-writes.js";
 import { writeChunks } from "../write/pipeline/filling.js";
-import { lastRightsOf, needsLastRights } from "../write/pipeline/last-rights.js";
+import { lastRightsOf, needsLastRights, warnIfClosed } from "../write/pipeline/last-rights.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
 import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
 import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
@@ -226,6 +226,7 @@ export class Staging {
     const last = isMadeAgain ? await this.lastRightsAt(base) : undefined;
     const circumstances = { options: this.operation, last, present: base.stat };
     const rights = await this.targetDirs.permissions.ofFile(asIntent(intent), attributes, intent.mode, circumstances);
+    warnIfClosed(this.targetDirs.warnings, intent.path, last, rights.mode);
     return { ...rights, mtimeNs: this.mtimeOf(unit), isNoDump };
   }
 

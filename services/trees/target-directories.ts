@@ -18,6 +18,7 @@ import { entriesAtMost } from "../model/cache-limit.js";
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Operation } from "../model/operation-request.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
+import { Warnings } from "../model/warnings.js";
 import { peekAnew } from "../read/query/tree.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { volumeUser } from "../volume/user.js";
@@ -27,6 +28,7 @@ import {
   type LastDirectoryOf,
   needsLastRights,
   takesLastRights,
+  warnIfClosed,
 } from "../write/pipeline/last-rights.js";
 import { parentsFor } from "../write/pipeline/parent-rights.js";
 import { FilePermissions, isUnowned } from "../write/pipeline/rights.js";
@@ -75,6 +77,7 @@ export class TargetDirectories {
    */
   readonly stripped = new Set<FilePath>();
   modesWidened = 0;
+  readonly warnings = new Warnings();
   private readonly known = new Map<string, Promise<TargetDirectory>>();
   /** The directories that get no new entry, such as those of a deleted tree. */
   private readonly untouched = new LRUCache<FilePath, Promise<DirectoryAccess | undefined>>(entriesAtMost(KEPT_MAX));
@@ -193,6 +196,7 @@ export class TargetDirectories {
     const asked = { ...intent, path, mode: intent?.mode, rights: given, like: undefined };
     const made = await this.permissions.ofDirectory(asked, this.operation, last);
     let { mode } = made;
+    warnIfClosed(this.warnings, path, last, mode);
     let rights = { ...made.rights, owner: intent?.owner ?? made.rights.owner };
     const staged = await this.nameFor(path, "");
     if (!this.workDir) return { staged, mode, rights };

@@ -6,7 +6,7 @@ import type { SafefileClient } from "@safefile/client";
 import { run as restored } from "../restore/jobs.js";
 import { archiveOf, imported, tar } from "../restore/tar/archives.js";
 import { Cleanup } from "../support/cleanup.js";
-import { MAIN, NODE, stdoutOf, tempDir } from "../support/cli.js";
+import { MAIN, NODE, safefile, stdoutOf, tempDir } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { hand, ownerToGive, rightsAt, setAcl } from "../support/rights.js";
@@ -385,4 +385,32 @@ test("a symbolic link in between does not open a private path", async () => {
   await client.remove("linked");
   await client.write("linked", "new");
   assert.equal(modes("linked"), "600");
+});
+
+test("a path whose last file lies behind many symbolic links stays private, and the command says so", async (t) => {
+  const { client, replica } = world;
+  shell(local, "mkdir -p linked; echo new | tee linked-source >linked/entry");
+  const commands = {
+    put: (top: string) => ["put", "linked-source", `${top}/entry`],
+    "put -r": (top: string) => ["put", "-r", "linked", top],
+    cp: (top: string) => ["cp", "linked-source", `${top}/entry`],
+    mkdir: (top: string) => ["mkdir", `${top}/entry`],
+  };
+  await client.write("linked-source", "new");
+  for (const [at, [name, wordsOf]] of Object.entries(commands).entries())
+    await t.test(name, async () => {
+      const path = `linked${at}/entry`;
+      await client.write(path, "secret", { mode: 0o600 });
+      await client.remove(path);
+      for (let count = 0; count < 5; count++) {
+        assert.deepEqual((await client.link(path, "elsewhere")).warnings, []);
+        await client.remove(path);
+      }
+      const { result } = await client.changeTree([{ action: "link", path, target: "elsewhere" }]);
+      assert.deepEqual(result.warnings, []);
+      await client.remove(path);
+      const { code, stderr } = await safefile(wordsOf(`linked${at}`), { address: replica.address, cwd: local });
+      assert.deepEqual([code, modes(path)], [0, name === "mkdir" ? "700" : "600"], stderr);
+      assert.equal(stderr.match(/entry is private/g)?.length, 1, stderr);
+    });
 });

@@ -65,6 +65,7 @@ class Editing {
     await this.#remove();
     if (result) await output.result(resultDocument(result), changedLine(path, result));
     else await output.result({ path, unchanged: true }, `${path} ${base.file ? "is unchanged" : "was not created"}`);
+    output.warn(result?.warnings);
   }
 
   /** Extends `error` with the location of the edited copy, and with a command that uploads that copy. */

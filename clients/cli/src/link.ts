@@ -20,4 +20,5 @@ export async function ln({ client, output, signal }: CommandContext, target: str
   const path = filePath(typed.endsWith("/") ? `${typed}${baseName(target.replace(/\/+$/, ""))}` : typed);
   const result = await client.link(path, bytes, { ...changeOptions(flags), overwrite: flags.force ?? false, signal });
   await output.result(resultDocument(result), `${path} -> ${shownName(bytes)} is ${revisionLine(result)}`);
+  output.warn(result.warnings);
 }

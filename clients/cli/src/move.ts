@@ -66,6 +66,7 @@ export async function cp(
   }
   const result = await client.copy(source, target, { ...targetOptions(options), ...revision, signal });
   await output.result(resultDocument(result), changedLine(target, result));
+  output.warn(result.warnings);
 }
 
 /** `mkdir PATH` */
@@ -83,6 +84,7 @@ export async function mkdir(
     throw new CliError(`${path} is there already, with mode ${modeText(there)}. Nothing was changed.`, EXIT.conflict);
   const line = result.revision === undefined ? `${path} is there already` : `${path} is made`;
   await output.result(resultDocument(result), line);
+  output.warn(result.warnings);
 }
 
 /**

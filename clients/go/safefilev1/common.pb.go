@@ -1406,8 +1406,9 @@ type MutationResult struct {
 	// How many files, links and directories did not get the owner or the group that they should have kept, because the
 	// service does not run as root. Zero when `replayed` or `validated_only`.
 	OwnersNotKept int64 `protobuf:"varint,10,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
-	// What the change could not do as asked, for people: a special file that a copy has skipped, or a moved file that has a
-	// new inode. After 100, the last one counts the rest. Empty when `replayed`.
+	// What the change could not do as asked, for people: a special file that a copy has skipped, a moved file that has a
+	// new inode, a moved directory that has a new time, or a path that is private because its last rights are not known.
+	// After 100, the last one counts the rest. Empty when `replayed`.
 	Warnings []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// How many entries lack an ACL, an extended attribute, a capability or a special bit of their source. The volume
 	// cannot hold it, the service may not set it, or it is a privilege that this change does not pass on. Zero when

@@ -1,10 +1,10 @@
 import type { Hash } from "node:crypto";
-import type { FileMetadata } from "../../model/attributes/file-metadata.js";
 import type { Content } from "../../model/content.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { ExternalChange, OperationRecord } from "../../model/record.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import type { LiveName, Stat } from "../../volume/volume.js";
+import type { LastFile } from "./last-rights.js";
 
 /**
  * The state of one path just before an operation changes it, read while the operation owns the path. The history's
@@ -42,7 +42,7 @@ export interface PathBase {
   /** Set if `external` is a delta, which the store cannot read yet: the state of SHA-256 at the end of `content`. */
   readonly hash?: Hash | undefined;
   /** The rights that the file last had, if it is made again and is to get them. */
-  readonly lastRights?: FileMetadata | undefined;
+  readonly lastRights?: LastFile | undefined;
 }
 
 /** Result of `backup`: what is about to be replaced can be restored bit for bit (I4). */

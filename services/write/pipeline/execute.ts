@@ -23,7 +23,7 @@ import { type Group, intentOf } from "./group.js";
 import type { Appending } from "./in-place/appending.js";
 import { RestartAppend } from "./in-place/restart-append.js";
 import { KeptInodes } from "./kept-inodes.js";
-import { type LastDirectoryOf, takesLastRights } from "./last-rights.js";
+import { type LastDirectoryOf, takesLastRights, warnIfClosed } from "./last-rights.js";
 import type { LockedOperation } from "./locked-operation.js";
 import { MissingParents } from "./missing-parents.js";
 import type { ParentRights } from "./parent-rights.js";
@@ -175,6 +175,7 @@ export class Execute {
     const isMadeAgain = !before && takesLastRights(intent, operation);
     const last = isMadeAgain ? await this.lastDirectoryOf(intent.path) : undefined;
     const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept }, operation, last);
+    warnIfClosed(attempt.warnings, intent.path, last, mode);
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
     const owner = intent.owner ?? rights.owner;
     // The rights are first set on a staged directory, to learn which of them the service may set. An existing directory
@@ -239,6 +240,7 @@ export class Execute {
       inheritsNothing: probe?.inheritsNothing,
     });
     const { mode } = rights;
+    warnIfClosed(locked.attempt.warnings, intent.path, base.lastRights, mode);
     const isNoDump = base.stat?.type === "file" && (probe?.isNoDump ?? (await this.volume.isNoDump?.(intent.path)));
     const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined, isNoDump };
     const filled = held && (await prefill.fill(held, wanted));

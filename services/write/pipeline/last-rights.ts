@@ -13,13 +13,24 @@ import { NO_XATTRS } from "../../model/attributes/xattrs.js";
 import type { Intent, Operation } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { contentAt } from "../../model/record.js";
+import type { Warnings } from "../../model/warnings.js";
 import { type Head, type Heads, isDamage } from "../../storage/protocol/heads.js";
 import { volumeUser } from "../../volume/user.js";
 
-/** How far a path is followed back, past its deletions and symbolic links, which have no rights. */
+/**
+ * How far a path is followed back, past its deletions and symbolic links, which have no rights. What lies beyond counts
+ * as lost.
+ */
 const CHANGES_MAX = 8;
 
-export interface LastDirectory {
+interface Doubt {
+  /** The history does not tell the last rights, so these are those of a private entry. */
+  readonly isUnknown?: boolean;
+}
+
+export type LastFile = FileMetadata & Doubt;
+
+export interface LastDirectory extends Doubt {
   readonly mode: number;
   /** Undefined in old and lost records, and if the path last had a file. */
   readonly rights: DirectoryRights | undefined;
@@ -64,10 +75,10 @@ interface LastEntry {
 async function lastEntryOf(heads: Heads, newest: Promise<Head | undefined>): Promise<LastEntry | undefined> {
   try {
     let head = await newest;
-    for (let count = 1; head; head = count++ < CHANGES_MAX ? await heads.before(head.change) : undefined) {
+    for (let count = 1; head; count++, head = await heads.before(head.change)) {
       const { change } = head;
       const { timeMs } = head.record;
-      if (change.isLost) return { timeMs };
+      if (change.isLost || count > CHANGES_MAX) return { timeMs };
       if (change.kind === "MAKE_DIRECTORY" || change.directoryMode || change.directoryRights)
         return { directory: { mode: change.directoryMode, rights: change.directoryRights }, timeMs };
       const file = [change.content, contentAt(change, change.revision - 1)].find((each) => each && !each.link);
@@ -95,11 +106,13 @@ function privacyOf({ file, directory }: LastEntry): { owner?: FileMetadata["owne
 }
 
 /** The mode, owner, ACL and label that its history leaves to a file. `newest` is the head of its path. */
-export async function lastRightsOf(heads: Heads, newest: Promise<Head | undefined>): Promise<FileMetadata | undefined> {
+export async function lastRightsOf(heads: Heads, newest: Promise<Head | undefined>): Promise<LastFile | undefined> {
   const last = await lastEntryOf(heads, newest);
   if (last?.file) return withoutPrivileges(metadataOf(last.file, { ...last.file, xattrs: NO_XATTRS }));
   const kept = last && privacyOf(last);
-  return kept && metadataOf({ mode: 0o600 | kept.groupBits, owner: kept.owner ?? volumeUser() }, NO_ATTRIBUTES);
+  if (!kept) return undefined;
+  const rights = { mode: 0o600 | kept.groupBits, owner: kept.owner ?? volumeUser() };
+  return { ...metadataOf(rights, NO_ATTRIBUTES), isUnknown: !last.directory };
 }
 
 /** As `lastRightsOf`, for a directory. `older` finds one that the path had before a file that was open to all. */
@@ -115,5 +128,11 @@ export async function lastDirectoryIn(
   const kept = privacyOf(last);
   if (!kept) return await older();
   const mode = CLOSED_MODE | (kept.groupBits && kept.groupBits | 0o010);
-  return { mode, rights: undefined, owner: kept.owner, timeMs };
+  return { mode, rights: undefined, owner: kept.owner, timeMs, isUnknown: !last.file };
+}
+
+/** Tells the caller if `path` has got a private `mode` only because its `last` rights are not known. */
+export function warnIfClosed(warnings: Warnings, path: string, last: Doubt | undefined, mode: number): void {
+  if (last?.isUnknown && (mode & 0o077) === 0)
+    warnings.add(`${path} is private, because its last rights are not known. If others need it, change its mode`);
 }

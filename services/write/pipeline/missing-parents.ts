@@ -5,7 +5,7 @@ import { parentsIn } from "../../storage/journal/stored-parents.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import { ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 import type { PathBase } from "./base.js";
-import type { LastDirectory, LastDirectoryOf } from "./last-rights.js";
+import { type LastDirectory, type LastDirectoryOf, warnIfClosed } from "./last-rights.js";
 import type { LockedOperation } from "./locked-operation.js";
 import { FilePermissions } from "./rights.js";
 
@@ -56,6 +56,7 @@ export class MissingParents {
       if (!last || !made.includes(path)) continue;
       const { mode, rights } = await this.permissions.ofDirectory({ path, mode: undefined }, { umask }, last);
       await volume.giveRights(path, mode, rights);
+      warnIfClosed(attempt.warnings, path, last, mode);
     }
   }
 

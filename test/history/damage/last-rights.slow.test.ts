@@ -26,8 +26,11 @@ for (const way of ["an ordinary change", "a large transaction"])
     const intents = [toMake("directory"), ...["file", "new", "parent/file"].map((path) => toWrite(path, ""))];
     const source = { from: "sent", offset: 0, sizeBytes: 0, sha256: hash("sha256", "", "buffer") } as const;
     const large = { intents: intents.map((each) => ({ ...each, source: each.source && source })), async *read() {} };
-    if (way === "a large transaction") await core.submit({ ...USUAL, intents: [], large });
-    else for (const intent of intents) await core.changeAll([intent]);
+    const receipts = [];
+    if (way === "a large transaction") receipts.push((await core.submit({ ...USUAL, intents: [], large })).receipt);
+    else for (const intent of intents) receipts.push(await core.changeAll([intent]));
     const modes = [...PATHS, "new"].map((path) => (statSync(`${root}/${path}`).mode & 0o777).toString(8));
     assert.equal(modes.join(" "), "600 700 700 644");
+    const warnings = receipts.flatMap((each) => each.warnings?.sentences ?? []);
+    assert.deepEqual(warnings.map((each) => /^(\S+) is private/.exec(each)?.[1]).sort(), PATHS.toSorted());
   });

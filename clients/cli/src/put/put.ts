@@ -87,6 +87,7 @@ async function putPieces(
   const quiet = { output, progress: context.progress ?? false };
   const result = await client.upload(path, withPulse(counted(quiet, baseName(path), source, 0)), change);
   await output.result(resultDocument(result), changedLine(path, result));
+  output.warn(result.warnings);
 }
 
 /** For --if-changed: spools the stream to a temporary file, because the comparison needs the whole content. */
@@ -129,4 +130,5 @@ async function putFile(
     await output.result(document, `${file.relative} is unchanged`);
   } else
     await output.result({ ...resultDocument(result), ...resumed, ...uncopied }, changedLine(file.relative, result));
+  output.warn(result?.warnings);
 }

@@ -72,6 +72,7 @@ export class PutReport {
   countCaveats(result: MutationResult): void {
     this.#caveats.ownersNotKept += result.ownersNotKept;
     this.#caveats.attributesNotKept += result.attributesNotKept;
+    this.context.output.warn(result.warnings);
   }
 
   /** Counts an entry as dealt with. */

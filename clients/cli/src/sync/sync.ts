@@ -41,6 +41,7 @@ export async function sync(context: CommandContext, local: string, typed: string
     { ...document, ...ownersDocument(...results), leftOut: leftOut.length, operationIds },
     `${root || "."}: ${line}${undo}`,
   );
+  output.warn(results.flatMap(({ warnings }) => warnings));
   const advice = hasInvalidName ? " `safefile adopt` shortens a name whose path is too long." : "";
   if (leftOut.length > 0) throw new CliError(`${leftOutSentence(leftOut.length)}${advice}`, EXIT.partial);
 }

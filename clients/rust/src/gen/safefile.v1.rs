@@ -285,8 +285,9 @@ pub struct MutationResult {
     /// service does not run as root. Zero when `replayed` or `validated_only`.
     #[prost(int64, tag="10")]
     pub owners_not_kept: i64,
-    /// What the change could not do as asked, for people: a special file that a copy has skipped, or a moved file that has a
-    /// new inode. After 100, the last one counts the rest. Empty when `replayed`.
+    /// What the change could not do as asked, for people: a special file that a copy has skipped, a moved file that has a
+    /// new inode, a moved directory that has a new time, or a path that is private because its last rights are not known.
+    /// After 100, the last one counts the rest. Empty when `replayed`.
     #[prost(string, repeated, tag="11")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// How many entries lack an ACL, an extended attribute, a capability or a special bit of their source. The volume

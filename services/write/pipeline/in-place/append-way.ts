@@ -34,7 +34,7 @@ export function intentOfWay({ asked, obstacle, obstacles, damagedRevision }: App
 export function explained({ receipt, timings }: Finished, obstacle: Obstacle | undefined): Finished {
   const change = receipt.record?.changes[0];
   const inPlace = change?.inPlace !== undefined || change?.backupRevision === 0;
-  const warnings = new Warnings();
+  const warnings = new Warnings(receipt.warnings?.stored);
   if (obstacle && !inPlace && !receipt.replayed)
     warnings.add(
       `${change?.path} was replaced, because ${obstacle.reason}. A program that has the file open must open it anew`,

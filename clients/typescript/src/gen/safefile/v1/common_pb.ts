@@ -653,8 +653,9 @@ export type MutationResult = Message<"safefile.v1.MutationResult"> & {
   ownersNotKept: bigint;
 
   /**
-   * What the change could not do as asked, for people: a special file that a copy has skipped, or a moved file that has a
-   * new inode. After 100, the last one counts the rest. Empty when `replayed`.
+   * What the change could not do as asked, for people: a special file that a copy has skipped, a moved file that has a
+   * new inode, a moved directory that has a new time, or a path that is private because its last rights are not known.
+   * After 100, the last one counts the rest. Empty when `replayed`.
    *
    * @generated from field: repeated string warnings = 11;
    */
