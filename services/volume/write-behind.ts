@@ -17,17 +17,25 @@ export class WriteBehind implements AsyncDisposable {
   private syncing: Promise<void> | undefined;
   private unsyncedBytes = 0;
 
-  constructor(private readonly file: Pick<Handle, "sync">) {}
+  constructor(
+    private readonly file: Pick<Handle, "sync">,
+    private readonly unsyncedBytesMax = UNSYNCED_BYTES_MAX,
+  ) {}
 
   /** Begins `write`, which writes `sizeBytes`, once the write before it has ended. Calls must not overlap. */
   async begin(sizeBytes: number, write: () => Promise<void>): Promise<void> {
     await this.writing;
-    if (this.unsyncedBytes >= UNSYNCED_BYTES_MAX) {
+    if (this.unsyncedBytes >= this.unsyncedBytesMax) {
       await this.syncing;
       [this.syncing, this.unsyncedBytes] = [awaitedLater(this.file.sync("expendable")), 0];
     }
     this.unsyncedBytes += sizeBytes;
     this.writing = awaitedLater(write());
+  }
+
+  /** Returns when the last write has ended, so that its buffer is free. A flush may go on. */
+  async written(): Promise<void> {
+    await this.writing;
   }
 
   /** Returns when all is written. The last bytes are not durable yet. */

@@ -4,6 +4,7 @@ import { uploadName } from "../../storage/protocol/names.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import type { WithRoom } from "../../volume/reserve/reclaimer.js";
 import type { Handle, Volume } from "../../volume/volume.js";
+import { WriteBehind } from "../../volume/write-behind.js";
 import { ReceivedDigest } from "./received-digest.js";
 
 export interface UploadLimits {
@@ -33,10 +34,9 @@ export class Upload implements AsyncDisposable {
   private readonly digest = new ReceivedDigest();
   private readonly small: Uint8Array[] = [];
   private handle: Handle | undefined;
+  /** Flushes while more bytes arrive, so that the last flush, which runs while the path is locked, is short. */
+  private behind: WriteBehind | undefined;
   private received = 0;
-  /** How many bytes there were when the last flush began. */
-  private flushedBytes = 0;
-  private syncing: Promise<void> | undefined;
 
   constructor(
     private readonly volume: Volume,
@@ -61,31 +61,21 @@ export class Upload implements AsyncDisposable {
     checkUploadBytes(end, this.limits);
     if (!this.handle && end > this.limits.inlineBytesMax) {
       this.handle = await this.withRoom(0, () => this.volume.create(this.volume.control(uploadName(this.uploadId))));
+      // A network volume may report a full disk only at a flush, when it is too late to free space and write again.
+      this.behind = new WriteBehind(this.handle, this.volume.kind === "local" ? this.limits.uploadSyncBytes : Infinity);
       await this.writeTo(this.handle, Buffer.concat(this.small.splice(0)), 0);
     }
-    if (!this.handle) this.small.push(chunk);
+    const { handle, behind, received } = this;
     // Another thread writes the chunk while this one digests it.
-    const written = this.handle && this.writeTo(this.handle, chunk, this.received);
+    if (handle) await behind?.begin(chunk.length, () => this.writeTo(handle, chunk, received));
+    else this.small.push(chunk);
     this.digest.update(chunk, crc32c);
-    await written;
+    await behind?.written();
     this.received = end;
-    if (end - this.flushedBytes >= this.limits.uploadSyncBytes) await this.flush();
   }
 
   private writeTo(handle: Handle, bytes: Uint8Array, position: number): Promise<void> {
     return this.withRoom(bytes.length, () => appendWithHoles(handle, bytes, position));
-  }
-
-  /**
-   * Starts an fsync while more bytes arrive, so that the final fsync, which runs while the path is locked, is short.
-   * Network volumes are skipped: they may report a full disk only at an fsync, and a failed fsync ends the process.
-   */
-  private async flush(): Promise<void> {
-    if (this.volume.kind !== "local") return;
-    await this.syncing;
-    this.flushedBytes = this.received;
-    this.syncing = this.handle?.sync();
-    this.syncing?.catch(() => undefined); // the next call that awaits `syncing` gets the error
   }
 
   /** Ends the upload and returns its content. */
@@ -93,7 +83,7 @@ export class Upload implements AsyncDisposable {
     const { sha256, crc32c } = this.digest.finish();
     const { handle } = this;
     if (!handle) return { from: "bytes", bytes: Buffer.concat(this.small), sha256 };
-    await this.syncing;
+    await this.behind?.end();
     this.handle = undefined;
     await handle[Symbol.asyncDispose]();
     return { from: "upload", uploadId: this.uploadId, sizeBytes: this.received, sha256, crc32c };
@@ -105,7 +95,7 @@ export class Upload implements AsyncDisposable {
    * ended.
    */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.syncing?.catch(() => undefined); // a flush on a closed descriptor could reach another file
+    await this.behind?.[Symbol.asyncDispose]();
     await this.handle?.[Symbol.asyncDispose]();
     await this.volume.unlink(this.volume.control(uploadName(this.uploadId))).catch(() => undefined);
   }

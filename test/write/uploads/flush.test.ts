@@ -122,6 +122,7 @@ test("I10: an upload without an id is flushed early, too, and fails with that fl
   const { plain, flushes } = await start(t);
   await using upload = plain;
   await upload.write(PIECE);
+  await upload.write(PIECE);
   assert.equal(flushes.length, 1);
   flushes[0]?.reject(Object.assign(new Error("input/output error"), { code: "EIO" }));
   await assert.rejects(upload.finish(), /input\/output error/);
