@@ -3,6 +3,7 @@ package safefile
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -14,12 +15,15 @@ import (
 )
 
 const (
-	// A lock lasts this long until its first renewal. A caller that is cancelled while the answer is on its way has no
-	// id to release.
+	// The short first term of a lock. A caller that never gets the answer blocks others only so long.
 	firstTTL = 3 * time.Second
 	// How often a lock that ends before its first renewal is acquired again: in any case, and while the wait lasts.
 	reacquisitionsMin = 2
 	reacquisitionsMax = 8
+	// How long a failed call waits for the release of its request, so that a program that exits then has sent it.
+	abandonWait = 250 * time.Millisecond
+	// How long that release is tried, which includes a failover from a silent replica.
+	abandonMax = 10 * time.Second
 )
 
 // grant is an acquired lock. It lasts for at least ttl from renewed on.
@@ -29,7 +33,7 @@ type grant struct {
 	renewed time.Time
 }
 
-// acquire gets a lock for a short first term, and extends that.
+// acquire gets a lock, and renews it if it has a short first term, or if its answer was late.
 func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings) (grant, error) {
 	if err := s.checkGuards(); err != nil {
 		return grant{}, err
@@ -38,12 +42,21 @@ func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings) 
 	wait := l.client.conn.beginLockWait(request)
 	for round := 0; ; round++ {
 		request.FirstTtl = durationpb.New(firstTTL << round)
+		sent := time.Now()
 		answer, err := l.stub.AcquireLock(ctx, request)
 		lock, err := l.lockOf(answer, err)
 		if err != nil {
+			if request.GetReleasesUnanswered() && isUnanswered(err) {
+				l.abandon(ctx, request.GetRequestId())
+			}
 			return grant{}, err
 		}
-		granted := grant{ttl: answer.GetTtl().AsDuration(), renewed: time.Now()}
+		// The term began at an unknown time after the request was sent.
+		granted := grant{lock: lock, ttl: answer.GetTtl().AsDuration(), renewed: sent}
+		if lock.GetRemaining().AsDuration() >= granted.ttl && time.Since(sent) <= granted.ttl/10 {
+			return granted, nil
+		}
+		granted.renewed = time.Now()
 		if granted.lock, err = l.Renew(ctx, lock.GetLockId(), TTL(granted.ttl)); err == nil {
 			return granted, nil
 		}
@@ -58,8 +71,29 @@ func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings) 
 	}
 }
 
+// isUnanswered says whether a call that failed so may have got its lock. After UNAVAILABLE, an earlier attempt may have.
+func isUnanswered(err error) bool {
+	var failure *Error
+	return !errors.As(err, &failure) || failure.Reason == "" || failure.Code == codes.Unavailable
+}
+
+// abandon releases the lock that a request may have got. If that fails, the lock expires.
+func (l *Locks) abandon(ctx context.Context, requestID string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonMax)
+	go func() {
+		defer cancel()
+		_, _ = l.stub.ReleaseLock(ctx, &safefilev1.ReleaseLockRequest{AcquireRequestId: requestID})
+	}()
+	select {
+	case <-ctx.Done():
+	case <-time.After(abandonWait):
+	}
+}
+
 // requestOf leaves the session that it has chosen in s.
 func (l *Locks) requestOf(ctx context.Context, targets []LockTarget, s *settings) *safefilev1.AcquireLockRequest {
+	// Another call may hold the lock of a request id that the caller has chosen.
+	releasesUnanswered := s.requestID == ""
 	requestID := s.mutation().GetRequestId()
 	if scope := l.client.conn.locks.scope(ctx); len(scope) > 0 {
 		s.lock.session = cmp.Or(s.lock.session, scope[0].session)
@@ -68,7 +102,7 @@ func (l *Locks) requestOf(ctx context.Context, targets []LockTarget, s *settings
 	request := &safefilev1.AcquireLockRequest{
 		Volume: s.volume, Ttl: durationOf(s.lock.ttl), LockWait: durationOf(s.lockWait), Priority: s.priority,
 		RequestId: requestID, OwnerName: s.lock.owner, ProcessName: ownerName(),
-		Session: s.lock.session, Labels: s.labels,
+		Session: s.lock.session, Labels: s.labels, ReleasesUnanswered: releasesUnanswered,
 	}
 	for _, target := range targets {
 		request.Targets = append(request.Targets, target.message())

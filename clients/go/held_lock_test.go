@@ -51,7 +51,7 @@ func TestHeldLockIsLost(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				// The lock is renewed as it is acquired and once more, and then refused.
+				// The lock is renewed twice, and then refused.
 				s, renewed, released := keeperOfLocks(2*time.Second, 2, c.refused)
 				var fencing int64
 				err := s.client(t).Locks.With(t.Context(), Paths("a"), func(ctx context.Context, held *HeldLock) error {

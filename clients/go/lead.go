@@ -34,6 +34,8 @@ func (c *Client) Lead(
 ) error {
 	for loop := c.conn.newLoop("lead", name, settingsOf(c, options)); ; {
 		s := settingsOf(c, options)
+		// With a request id of its own, a standby sends no release after each failed attempt.
+		s.requestID = s.mutation().GetRequestId()
 		if !loop.isRunning || loop.isFailing {
 			// A request that does not wait shows at once whether the service accepts it.
 			s.lockWait = new(time.Duration)

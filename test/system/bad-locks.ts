@@ -88,6 +88,8 @@ const OTHERS: readonly (readonly [what: string, call: Call, field: string, reaso
     ].map((call) => [what, call, "lock_id"] as const),
   ),
   ["a ttl below zero", ask(locking.renewLock, { lockId: "x", ttl: wait(-1) }), "ttl"],
+  ["a request id with a space", ask(locking.releaseLock, { acquireRequestId: "a b" }), "acquire_request_id"],
+  ["both ids", ask(locking.releaseLock, { lockId: "AAAAAAAAAAAA.1", acquireRequestId: "a" }), "acquire_request_id"],
   ["no reason", stop(""), "reason"],
   ["a reason of 513 characters", stop("x".repeat(513)), "reason"],
   ["a reason of two lines", stop("a\nb"), "reason"],

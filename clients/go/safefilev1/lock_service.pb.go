@@ -705,9 +705,12 @@ type AcquireLockRequest struct {
 	// If this is shorter than `ttl`, the lock lasts only so long until its first renewal. So a caller that is cancelled
 	// while the answer is on its way leaves no lock for long. It never shortens a lock that a repeated request id finds.
 	// Unset or zero means `ttl`. Negative is INVALID_ARGUMENT.
-	FirstTtl      *durationpb.Duration `protobuf:"bytes,11,opt,name=first_ttl,json=firstTtl,proto3" json:"first_ttl,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FirstTtl *durationpb.Duration `protobuf:"bytes,11,opt,name=first_ttl,json=firstTtl,proto3" json:"first_ttl,omitempty"`
+	// Set this if you release the lock by its `request_id` when this call ends without an answer. Then `first_ttl` holds
+	// only if the call had to wait, and any other lock needs no renewal at once. Use that request id for no other lock.
+	ReleasesUnanswered bool `protobuf:"varint,12,opt,name=releases_unanswered,json=releasesUnanswered,proto3" json:"releases_unanswered,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *AcquireLockRequest) Reset() {
@@ -817,6 +820,13 @@ func (x *AcquireLockRequest) GetFirstTtl() *durationpb.Duration {
 	return nil
 }
 
+func (x *AcquireLockRequest) GetReleasesUnanswered() bool {
+	if x != nil {
+		return x.ReleasesUnanswered
+	}
+	return false
+}
+
 // The new lock.
 type AcquireLockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -828,7 +838,8 @@ type AcquireLockResponse struct {
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The W3C trace id, 32 lower-case hex digits.
 	TraceId string `protobuf:"bytes,4,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	// Set when the request had `first_ttl`: its `ttl` after the server's default and limit. Renew the lock with it at once.
+	// Set when the request had `first_ttl`: its `ttl` after the server's default and limit. Renew the lock with it, at once
+	// if the lock's `remaining` is shorter.
 	Ttl           *durationpb.Duration `protobuf:"bytes,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1003,10 +1014,13 @@ func (x *RenewLockResponse) GetLock() *Lock {
 // The lock to release.
 type ReleaseLockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The id of the lock.
-	LockId        string `protobuf:"bytes,1,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The id of the lock. Give either this or `acquire_request_id`.
+	LockId string `protobuf:"bytes,1,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
+	// The request id of an AcquireLock of the same caller that ended without an answer. Its lock ends, at any replica. If
+	// that call is still under way, or arrives within a minute, it fails with LOCK_LOST.
+	AcquireRequestId string `protobuf:"bytes,2,opt,name=acquire_request_id,json=acquireRequestId,proto3" json:"acquire_request_id,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ReleaseLockRequest) Reset() {
@@ -1042,6 +1056,13 @@ func (*ReleaseLockRequest) Descriptor() ([]byte, []int) {
 func (x *ReleaseLockRequest) GetLockId() string {
 	if x != nil {
 		return x.LockId
+	}
+	return ""
+}
+
+func (x *ReleaseLockRequest) GetAcquireRequestId() string {
+	if x != nil {
+		return x.AcquireRequestId
 	}
 	return ""
 }
@@ -1965,7 +1986,7 @@ const file_safefile_v1_lock_service_proto_rawDesc = "" +
 	"\bpriority\x18\x05 \x01(\x05R\bpriority\x12B\n" +
 	"\x0fwait_start_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\rwaitStartTime\x12\x1a\n" +
 	"\bposition\x18\a \x01(\x05R\bposition\x12(\n" +
-	"\x10targets_left_out\x18\b \x01(\x05R\x0etargetsLeftOut\"\x93\x04\n" +
+	"\x10targets_left_out\x18\b \x01(\x05R\x0etargetsLeftOut\"\xc4\x04\n" +
 	"\x12AcquireLockRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x121\n" +
 	"\atargets\x18\x02 \x03(\v2\x17.safefile.v1.LockTargetR\atargets\x12+\n" +
@@ -1980,7 +2001,8 @@ const file_safefile_v1_lock_service_proto_rawDesc = "" +
 	"\asession\x18\t \x01(\tR\asession\x12!\n" +
 	"\fprocess_name\x18\n" +
 	" \x01(\tR\vprocessName\x126\n" +
-	"\tfirst_ttl\x18\v \x01(\v2\x19.google.protobuf.DurationR\bfirstTtl\x1a9\n" +
+	"\tfirst_ttl\x18\v \x01(\v2\x19.google.protobuf.DurationR\bfirstTtl\x12/\n" +
+	"\x13releases_unanswered\x18\f \x01(\bR\x12releasesUnanswered\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x01\n" +
@@ -1995,9 +2017,10 @@ const file_safefile_v1_lock_service_proto_rawDesc = "" +
 	"\alock_id\x18\x01 \x01(\tR\x06lockId\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\":\n" +
 	"\x11RenewLockResponse\x12%\n" +
-	"\x04lock\x18\x01 \x01(\v2\x11.safefile.v1.LockR\x04lock\"-\n" +
+	"\x04lock\x18\x01 \x01(\v2\x11.safefile.v1.LockR\x04lock\"[\n" +
 	"\x12ReleaseLockRequest\x12\x17\n" +
-	"\alock_id\x18\x01 \x01(\tR\x06lockId\"1\n" +
+	"\alock_id\x18\x01 \x01(\tR\x06lockId\x12,\n" +
+	"\x12acquire_request_id\x18\x02 \x01(\tR\x10acquireRequestId\"1\n" +
 	"\x13ReleaseLockResponse\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\bR\breleased\"\xa6\x01\n" +
 	"\x10ListLocksRequest\x12\x16\n" +

@@ -146,6 +146,13 @@ class Connection:
             raise failed_change(SafefileError.from_call(error), request_id) from error
 
 
+def briefly(work: Callable[[], None], seconds: float) -> None:
+    """Waits at most `seconds` for the work, which then goes on by itself."""
+    thread = threading.Thread(target=contextvars.copy_context().run, args=(work,), name="safefile-release", daemon=True)
+    thread.start()
+    thread.join(seconds)
+
+
 def metadata() -> tuple[tuple[str, str], ...]:
     """The active trace as metadata."""
     return tuple(trace_metadata())

@@ -9,9 +9,11 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Unpack
 
+import grpc
+
 from safefile import requests
 from safefile.cancellation import Cancellation
-from safefile.connection import Connection, Incoming, metadata
+from safefile.connection import Connection, Incoming, briefly, metadata
 from safefile.errors import SafefileError, cancelled
 from safefile.follow import Watch
 from safefile.held_lock import HeldLock
@@ -37,12 +39,14 @@ from safefile.v1.lock_service_pb2 import (
 )
 from safefile.v1.lock_service_pb2_grpc import LockServiceStub
 
-# A lock whose caller was cancelled while the answer was on its way ends after this time.
+# The short first term of a lock. A caller that never gets the answer blocks others only so long.
 _FIRST_TTL_SECONDS = 3.0
 # How often a lock is acquired when its first term keeps ending before the renewal. Each term is twice as long.
 _ACQUISITIONS_MAX = 5
 # A lock expires by itself, so an outage need not hold up its program for longer.
 _RELEASE_SECONDS_MAX = 10.0
+# How long a failed call waits for the release of its request, so that a program that exits then has sent it.
+_ABANDON_WAIT_SECONDS = 0.25
 
 
 @checks_keywords
@@ -69,13 +73,24 @@ class Locks:
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
         plan = dataclasses.replace(plan, is_once=is_once)
         lock_wait, end, lapses = LockWait(request, plan.timeout), time.monotonic() + plan.timeout, 0
+        # Another call may hold the lock of a request id that the caller has chosen. A standby (`is_once`) would send a
+        # release after each failed attempt.
+        request.releases_unanswered = options.get("request_id") is None and not is_once
         while True:
             request.first_ttl.CopyFrom(duration_of(_FIRST_TTL_SECONDS * 2**lapses))
-            with self._own.naming(request.volume, [target.path for target in request.targets]):
-                answer = self._connection.unary(self._stub.AcquireLock, request, plan, lock_wait)
+            sent = time.monotonic()
+            try:
+                with self._own.naming(request.volume, [target.path for target in request.targets]):
+                    answer = self._connection.unary(self._stub.AcquireLock, request, plan, lock_wait)
+            except BaseException as failure:
+                if request.releases_unanswered and _is_unanswered(failure):
+                    self._abandon(request.request_id)
+                raise
             seconds = answer.ttl.ToNanoseconds() / 1e9
-            # The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it
-            # is: the lock lasts for `ttl` from the request on.
+            # The term began at an unknown time after the request was sent. A short or late one is renewed at once.
+            is_whole = answer.lock.remaining.ToNanoseconds() >= answer.ttl.ToNanoseconds()
+            if is_whole and time.monotonic() - sent <= seconds / 10:
+                return self._own.note(answer.lock), Renewal(seconds, sent)
             renewal, lock_id = Renewal(seconds, time.monotonic()), answer.lock.lock_id
             try:
                 return self._confirm(lock_id, seconds, options, lock_wait, is_once=is_once), renewal
@@ -91,6 +106,11 @@ class Locks:
                     raise
             lock_wait.again()
             plan = dataclasses.replace(plan, timeout=end - time.monotonic())
+
+    def _abandon(self, request_id: str) -> None:
+        """Releases the lock that a request may have got."""
+        request = ReleaseLockRequest(acquire_request_id=request_id)
+        briefly(lambda: _release(self._connection, request), _ABANDON_WAIT_SECONDS)
 
     def _confirm(self, lock_id: str, ttl: float, options: LockOptions, lock_wait: LockWait, *, is_once: bool) -> Lock:
         """The first renewal is part of the wait, and so outlasts a restart, too."""
@@ -212,8 +232,17 @@ class Locks:
         return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel, is_endless=True)
 
 
+def _is_unanswered(failure: BaseException) -> bool:
+    """Whether a call that failed so may have got its lock. After UNAVAILABLE, an earlier attempt may have."""
+    return not isinstance(failure, SafefileError) or not failure.reason or failure.code == grpc.StatusCode.UNAVAILABLE
+
+
 def give_back(connection: Connection, lock_id: str) -> None:
     """Releases a lock, and leaves its scope as it is. If that fails, the lock expires."""
+    _release(connection, ReleaseLockRequest(lock_id=lock_id))
+
+
+def _release(connection: Connection, request: ReleaseLockRequest) -> None:
     plan = plan_of(connection.settings, {"timeout": _RELEASE_SECONDS_MAX})
     with contextlib.suppress(Exception):
-        connection.unary(LockServiceStub(connection.channel).ReleaseLock, ReleaseLockRequest(lock_id=lock_id), plan)
+        connection.unary(LockServiceStub(connection.channel).ReleaseLock, request, plan)

@@ -1,6 +1,7 @@
 import asyncio
 import threading
 import time
+import uuid
 from typing import Any
 
 import grpc
@@ -148,7 +149,7 @@ def test_the_first_renewal(kind: Any, real: Client, replica: Replica, folder: st
 
     async def work(client: Any) -> None:
         with pytest.raises(SafefileError, match="cancelled"):
-            await awaited(client.locks.hold(folder, ttl=300, cancel=cancel))
+            await awaited(client.locks.hold(folder, ttl=300, request_id=str(uuid.uuid4()), cancel=cancel))
 
     using(kind(replica.address, token=before_each_call), work)
     assert (len(set(seen)), list(real.locks.list(folder))) == (2, [])

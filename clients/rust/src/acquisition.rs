@@ -3,20 +3,23 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
-use tonic::Request;
+use tonic::{Code, Request};
 
 use crate::call::{CallContext, far};
 use crate::change::{duration, present};
 use crate::connection::locks;
-use crate::{CallOptions, LockOptions, Locks, Result, v1};
+use crate::{CallOptions, Error, LockOptions, Locks, Result, v1};
 
-/// How long a lock lasts until its first renewal. A caller that is cancelled before it learns the id leaves no more.
+/// The short first term of a lock. A caller that never gets the answer blocks others only so long.
 const FIRST_TTL: Duration = Duration::from_secs(3);
 /// How often a lock that expired before its first renewal is acquired again, even when the wait is over.
 const REPEATS_MIN: u32 = 2;
 /// How long the release of a held lock or a [`LockGuard`] may take. The lock would also expire.
 const RELEASE_MAX: Duration = Duration::from_secs(10);
+/// How long a failed call waits for the release of its request, so that a program that exits then has sent it.
+const ABANDON_WAIT: Duration = Duration::from_millis(250);
 
 pub(crate) struct Acquisition<'a> {
     locks: &'a Locks,
@@ -47,14 +50,32 @@ impl<'a> Acquisition<'a> {
         }
     }
 
-    /// Acquires the lock for a short first term, and renews it.
+    /// Acquires the lock, and renews it if it has a short first term, or if its answer was late.
     pub(crate) async fn confirmed(mut self) -> Result<Acquired> {
+        // Another call may hold the lock of a request id that the caller has chosen.
+        self.request.releases_unanswered = self.options.request_id.is_none();
         let mut repeats = 0;
         loop {
             self.request.first_ttl = Some(duration(FIRST_TTL * 2_u32.saturating_pow(repeats)));
-            let answer = self.send().await?;
+            let sent_at = Instant::now();
+            let request_id = self.request.releases_unanswered.then(|| self.request.request_id.clone());
+            let mut guard = RequestGuard { locks: self.locks, request_id };
+            let answer = self.send().await;
+            if answer.as_ref().is_err_and(is_unanswered)
+                && let Some(release) = guard.abandon()
+            {
+                tokio::time::timeout(ABANDON_WAIT, release).await.ok();
+            }
+            guard.request_id = None;
+            let answer = answer?;
             let (lock, asked_at) = (present(answer.lock)?, Instant::now());
-            let ttl = present(answer.ttl)?.try_into().unwrap_or_default();
+            let ttl: Duration = present(answer.ttl)?.try_into().unwrap_or_default();
+            let remaining: Duration = present(lock.remaining)?.try_into().unwrap_or_default();
+            // The term began at an unknown time after the request was sent.
+            if remaining >= ttl && asked_at - sent_at <= ttl / 10 {
+                self.locks.caller.own_locks.note(&lock);
+                return Ok(Acquired { lock, ttl, asked_at: sent_at });
+            }
             match self.renew(lock.lock_id, ttl).await {
                 Err(error)
                     if error.is_reason("LOCK_LOST") && (repeats < REPEATS_MIN || Instant::now() < self.wait_end) =>
@@ -111,6 +132,34 @@ impl<'a> Acquisition<'a> {
 
     fn context(&self) -> CallContext<'_> {
         CallContext { deadline: self.end - Instant::now(), ..self.locks.caller.reading(&self.options.call) }
+    }
+}
+
+/// Whether a call that failed so may have got its lock. After `UNAVAILABLE`, an earlier attempt may have.
+fn is_unanswered(error: &Error) -> bool {
+    error.service().is_none_or(|it| it.reason.is_none() || it.code == Code::Unavailable)
+}
+
+/// Releases the lock that a request may have got, also when its future is dropped.
+struct RequestGuard<'a> {
+    locks: &'a Locks,
+    request_id: Option<String>,
+}
+
+impl RequestGuard<'_> {
+    fn abandon(&mut self) -> Option<JoinHandle<()>> {
+        let request = v1::ReleaseLockRequest { acquire_request_id: self.request_id.take()?, ..Default::default() };
+        let caller = self.locks.caller.clone();
+        Some(self.locks.caller.channel.failover.runtime.spawn(async move {
+            let stub = |channel, request| async move { locks(channel).release_lock(request).await };
+            caller.unary(caller.reading(&releasing()), request, stub).await.ok();
+        }))
+    }
+}
+
+impl Drop for RequestGuard<'_> {
+    fn drop(&mut self) {
+        self.abandon();
     }
 }
 

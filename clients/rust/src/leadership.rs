@@ -170,7 +170,10 @@ impl Client {
         loop {
             // A request that does not wait shows at once whether the service accepts it.
             let waits = retries.is_running && !retries.is_failing;
-            let options = LockOptions { lock_wait: (!waits).then_some(Duration::ZERO), ..options.clone() };
+            let lock_wait = (!waits).then_some(Duration::ZERO);
+            // With a request id of its own, a standby sends no release after each failed attempt.
+            let request_id = Some(crate::change::request_id(options.request_id.as_ref()));
+            let options = LockOptions { lock_wait, request_id, ..options.clone() };
             match locks.hold_by(&once, locks.request([name], &options)?, &options).await {
                 Err(error) if error.is_reason("LOCK_TIMEOUT") => {
                     retries.recovered();

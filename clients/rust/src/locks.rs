@@ -109,6 +109,7 @@ impl Locks {
             labels: options.labels.clone(),
             session,
             first_ttl: None,
+            releases_unanswered: false,
         })
     }
 
@@ -123,7 +124,7 @@ impl Locks {
     /// Releases a lock. Returns false when it had ended before.
     pub async fn release(&self, lock_id: &str, options: &CallOptions) -> Result<bool> {
         let scoped = self.caller.own_locks.forget(lock_id);
-        let request = v1::ReleaseLockRequest { lock_id: lock_id.into() };
+        let request = v1::ReleaseLockRequest { lock_id: lock_id.into(), ..Default::default() };
         let stub = |channel, request| async move { locks(channel).release_lock(request).await };
         let released = self.caller.unary(self.caller.reading(options), request, stub).await?.released;
         if let Some(scoped) = scoped {

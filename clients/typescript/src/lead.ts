@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { status as Code } from "@grpc/grpc-js";
 import type { CallOptions } from "./call-options.js";
 import type { Channel } from "./channel.js";
@@ -46,8 +47,9 @@ export async function lead<T>(
       using _told = channel.locks.onLoss(held.lockId, (loss) => lost.abort(loss));
       term.ending = await serveTerm(held, work, { lost: lost.signal, stop: signal }, reporter);
     };
+    // With a request id of its own, a standby sends no release after each failed attempt.
     const refusal = await locks
-      .withLock(name, serve, { ...options, ...ONE_ATTEMPT, lockWaitMs, signal })
+      .withLock(name, serve, { ...options, ...ONE_ATTEMPT, lockWaitMs, signal, requestId: randomUUID() })
       .catch((error: unknown) => error);
     const { lockId, ending = { trouble: refusal } } = term;
     // If this release fails, the lock expires.

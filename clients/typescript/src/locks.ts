@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
+import { status as Code } from "@grpc/grpc-js";
 import type { CallOptions } from "./call-options.js";
 import { present } from "./change.js";
 import type { Channel } from "./channel.js";
@@ -15,12 +16,12 @@ import {
   LockService,
   type WatchLocksResponse,
 } from "./gen/safefile/v1/lock_service_pb.js";
-import { HeldLock } from "./held-lock.js";
+import { HeldLock, RELEASE_MS } from "./held-lock.js";
 import { LockWait } from "./lock-wait.js";
 import { ownerName } from "./owner-name.js";
 import { guard } from "./refusal.js";
 import { POLICY, type PolicyOption } from "./retry.js";
-import { isReason } from "./safefile-error.js";
+import { isReason, SafefileError } from "./safefile-error.js";
 
 /** What to lock: a path, alone or with everything below it, exclusively or shared. */
 export type LockWish =
@@ -76,16 +77,23 @@ export type Call = <I extends DescMessage, O extends DescMessage>(
 ) => Promise<MessageShape<O>>;
 
 const PAGE_SIZE = 1_000;
-/** How long a lock lasts until its first renewal. A caller that never gets the answer blocks others only so long. */
+/** The short first term of a lock. A caller that never gets the answer blocks others only so long. */
 const FIRST_TTL_MS = 3_000;
 /** How often a lock is acquired, even without a wait, if it keeps ending before its first renewal. */
 const ACQUISITIONS_MIN = 3;
+/** How long a failed call waits for the release of its request, so that a program that exits then has sent it. */
+const ABANDON_WAIT_MS = 250;
 
 /** A lock that lasts for at least `ttlMs` from `askedMs`, if it was renewed. */
 interface Acquired {
   readonly lock: Lock;
   readonly ttlMs: number;
   readonly askedMs: number;
+}
+
+interface Ids {
+  readonly requestId: string;
+  readonly session: string;
 }
 
 /** Client locks, which last over several calls; `client.locks`. */
@@ -104,16 +112,15 @@ export class Locks {
 
   /** Locks all of the paths or none. The lock expires after its time to live unless it is renewed; `hold` does that. */
   async acquire(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<Lock> {
-    return (await this.#acquire(wishes, options, false)).lock;
+    return (await this.#acquire(wishes, options, this.#idsOf(options))).lock;
   }
 
   async #acquire(
     wishes: LockWish | readonly LockWish[],
     options: LockOptions & PolicyOption,
-    isHeld: boolean,
+    { requestId, session }: Ids,
   ): Promise<Acquired> {
     const { ttlMs, lockWaitMs, signal, priority = 0, owner = "", labels } = options;
-    const { requestId, session } = this.#idsOf(options);
     const request = {
       volume: this.#volumeOf(options),
       targets: (Array.isArray(wishes) ? wishes : [wishes]).map(targetOf),
@@ -124,30 +131,46 @@ export class Locks {
       ownerName: owner,
       processName: ownerName(),
       labels: { ...labels },
+      // Another call may hold the lock of a request id that the caller has chosen.
+      releasesUnanswered: options.requestId === undefined,
     };
     const deadlineMs = options.deadlineMs ?? this.#deadlineMs + (lockWaitMs ?? 0);
     try {
       return await this.#confirmed(
         new LockWait(this.#channel, request, { deadlineMs, lockWaitMs, signal, policy: options[POLICY] }),
         options,
-        isHeld,
       );
     } catch (error) {
+      if (request.releasesUnanswered && isUnanswered(error)) await this.#abandon(requestId);
       const reach = { volume: request.volume, paths: request.targets.map(({ path }) => path) };
       throw this.#channel.locks.explained(error, reach, undefined, "a second lock waits until that one is released.");
     }
   }
 
-  /** Acquires the lock for a short first term, and renews it for its whole time to live. */
-  async #confirmed(wait: LockWait, options: LockOptions, isHeld: boolean): Promise<Acquired> {
+  /** Releases the lock that a request may have got. If this fails, the lock expires. */
+  #abandon(acquireRequestId: string): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, ABANDON_WAIT_MS);
+      const end = (): void => {
+        clearTimeout(timer);
+        resolve();
+      };
+      this.#call(LockService.method.releaseLock, { acquireRequestId }, { deadlineMs: RELEASE_MS }).then(end, end);
+    });
+  }
+
+  /** Acquires the lock, and renews it if it has a short first term, or if its answer was late. */
+  async #confirmed(wait: LockWait, options: LockOptions): Promise<Acquired> {
     for (let count = 1, firstTtlMs = FIRST_TTL_MS; ; count++, firstTtlMs *= 2) {
+      const sentMs = performance.now();
       const answer = await wait.acquire(firstTtlMs);
       const lock = this.#channel.locks.add(present(answer.lock));
       const ttlMs = durationMs(present(answer.ttl));
-      const isShortened = firstTtlMs < ttlMs;
+      const isShortened = durationMs(present(lock.remaining)) < ttlMs;
       const askedMs = performance.now();
-      // A held lock is always renewed: the answer may have been delayed, so its expiry on the local clock is unknown.
-      if (!isShortened && !isHeld) return { lock, ttlMs, askedMs };
+      // The term began at an unknown time after the request was sent.
+      const isLate = askedMs - sentMs > ttlMs / 10;
+      if (!isShortened && !isLate) return { lock, ttlMs, askedMs: sentMs };
       try {
         return { lock: await this.renew(lock.lockId, { ...options, ttlMs }), ttlMs, askedMs };
       } catch (error) {
@@ -159,7 +182,7 @@ export class Locks {
     }
   }
 
-  #idsOf(options: LockOptions): { requestId: string; session: string } {
+  #idsOf(options: LockOptions): Ids {
     const requestId = guard("request_id", options.requestId) ?? randomUUID();
     return { requestId, session: options.session ?? this.#channel.locks.scope[0]?.session ?? requestId };
   }
@@ -185,7 +208,11 @@ export class Locks {
    *     await client.write("reports/a", bytes, { lockId: held.lockId, signal: held.signal });
    */
   async hold(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<HeldLock> {
-    const { lock, ttlMs, askedMs } = await this.#acquire(wishes, options, true);
+    return await this.#hold(wishes, options, this.#idsOf(options));
+  }
+
+  async #hold(wishes: LockWish | readonly LockWish[], options: LockOptions, ids: Ids): Promise<HeldLock> {
+    const { lock, ttlMs, askedMs } = await this.#acquire(wishes, options, ids);
     const held = new HeldLock(this, lock, ttlMs, askedMs, this.#channel.closing);
     held.signal.addEventListener("abort", () => this.#channel.locks.lose(lock.lockId));
     return held;
@@ -204,7 +231,7 @@ export class Locks {
     options: LockOptions = {},
   ): Promise<T> {
     const ids = this.#idsOf(options);
-    await using held = await this.hold(wishes, { ...options, ...ids });
+    await using held = await this.#hold(wishes, options, ids);
     const result = await this.#channel.locks.within(held.lock, ids.session, () => work(held));
     held.throwIfLost();
     return result;
@@ -253,6 +280,10 @@ export class Locks {
     );
   }
 }
+
+/** Whether a call that failed so may have got its lock. After UNAVAILABLE, an earlier attempt may have. */
+const isUnanswered = (error: unknown): boolean =>
+  !(error instanceof SafefileError) || error.reason === undefined || error.code === Code.UNAVAILABLE;
 
 function targetOf(wish: LockWish) {
   const { path, subtree = false, shared = false } = typeof wish === "string" ? { path: wish } : wish;

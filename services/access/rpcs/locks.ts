@@ -57,7 +57,7 @@ export const LOCK_RPCS = {
   },
   ReleaseLock: {
     needs: nothing,
-    uses: { lock_id: "own" },
+    uses: { lock_id: "own", acquire_request_id: "own" },
     quotas: ["lockCalls"],
     traffic: "upkeep",
     audit: "change",

@@ -17,7 +17,7 @@ export const acquireLock =
     checkVolume(request.volume, volumeName);
     const targets = fromTargets(request.targets, limits);
     const ttlMs = fromTtl(request.ttl, limits);
-    const { firstTtl } = request;
+    const { firstTtl, releasesUnanswered } = request;
     const hasFirstTerm = firstTtl !== undefined && (firstTtl.seconds !== 0n || firstTtl.nanos !== 0);
     const firstTtlMs = hasFirstTerm ? fromTtl(firstTtl, limits, "first_ttl") : ttlMs;
     const waitMs = beforeDeadline(checkLockWait(request.lockWait, limits, "lock_wait"), deadlineMs);
@@ -39,7 +39,7 @@ export const acquireLock =
       clientLocks.acquire(
         {
           ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, labels, traceId, signal },
-          ...(firstTtlMs < ttlMs && { firstTtlMs }),
+          ...(firstTtlMs < ttlMs && { firstTtlMs, releasesUnanswered }),
           name: name || processName,
           requestSha256: createHash("sha256").update(canonical).digest("hex"),
           identity: caller.identity,

@@ -7,7 +7,7 @@ import type { LeaseId } from "../../model/operation.js";
 import { acrossMove } from "../../redis/moves.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
-import { checkLockId } from "../grpc/fields.js";
+import { checkLockId, checkRequestId, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { fromTtl, toHeldLock } from "./messages.js";
 
@@ -36,11 +36,16 @@ export const renewLock =
 export const releaseLock =
   ({ limits, clientLocks }: ApiDependencies): Handler<"releaseLock"> =>
   async (request, context) => {
-    const lockId = checkLockId(request.lockId);
-    if (context.audit) await ownLock(clientLocks.records, lockId, context);
-    const released = await acrossMove(limits.lockWaitMs, context.signal, () =>
-      clientLocks.release(lockId, context.caller.identity),
-    );
+    const { identity } = context.caller;
+    const requestId = checkRequestId(request.acquireRequestId, "acquire_request_id");
+    if (requestId && request.lockId) refuse("acquire_request_id", "must be empty if lock_id is given");
+    const patiently = <T>(ask: () => Promise<T>) => acrossMove(limits.lockWaitMs, context.signal, ask);
+    const abandon = () => clientLocks.abandon({ requestId, identity });
+    let released = false;
+    for (const lockId of requestId ? await patiently(abandon) : [checkLockId(request.lockId)]) {
+      if (context.audit) await ownLock(clientLocks.records, lockId, context);
+      if (await patiently(() => clientLocks.release(lockId, identity))) released = true;
+    }
     if (!released) context.audit?.changesNothing();
     return { released };
   };

@@ -12,7 +12,7 @@ import { Semaphore } from "../../model/async/serial.js";
 import { until } from "../../model/async/waiting.js";
 import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
-import { isSameRequest } from "../../model/owned-id.js";
+import { isSameRequest, ownedId, type RequestName } from "../../model/owned-id.js";
 import { CallerTally } from "../../model/tally.js";
 import type { Fence } from "../../storage/protocol/fence.js";
 import type { LockEntry } from "../leases/entry.js";
@@ -31,12 +31,16 @@ const ESTABLISHING_MAX = 32;
 /** How long a lease waits for a lock that it passes to get its file. That lock's replica may have died. */
 const ESTABLISHING_MS_MAX = 2_000;
 const ESTABLISHING_POLL_MS = 10;
+/** How long an abandoned request gets no lock. It may be held up on its way, and arrive after its release. */
+const ABANDONED_MS = 60_000;
 
 /** A client's request for a lock. */
 export interface ClientLockRequest extends Pick<LockRecord, "ttlMs" | "firstTtlMs"> {
   /** The paths and subtrees to lock. No two targets overlap. */
   readonly targets: readonly Target[];
   readonly waitMs: number;
+  /** Whether the caller calls `abandon` if it gets no answer. */
+  readonly releasesUnanswered?: boolean;
   readonly priority: number;
   /** Empty when the caller gave none: then a repeated call is a new lock. */
   readonly requestId: string;
@@ -68,8 +72,10 @@ export interface HeldLock {
   readonly remainingMs: number;
 }
 
-function newRecord(wanted: ClientLockRequest, entry: LockEntry, token: number): LockRecord {
-  const { ttlMs, firstTtlMs, requestId, identity, requestSha256, labels } = wanted;
+function newRecord(wanted: ClientLockRequest, { entry, hasWaited }: HeldLease, token: number): LockRecord {
+  const { ttlMs, requestId, identity, requestSha256, labels } = wanted;
+  // A caller that has waited may have died unnoticed, or may wait a second time at another replica.
+  const firstTtlMs = wanted.releasesUnanswered && !hasWaited ? undefined : wanted.firstTtlMs;
   const tokens = entry.targets.map(({ mode }) => (mode === "exclusive" ? token : 0));
   return { entry, tokens, ttlMs, firstTtlMs, requestId, requestSha256, labels, acquireTimeMs: Date.now(), identity };
 }
@@ -158,7 +164,6 @@ export class ClientLocks {
   private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
     wanted.signal.throwIfAborted();
     const { entry } = hold;
-    const ttlMs = wanted.firstTtlMs ?? wanted.ttlMs;
     const conflicting: LeaseId[] = [];
     const unrelated: LeaseId[] = [];
     for (const { id, targets } of (await this.records.all()).map((record) => record.entry))
@@ -173,19 +178,20 @@ export class ClientLocks {
     const known = Promise.withResolvers<number>();
     const raised = this.fence.raiseTogether(exclusive, known.resolve);
     const fenced = allOf([raised, this.dependents.stopOrphans(unrelated)]);
-    const coming = Promise.race([known.promise, raised]).then((token) => newRecord(wanted, entry, token));
+    const coming = Promise.race([known.promise, raised]).then((token) => newRecord(wanted, hold, token));
     // The draft is not begun earlier, because its creation would block the listing of the same directory.
     const record = await this.records.add(entry.id, coming, fenced);
     await hold.leave();
     wanted.signal.throwIfAborted();
-    if (!(await this.prolong(record, ttlMs)))
+    const ttlMs = record.firstTtlMs ?? record.ttlMs;
+    if (!(await this.prolong(record, ttlMs, ownedId(record.identity, record.requestId))))
       throw new LockEndedError({ lockId: entry.id, path: errorPathOf(entry.targets) });
     return { record, remainingMs: ttlMs };
   }
 
-  /** Lets the lock last for `ttlMs` from here on. Returns whether a majority of the servers still had it. */
-  private async prolong({ entry }: LockRecord, ttlMs: number): Promise<boolean> {
-    const replies = await askAll(this.quorum, errorPathOf(entry.targets), "renew", entry.id, ttlMs);
+  /** Lets the lock last for `ttlMs` from here on. False if no majority has it, or if `request` was abandoned. */
+  private async prolong({ entry }: LockRecord, ttlMs: number, ...request: [] | [string]): Promise<boolean> {
+    const replies = await askAll(this.quorum, errorPathOf(entry.targets), "renew", entry.id, ttlMs, ...request);
     const holders = replies.filter(([result]) => result === 1).length;
     if (holders < this.quorum.majority) return false;
     if (holders < replies.length) await this.replicate(entry, ttlMs);
@@ -257,6 +263,15 @@ export class ClientLocks {
     const { servers, majority } = this.quorum;
     if (servers.filter(({ isVoting }) => isVoting).length < majority && (await this.records.isThere(id)))
       throw new LockUnavailableError({ path }, undefined);
+  }
+
+  /**
+   * Gives up a request that got no answer, and returns its locks, for `release`. A grant names its file, and then looks
+   * for the note that this leaves on a majority. So either the grant fails, or this listing finds its file.
+   */
+  async abandon(request: RequestName): Promise<LeaseId[]> {
+    await askAll(this.quorum, "", "abandon", ownedId(request.identity, request.requestId), ABANDONED_MS);
+    return (await this.records.all()).filter((record) => isSameRequest(record, request)).map(({ entry }) => entry.id);
   }
 
   /** Releases the lock. Returns false when it had ended before. */

@@ -14,6 +14,7 @@ import { QUEUE_FUNCTIONS } from "./script-queues.js";
  *
  * - `acquire` grants an entry or queues it; `yield` turns a grant into a wait; `release` removes entries;
  * - `renew` restarts a term; `replicate` puts a lease back that a majority of the other servers has;
+ * - `abandon` notes that the caller of a request has given up, so that the `renew` which completes its lock fails;
  * - `install` puts a client's lock back, also while the server may not vote;
  * - `look` reads one entry and `list` many; `bless` lets the server vote after a restart or a flush.
  *
@@ -26,6 +27,7 @@ import { QUEUE_FUNCTIONS } from "./script-queues.js";
  *   `p` or `s` for path or subtree;
  * - `n` all paths that have ids; `t` those on which a subtree begins, and how many;
  * - `parties` the ids of entries whose party may hold while it waits;
+ * - `a:<request>` an abandoned request, with an expiry;
  * - `ready` the `run_id` of the Redis process in which the server may vote; `since` names the period without a vote.
  *
  * A replica's lease on a tree or the volume, `<replica>.v<number>`, does not conflict with its leases on single paths,
@@ -92,12 +94,18 @@ if verb == 'renew' then
   local id, termMs = ARGV[2], ARGV[3]
   local line = lineOf(id)
   if not line or string.sub(line, 1, 1) ~= 'h' then return { 0, now } end
+  if ARGV[4] and redis.call('EXISTS', P .. 'a:' .. ARGV[4]) == 1 then return { 0, now } end
   local entry = cjson.decode(string.sub(line, 2))
   local remainingMs = termOf(entry.u)
   if not remainingMs then return { -2, now } end
   keep(id, line, termMs)
   -- Names the first waiter here too, in case the 'want' message was lost.
   return { 1, now, remainingMs, wanted(entry.t, id) }
+end
+
+if verb == 'abandon' then
+  redis.call('SET', P .. 'a:' .. ARGV[2], '', 'PX', ARGV[3])
+  return { 1, now }
 end
 
 -- Only a server that may vote takes it: any other may have forgotten a lease that conflicts with this one.

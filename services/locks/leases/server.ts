@@ -59,7 +59,17 @@ export interface EventListener {
   missed(server: LockServer): void;
 }
 
-export type Verb = "acquire" | "renew" | "yield" | "release" | "install" | "look" | "list" | "bless" | "replicate";
+export type Verb =
+  | "acquire"
+  | "renew"
+  | "yield"
+  | "release"
+  | "install"
+  | "look"
+  | "list"
+  | "bless"
+  | "replicate"
+  | "abandon";
 /**
  * A reply of the Lua script that manages the lock table (script.ts). `nowUs` is the server's clock in microseconds, and
  * `rest` depends on the verb. `result` is one of:

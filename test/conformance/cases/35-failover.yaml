@@ -64,7 +64,7 @@
     - { do: write, with: { path: a, content: { text: x }, lockId: $got.lockId } }
     - { join: sent }
     - { do: watchNext, with: { handle: w, changes: 1 } }
-    - { until: { on: RenewLock, calls: 2 } }
+    - { until: { on: RenewLock, calls: 1 } }
     - { do: held, with: { handle: h }, expect: { lost: false } }
     - { do: unhold, with: { handle: h }, expect: { released: true } }
     - { do: watchStop, with: { handle: w } }

@@ -38,6 +38,16 @@
     - { on: ReleaseLock, set: { released: false } }
     - { on: WriteFile, restate: { reason: LOCK_LOST } }
 
+- name: lock-short
+  shows: a free lock has its whole term at once, and is not renewed
+  steps:
+    - do: within
+      with: { targets: [{ path: a }], ttlMs: 300000, steps: [{ verb: write, args: { path: a, content: { text: x } } }] }
+    - { wire: { on: RenewLock, calls: 0 } }
+    - { wire: { on: ReleaseLock, calls: 1 } }
+  plants:
+    - { on: AcquireLock, set: { lock.remaining: "3s" } }
+
 - name: lock-several
   shows: several paths and a tree are locked together, and shared locks have several holders
   steps:
@@ -76,8 +86,7 @@
     - { do: release, with: { lockId: $one.lock.lockId } }
     - { do: release, client: other, with: { lockId: $two.lock.lockId } }
   plants:
-    # A library returns the lock as its first renewal describes it.
-    - { on: RenewLock, set: { lock.targets.0.target.scope: LOCK_SCOPE_PATH } }
+    - { on: AcquireLock, set: { lock.targets.0.target.scope: LOCK_SCOPE_PATH } }
 
 - name: lock-waits
   shows: a waiting caller gets the lock when it is free
@@ -95,7 +104,7 @@
     - { join: second, expect: { lock: { targets: [{ fencingToken: { $between: [2, 9.0e+15] } }] } } }
     - { do: release, client: other, with: { lockId: $second.lock.lockId }, expect: { released: true } }
   plants:
-    # A library returns the lock as its first renewal describes it.
+    # A library returns a lock for which it has waited as its first renewal describes it.
     - { on: RenewLock, set: { lock.targets.0.fencingToken: "1" } }
     - { on: ReleaseLock, set: { released: false } }
 
@@ -130,7 +139,7 @@
         expect: { lockId: { $any: true }, fencingToken: { $between: [1, 9.0e+15] } },
       }
     # Six renewals, 2/3 s apart, are twice the time to live of 2 s.
-    - { until: { on: RenewLock, calls: 7 } }
+    - { until: { on: RenewLock, calls: 6 } }
     - { do: held, with: { handle: h }, expect: { lost: false } }
     - { do: write, with: { path: a, content: { text: x }, lockId: $got.lockId } }
     - { do: unhold, with: { handle: h }, expect: { released: true } }
@@ -143,7 +152,7 @@
   steps:
     - { do: hold, with: { targets: [{ path: a }], ttlMs: 1500, handle: h }, as: got }
     - { do: breakLock, client: other, with: { lockId: $got.lockId, reason: "a test" } }
-    - { until: { on: RenewLock, calls: 2 } }
+    - { until: { on: RenewLock, calls: 1 } }
     - { do: renew, with: { lockId: $got.lockId }, error: { reason: LOCK_LOST } }
     - { do: held, with: { handle: h }, expect: { lost: true }, eventually: true }
   plants:

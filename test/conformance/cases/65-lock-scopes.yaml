@@ -168,7 +168,7 @@
 - name: scope-expires
   shows: a lock that could not be renewed is LOCK_LOST
   steps:
-    - { fault: { on: RenewLock, skip: 1, refuse: { code: UNAVAILABLE } } }
+    - { fault: { on: RenewLock, refuse: { code: UNAVAILABLE } } }
     - do: within
       with: { targets: [{ path: a }], ttlMs: 2000, steps: [{ verb: sleep, args: { ms: 3000 } }] }
       error: { code: ABORTED, reason: LOCK_LOST }
@@ -184,14 +184,13 @@
         expect: { lock: { owner: { name: { $matches: '^[^/]+@.+:\d+$' } } } },
       }
   plants:
-    # A library returns the lock as its first renewal describes it.
-    - { on: RenewLock, set: { lock.owner: {} } }
+    - { on: AcquireLock, set: { lock.owner: {} } }
 
 - name: lock-token
   shows: the token of a held lock is that of its exclusive paths
   steps:
-    - { fault: { on: RenewLock, set: { lock.targets.1.fencingToken: "77" } } }
+    - { fault: { on: AcquireLock, set: { lock.targets.1.fencingToken: "77" } } }
     - { do: hold, with: { targets: [{ path: a, shared: true }, { path: b }], handle: h }, expect: { fencingToken: 77 } }
     - { do: unhold, with: { handle: h } }
   plants:
-    - { on: RenewLock, set: { lock.targets.1.fencingToken: "5" } }
+    - { on: AcquireLock, set: { lock.targets.1.fencingToken: "5" } }

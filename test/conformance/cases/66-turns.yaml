@@ -23,11 +23,43 @@
     - { on: AcquireLock, restate: { reason: LOCK_LOST } }
 
 - name: wait-cancelled
-  shows: a lock whose answer came too late for a cancelled caller ends within seconds
+  shows: a lock whose answer came too late for a cancelled caller is released by its request id
   steps:
     - { fault: { on: AcquireLock, answerDelayMs: 5000 } }
     - { do: acquire, with: { targets: [{ path: a }], ttlMs: 60000, cancelAfterMs: 1000 }, error: { code: CANCELLED } }
     - { do: write, client: other, with: { path: a, content: { text: x }, lockWaitMs: 10000 } }
+  plants:
+    - { on: ReleaseLock, refuse: { code: INTERNAL } }
+
+- name: wait-unanswered
+  shows: so is one whose answer came after the deadline
+  steps:
+    - { fault: { on: AcquireLock, answerDelayMs: 5000 } }
+    - do: acquire
+      with: { targets: [{ path: a }], ttlMs: 60000, deadlineMs: 1000 }
+      error: { code: DEADLINE_EXCEEDED }
+    - { do: write, client: other, with: { path: a, content: { text: x }, lockWaitMs: 10000 } }
+  plants:
+    - { on: ReleaseLock, refuse: { code: INTERNAL } }
+
+- name: wait-cancelled-own-id
+  shows: with the caller's own request id, such a lock is not released, and ends within seconds
+  steps:
+    - { fault: { on: AcquireLock, answerDelayMs: 5000 } }
+    - do: acquire
+      with: { targets: [{ path: a }], ttlMs: 60000, requestId: mine, cancelAfterMs: 1000 }
+      error: { code: CANCELLED }
+    - { do: write, client: other, with: { path: a, content: { text: x }, lockWaitMs: 10000 } }
+    - { wire: { on: ReleaseLock, calls: 0 } }
+  plants:
+    - { on: AcquireLock, answerDelayMs: 0 }
+
+- name: wait-answered-late
+  shows: a lock whose answer took more than a tenth of its term is renewed at once
+  steps:
+    - { fault: { on: AcquireLock, answerDelayMs: 2500 } }
+    - { do: acquire, with: { targets: [{ path: a }], ttlMs: 20000 } }
+    - { wire: { on: RenewLock, calls: 1 } }
   plants:
     - { on: AcquireLock, answerDelayMs: 0 }
 
@@ -37,7 +69,7 @@
     - { fault: { on: AcquireLock, times: 1, answerDelayMs: 3500 } }
     - {
         do: acquire,
-        with: { targets: [{ path: a }], ttlMs: 60000 },
+        with: { targets: [{ path: a }], ttlMs: 60000, requestId: mine },
         expect: { lock: { remaining: { $matches: "^(5\\d|60)" } } },
       }
     - { wire: { on: AcquireLock, calls: 2 } }
@@ -102,7 +134,7 @@
         steps: [{ verb: sleep, args: { ms: 1500 } }, { verb: update, args: { path: a, suffix: x } }]
       later: true
       as: holder
-    - { until: { on: RenewLock, calls: 1 } }
+    - { do: leader, with: { path: a }, expect: { lock: { lockId: { $any: true } } }, eventually: true }
     - { do: update, with: { path: a, suffix: y } }
     - { join: holder }
     - { file: { path: a, text: xy } }

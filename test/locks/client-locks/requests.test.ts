@@ -68,11 +68,11 @@ test("the requests of a client lock, its first renewal and its release", async (
   });
 });
 
-test("a lock, a write under it and the release run six scripts on a lock server", async (t) => {
+test("a lock, a write under it and the release run five scripts on a lock server", async (t) => {
   // With this term, no timer renews a lease meanwhile.
   const core = await (await World.start(t)).core({ config: { leaseMs: 600_000 } });
   const { clientLocks, leases } = core;
-  const call = { ...CALLER, priority: 0, requestId: "", signal: t.signal };
+  const call = { ...CALLER, priority: 0, requestId: "", releasesUnanswered: true, signal: t.signal };
   const terms = { targets: [pathTarget("a" as FilePath)], ttlMs: 60_000, firstTtlMs: 30_000, waitMs: 20_000 };
   const lock = async () => (await clientLocks.acquire({ ...terms, ...call }, OWN_WORK)).lock.record.entry;
 
@@ -84,12 +84,11 @@ test("a lock, a write under it and the release run six scripts on a lock server"
 
   const asks = t.mock.method(leases.quorum.servers[0]!, "ask").mock;
   const { id } = await lock();
-  await clientLocks.renew(id, terms.ttlMs, "");
   await core.submit({ ...call, underLock: id, validateOnly: false, lockWaitMs: 20_000, intents: [toWrite("a", "x")] });
   assert.equal(await clientLocks.release(id, ""), true);
   assert.deepEqual(
     asks.calls.map((each) => each.arguments[0]),
-    ["acquire", "renew", "renew", "acquire", "release", "release"],
+    ["acquire", "renew", "acquire", "release", "release"],
   );
 });
 

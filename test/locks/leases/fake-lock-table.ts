@@ -12,6 +12,7 @@ export class FakeLockTable {
   private readonly table = new LockTable();
   /** The text and the expiry of each entry. */
   private readonly lines = new Map<LeaseId, { text: string; untilMs: number }>();
+  private readonly abandonedUntilMs = new Map<string, number>();
   private ready: string | undefined;
   private since: string | undefined;
 
@@ -24,6 +25,7 @@ export class FakeLockTable {
   flush(): void {
     for (const id of this.lines.keys()) this.table.remove(id);
     this.lines.clear();
+    this.abandonedUntilMs.clear();
     this.ready = this.since = undefined;
   }
 
@@ -42,7 +44,11 @@ export class FakeLockTable {
       case "acquire":
         return this.acquire(nowUs, first, second as LeaseId, third, Number(fourth), Number(fifth));
       case "renew":
+        if ((this.abandonedUntilMs.get(third) ?? Number.NEGATIVE_INFINITY) > this.nowMs()) return [0, nowUs];
         return this.renew(nowUs, first as LeaseId, Number(second));
+      case "abandon":
+        this.abandonedUntilMs.set(first, this.nowMs() + Number(second));
+        return [1, nowUs];
       case "replicate":
         return this.replicate(nowUs, first, second as LeaseId, third, Number(fourth));
       case "yield":

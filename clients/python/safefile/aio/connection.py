@@ -187,6 +187,11 @@ async def shielded(work: Coroutine[Any, Any, A]) -> A:
     return await asyncio.shield(_kept(work))
 
 
+async def briefly(work: Callable[[], Coroutine[Any, Any, None]], seconds: float) -> None:
+    """Waits at most `seconds` for the work, which then goes on by itself."""
+    await asyncio.wait([_kept(work())], timeout=seconds)
+
+
 def _kept(work: Coroutine[Any, Any, A]) -> asyncio.Task[A]:
     _tasks.add(task := asyncio.create_task(work))
     task.add_done_callback(_tasks.discard)

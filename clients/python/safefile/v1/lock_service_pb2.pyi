@@ -143,7 +143,7 @@ class LockWaiter(_message.Message):
     def __init__(self, waiter_id: _Optional[str] = ..., volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., owner: _Optional[_Union[LockOwner, _Mapping]] = ..., priority: _Optional[int] = ..., wait_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., position: _Optional[int] = ..., targets_left_out: _Optional[int] = ...) -> None: ...
 
 class AcquireLockRequest(_message.Message):
-    __slots__ = ("volume", "targets", "ttl", "lock_wait", "priority", "request_id", "owner_name", "labels", "session", "process_name", "first_ttl")
+    __slots__ = ("volume", "targets", "ttl", "lock_wait", "priority", "request_id", "owner_name", "labels", "session", "process_name", "first_ttl", "releases_unanswered")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -162,6 +162,7 @@ class AcquireLockRequest(_message.Message):
     SESSION_FIELD_NUMBER: _ClassVar[int]
     PROCESS_NAME_FIELD_NUMBER: _ClassVar[int]
     FIRST_TTL_FIELD_NUMBER: _ClassVar[int]
+    RELEASES_UNANSWERED_FIELD_NUMBER: _ClassVar[int]
     volume: str
     targets: _containers.RepeatedCompositeFieldContainer[LockTarget]
     ttl: _duration_pb2.Duration
@@ -173,7 +174,8 @@ class AcquireLockRequest(_message.Message):
     session: str
     process_name: str
     first_ttl: _duration_pb2.Duration
-    def __init__(self, volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., request_id: _Optional[str] = ..., owner_name: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., session: _Optional[str] = ..., process_name: _Optional[str] = ..., first_ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    releases_unanswered: bool
+    def __init__(self, volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., request_id: _Optional[str] = ..., owner_name: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., session: _Optional[str] = ..., process_name: _Optional[str] = ..., first_ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., releases_unanswered: _Optional[bool] = ...) -> None: ...
 
 class AcquireLockResponse(_message.Message):
     __slots__ = ("lock", "waited", "request_id", "trace_id", "ttl")
@@ -204,10 +206,12 @@ class RenewLockResponse(_message.Message):
     def __init__(self, lock: _Optional[_Union[Lock, _Mapping]] = ...) -> None: ...
 
 class ReleaseLockRequest(_message.Message):
-    __slots__ = ("lock_id",)
+    __slots__ = ("lock_id", "acquire_request_id")
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
+    ACQUIRE_REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     lock_id: str
-    def __init__(self, lock_id: _Optional[str] = ...) -> None: ...
+    acquire_request_id: str
+    def __init__(self, lock_id: _Optional[str] = ..., acquire_request_id: _Optional[str] = ...) -> None: ...
 
 class ReleaseLockResponse(_message.Message):
     __slots__ = ("released",)

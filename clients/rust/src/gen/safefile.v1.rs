@@ -4385,6 +4385,10 @@ pub struct AcquireLockRequest {
     /// Unset or zero means `ttl`. Negative is INVALID_ARGUMENT.
     #[prost(message, optional, tag="11")]
     pub first_ttl: ::core::option::Option<::prost_types::Duration>,
+    /// Set this if you release the lock by its `request_id` when this call ends without an answer. Then `first_ttl` holds
+    /// only if the call had to wait, and any other lock needs no renewal at once. Use that request id for no other lock.
+    #[prost(bool, tag="12")]
+    pub releases_unanswered: bool,
 }
 /// The new lock.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4401,7 +4405,8 @@ pub struct AcquireLockResponse {
     /// The W3C trace id, 32 lower-case hex digits.
     #[prost(string, tag="4")]
     pub trace_id: ::prost::alloc::string::String,
-    /// Set when the request had `first_ttl`: its `ttl` after the server's default and limit. Renew the lock with it at once.
+    /// Set when the request had `first_ttl`: its `ttl` after the server's default and limit. Renew the lock with it, at once
+    /// if the lock's `remaining` is shorter.
     #[prost(message, optional, tag="5")]
     pub ttl: ::core::option::Option<::prost_types::Duration>,
 }
@@ -4425,9 +4430,13 @@ pub struct RenewLockResponse {
 /// The lock to release.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReleaseLockRequest {
-    /// The id of the lock.
+    /// The id of the lock. Give either this or `acquire_request_id`.
     #[prost(string, tag="1")]
     pub lock_id: ::prost::alloc::string::String,
+    /// The request id of an AcquireLock of the same caller that ended without an answer. Its lock ends, at any replica. If
+    /// that call is still under way, or arrives within a minute, it fails with LOCK_LOST.
+    #[prost(string, tag="2")]
+    pub acquire_request_id: ::prost::alloc::string::String,
 }
 /// The lock has ended.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

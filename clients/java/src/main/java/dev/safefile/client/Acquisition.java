@@ -6,13 +6,14 @@ import dev.safefile.v1.Lock;
 import dev.safefile.v1.LockServiceGrpc;
 import dev.safefile.v1.RenewLockRequest;
 import io.grpc.MethodDescriptor;
+import io.grpc.Status;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.function.Supplier;
 
 /** The wait for a lock, over all its attempts. */
 final class Acquisition {
-    /** How long a lock lasts until its first renewal. A caller that is cancelled before it has the id leaves no more. */
+    /** The short first term of a lock. A caller that never gets the answer blocks others only so long. */
     private static final Duration FIRST_TTL = Duration.ofSeconds(3);
     /** How often a lock that expired before its first renewal is acquired again, even when the wait is over. */
     private static final int REPEATS_MIN = 2;
@@ -46,14 +47,20 @@ final class Acquisition {
         waitEnd = given.lockWait == null ? end : Deadline.in(given.lockWait);
     }
 
-    /** Acquires the lock for a short first term, and renews it. */
+    /** Acquires the lock, and renews it if it has a short first term, or if its answer was late. */
     Acquired confirmed() {
         firstTtl = FIRST_TTL;
         for (int repeats = 0; ; repeats++) {
+            long sentNanos = client.options.clock.nanos();
             AcquireLockResponse answer = send();
             Lock lock = answer.getLock();
             Duration ttl = Protos.duration(answer.getTtl());
             long askedNanos = client.options.clock.nanos();
+            // The term began at an unknown time after the request was sent.
+            boolean isWhole = Protos.duration(lock.getRemaining()).compareTo(ttl) >= 0;
+            if (isWhole && askedNanos - sentNanos <= ttl.toNanos() / 10) {
+                return new Acquired(client.connection.locks.note(lock), ttl, sentNanos);
+            }
             try {
                 return new Acquired(client.connection.locks.note(renew(lock.getLockId(), ttl)), ttl, askedNanos);
             } catch (RuntimeException failure) {
@@ -67,7 +74,14 @@ final class Acquisition {
 
     /** Acquires the lock, and does not renew it. */
     AcquireLockResponse send() {
-        return call(LockServiceGrpc.getAcquireLockMethod(), this::nextRequest, end);
+        try {
+            return call(LockServiceGrpc.getAcquireLockMethod(), this::nextRequest, end);
+        } catch (SafefileException failure) {
+            // After UNAVAILABLE, an earlier attempt may have got the lock.
+            boolean isUnanswered = failure.reason().isEmpty() || failure.code() == Status.Code.UNAVAILABLE;
+            if (request.getReleasesUnanswered() && isUnanswered) client.locks().abandonRequest(given.requestId);
+            throw failure;
+        }
     }
 
     private AcquireLockRequest nextRequest() {
@@ -75,6 +89,9 @@ final class Acquisition {
             request.setLockWait(Protos.duration(Duration.ofNanos(waitEnd.leftNanos())));
         }
         if (firstTtl != null) request.setFirstTtl(Protos.duration(firstTtl));
+        // Another call may hold the lock of a request id that the caller has chosen. A standby (`isOnce`) would send a
+        // release after each failed attempt.
+        request.setReleasesUnanswered(firstTtl != null && !given.isIdGiven && !given.isOnce);
         isRepeat = true;
         return request.build();
     }

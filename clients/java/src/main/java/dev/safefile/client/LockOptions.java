@@ -11,6 +11,7 @@ public final class LockOptions extends AbstractCallOptions<LockOptions> {
     Duration lockWait;
     int priority;
     String requestId = UUID.randomUUID().toString();
+    boolean isIdGiven;
     String owner = "";
     String session;
     final Map<String, String> labels = new LinkedHashMap<>();
@@ -38,6 +39,7 @@ public final class LockOptions extends AbstractCallOptions<LockOptions> {
     /** Makes it safe to repeat the whole call. Default: a random UUID. */
     public LockOptions requestId(String id) {
         requestId = Failures.guard("request_id", id);
+        isIdGiven = true;
         return this;
     }
 

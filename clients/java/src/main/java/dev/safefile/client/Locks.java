@@ -23,6 +23,8 @@ import java.util.function.Consumer;
 public final class Locks {
     /** How long the release of a held or abandoned lock may take. The lock would also expire. */
     static final Duration RELEASE_MAX = Duration.ofSeconds(10);
+    /** How long a failed call waits for the release of its request, so that a program that exits then has sent it. */
+    private static final long ABANDON_WAIT_MS = 250;
 
     private final SafefileClient client;
     /** The held locks that are not closed, by id. */
@@ -141,6 +143,24 @@ public final class Locks {
     /** Releases a lock whose id no other code knows, even if the thread was interrupted or its context cancelled. */
     void abandon(String lockId) {
         despiteCancellation(() -> release(lockId, options -> options.deadline(RELEASE_MAX)));
+    }
+
+    /** Releases the lock that a request may have got. */
+    void abandonRequest(String requestId) {
+        var request =
+                ReleaseLockRequest.newBuilder().setAcquireRequestId(requestId).build();
+        Runnable release = () ->
+                client.call(LockServiceGrpc.getReleaseLockMethod(), request, options -> options.deadline(RELEASE_MAX));
+        Thread thread = new Thread(() -> despiteCancellation(release), "safefile-release-" + requestId);
+        thread.setDaemon(true);
+        thread.start();
+        despiteCancellation(() -> {
+            try {
+                thread.join(ABANDON_WAIT_MS);
+            } catch (InterruptedException again) {
+                Thread.currentThread().interrupt();
+            }
+        });
     }
 
     private static void despiteCancellation(Runnable release) {

@@ -45,7 +45,8 @@ class HeldLockTest {
         private Lock lock() {
             return Lock.newBuilder()
                     .setLockId("l")
-                    .setRemaining(Protos.duration(TTL))
+                    // Only a short first term is renewed at once.
+                    .setRemaining(Protos.duration(state == StatusOfRenewals.REFUSED ? TTL.dividedBy(2) : TTL))
                     .addTargets(HeldTarget.newBuilder().setFencingToken(5))
                     .build();
         }
