@@ -99,7 +99,7 @@
         as: second,
         later: true,
       }
-    - { until: { on: AcquireLock, calls: 2 } }
+    - { do: leader, with: { path: a }, expect: { lock: { waiters: 1 } }, eventually: true }
     - { do: release, with: { lockId: $first.lock.lockId } }
     - { join: second, expect: { lock: { targets: [{ fencingToken: { $between: [2, 9.0e+15] } }] } } }
     - { do: release, client: other, with: { lockId: $second.lock.lockId }, expect: { released: true } }
