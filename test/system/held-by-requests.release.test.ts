@@ -79,7 +79,7 @@ sends("1,000 moves", "OK", files.executeTransaction, () => [
   {
     operations: many(1_000, (at) => ({
       path: `deep/${deep}/${at}`,
-      action: { case: "move" as const, value: { targetPath: `deep/moved${at}` } },
+      action: { case: "move" as const, value: { targetPath: `deep/${deep}/moved${at}` } },
     })),
   },
 ]);

@@ -68,12 +68,16 @@ const PARALLEL = 16;
 
 /**
  * The largest content that is stored inline in a journal record with `paths` paths. A larger content is stored as an
- * object, a separate file.
+ * object, a separate file. A long `path` leaves less room, since the change of a move names two paths.
  */
-export const inlineBytesOf = (
+export function inlineBytesOf(
   limits: { readonly inlineBytesMax: number; readonly recordBytesMax: number },
   paths: number,
-): number => Math.min(limits.inlineBytesMax, Math.floor(limits.recordBytesMax / 4 / paths));
+  path = "",
+): number {
+  const roomBytes = Math.max(0, limits.recordBytesMax / paths - 2 * Buffer.byteLength(path));
+  return Math.min(limits.inlineBytesMax, Math.floor(roomBytes / 4));
+}
 
 /** Reduces a head's record to one path, so that a transaction does not hold a whole record for each path (I14). */
 function alone({ record, change }: Head): Head {

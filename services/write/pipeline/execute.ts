@@ -206,7 +206,7 @@ export class Execute {
     const { handle } = prefill;
     const live = bases.length > 1 ? undefined : (base.live ?? (await this.makeParents(base, locked)));
     const inlineBytesMax =
-      source.from === "bytes" ? this.limits.inlineBytesMax : inlineBytesOf(this.limits, bases.length);
+      source.from === "bytes" ? this.limits.inlineBytesMax : inlineBytesOf(this.limits, bases.length, intent.path);
     const found = await this.write(prefill, source, base, bases, inlineBytesMax, {
       paths: bases.length,
       signal: locked.plan.operation.signal,

@@ -137,7 +137,7 @@ export class KeptInodes {
     bases: readonly PathBase[],
     content: Content,
   ): Promise<Content["body"] | undefined> {
-    const isSmall = content.sizeBytes <= inlineBytesOf(this.limits, bases.length);
+    const isSmall = content.sizeBytes <= inlineBytesOf(this.limits, bases.length, base.intent.path);
     if (!isSmall && content.sizeBytes <= this.limits.inlineBytesMax) return undefined;
     const chunks: Uint8Array[] = [];
     try {
