@@ -133,7 +133,7 @@ export const PLANTS: readonly Plant[] = [
     text: "for (const known of job.batons) {",
     planted: "await probeAndFill(disk, job, entered); for (const known of job.batons) {",
     suite: "stale guess",
-    says: /strictly deep-equal/,
+    says: /f has revision 0, not revision 2/,
   },
   {
     name: "a baton is passed on before its file is published",
