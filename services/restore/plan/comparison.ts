@@ -32,6 +32,9 @@ import type { SelectedPath } from "./selection.js";
 
 const SINCE_START =
   "It was changed after the restore had started, and was left as it is. Restore it again to replace that change.";
+const MORE_OPEN =
+  "It existed already and keeps its mode, so more users can enter it than its source allows. Use chmod to close it.";
+const ENTERED_BY_OTHERS = 0o011;
 
 /** Compares what a path should hold with what it holds, and applies the overwrite policy. Changes nothing. */
 export class RestoreComparison {
@@ -148,7 +151,8 @@ export class RestoreComparison {
   }
 
   /**
-   * Restores the recorded rights of an existing directory. An import or a restore to another path leaves them alone.
+   * Restores the recorded rights of an existing directory. An import or a restore to another path leaves them alone,
+   * because the directory may hold files of other users.
    */
   private async withRights(
     { mode, rights, mtimeNs }: SourceRevision,
@@ -156,7 +160,9 @@ export class RestoreComparison {
     idle: RestoreStep,
   ): Promise<RestoreStep> {
     const { overwrite, target, archive } = this.job.request;
-    if (target !== undefined || archive || !rights) return idle;
+    if (!archive && !rights) return idle;
+    if (target !== undefined || archive || !rights)
+      return live.mode & ~mode & ENTERED_BY_OTHERS ? { ...idle, note: MORE_OPEN } : idle;
     if (await hasRights(this.dependencies.volume, live, { mode, rights }))
       return live.owner && isUnowned(rights.owner, live.owner) ? unowned(idle) : idle;
     if (overwrite !== "always") return { ...idle, action: "KEPT" };
