@@ -48,7 +48,7 @@ export function caveatsOf(document: Caveats): string[] {
       hardLinksNotKept,
       "hard link has come back as a copy:",
       "hard links have come back as copies:",
-      "the volume refused the link, or the other name had changed",
+      "the volume refused the link, or the other name has another content or other attributes",
     ),
     ...line(
       directoryTimesNotKept,
