@@ -280,9 +280,10 @@ export class PosixVolume implements Volume {
 
   async createWith(name: Name, content: string, sync: boolean): Promise<void> {
     // The close of an empty file loses nothing. It may fail if another host has removed the file already.
-    if (content === "" && !sync) return await release(this.calls, await this.calls.open(name.at, CREATE, 0o600));
+    if (this.caches && content === "" && !sync)
+      return await release(this.calls, await this.calls.open(name.at, CREATE, 0o600));
     await using handle = await this.create(name);
-    await handle.write(Buffer.from(content), 0);
+    if (content !== "") await handle.write(Buffer.from(content), 0);
     if (sync) await handle.sync();
   }
 
