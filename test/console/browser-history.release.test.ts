@@ -171,7 +171,7 @@ test("in the history of a tree, a person", { skip: whyNoBrowser, timeout: 600_00
     assert.deepEqual((await names()).slice(0, 2), ["builds", "uploads"]);
     await tab.inspect("sizes", "dark");
     await ci.remove("builds/app.tar");
-    await tab.follow("builds");
+    await tab.follow("builds", page.getByRole("region", { name: "Largest first" }));
     await tab.row(/app.tar.*–.*KiB\s*3$/).waitFor();
   });
 

@@ -102,8 +102,8 @@ export class Tab {
     await this.arrives();
   }
 
-  async follow(name: string): Promise<void> {
-    await this.page.getByRole("link", { name, exact: true }).click();
+  async follow(name: string, within: Page | Locator = this.page): Promise<void> {
+    await within.getByRole("link", { name, exact: true }).click();
     await this.arrives();
   }
 

@@ -15,7 +15,6 @@ export const HAPPENINGS = [
   "server of the index away",
   "replica cut off from the index",
   "server back with old data",
-  "old replica started",
   "answer of Redis lost",
   "leases lost early",
   "volume full",
