@@ -21,7 +21,7 @@ export async function placesWith(root: string, text: string): Promise<string[]> 
       const place = name.split("/", name.startsWith("history/") ? 2 : 1).join("/");
       if (name.includes(text)) found.add(place);
       if (!entry.isFile()) continue;
-      if (path.dirname(name) === PACKS_DIRECTORY) {
+      if (path.dirname(name) === PACKS_DIRECTORY && !name.endsWith(".capture")) {
         const file = await PackFile.open(packs, await refOf(volume, entry.name));
         for (const block of file.blocks)
           if (Buffer.from(await file.read(block)).includes(text)) found.add(`${place} ${BlockKind[block.kind]}`);

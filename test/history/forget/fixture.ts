@@ -51,7 +51,9 @@ export async function filesWith({ volume, history }: Engine, root: string, text:
     if (!entry.isFile()) continue;
     const name = path.relative(control, path.join(entry.parentPath, entry.name));
     const parts: Buffer[] = [await readFile(path.join(control, name))];
-    if (path.dirname(name) === PACKS_DIRECTORY || /^history\/contents\/\d+\/|^objects\/.*\.pack$/.test(name)) {
+    // A capture that was overtaken may leave its marker, which is no pack.
+    const isPack = path.dirname(name) === PACKS_DIRECTORY && !name.endsWith(".capture");
+    if (isPack || /^history\/contents\/\d+\/|^objects\/.*\.pack$/.test(name)) {
       const file = await PackFile.open(history.packs.fresh(), await refOf(volume, name));
       for (const block of file.blocks) parts.push(await file.read(block));
     }
