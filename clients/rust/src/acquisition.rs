@@ -70,7 +70,7 @@ impl<'a> Acquisition<'a> {
             let answer = answer?;
             let (lock, asked_at) = (present(answer.lock)?, Instant::now());
             let ttl: Duration = present(answer.ttl)?.try_into().unwrap_or_default();
-            let remaining: Duration = present(lock.remaining)?.try_into().unwrap_or_default();
+            let remaining: Duration = lock.remaining.unwrap_or_default().try_into().unwrap_or_default();
             // The term began at an unknown time after the request was sent.
             if remaining >= ttl && asked_at - sent_at <= ttl / 10 {
                 self.locks.caller.own_locks.note(&lock);
