@@ -1,8 +1,7 @@
 /** Builds the records that a capture stores for the paths that differ from their newest revisions. */
 
 import { hasExtendedAttributes, metadataOf, NO_ATTRIBUTES } from "../../model/attributes/file-metadata.js";
-import type { Content } from "../../model/content.js";
-import { sameBytes } from "../../model/content.js";
+import { type Content, sameBytes } from "../../model/content.js";
 import { linkContent } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
