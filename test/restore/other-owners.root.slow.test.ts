@@ -1,6 +1,6 @@
 /** A replica that is not root restores into directories of other users. */
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { served } from "../clients/served.js";
 import { IS_ROOT } from "../support/ordinary-user.js";
@@ -15,4 +15,21 @@ test("a directory whose time it cannot set is named, and fails no restore", { sk
   const { code, stderr } = await run("restore", "shared", "--tree", "--snapshot", "good", "--keep-times");
   assert.deepEqual([code, await text("shared/file")], [0, "then"], stderr);
   assert.match(stderr, /1 directory did not get its time: .* \(shared\)/);
+});
+
+test("a directory that it cannot close stops a merge, and is named by a restore", { skip: !IS_ROOT }, async (t) => {
+  const { volume, run } = await served(t);
+  const { uid, gid } = statSync(`${volume}/.safefile`);
+  for (const each of ["from", "from/private", "to", "to/private"]) mkdirSync(`${volume}/${each}`, 0o700);
+  writeFileSync(`${volume}/from/private/key`, "secret", { mode: 0o644 });
+  for (const each of ["from", "from/private", "to"]) chownSync(`${volume}/${each}`, uid, gid);
+  chmodSync(`${volume}/to/private`, 0o777);
+  const merged = await run("cp", "-r", "from", "to", "--in-batches", "--merge");
+  assert.notEqual(merged.code, 0);
+  assert.match(merged.stderr, /to\/private/);
+  assert(!existsSync(`${volume}/to/private/key`));
+  assert.equal((await run("snapshot", "create", "from", "good")).code, 0);
+  const { code, stdout, stderr } = await run("restore", "from", "--snapshot", "good", "--to", "to");
+  assert.equal(code, 7);
+  assert.match(stdout + stderr, /to\/private.*Use chmod to close it/);
 });

@@ -2492,7 +2492,7 @@ func (x *DroppedContent) GetEtag() string {
 	return ""
 }
 
-// One file or directory of a restore. Missing directories are created; existing ones stay as they are.
+// One file or directory of a restore.
 type RestoreItem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The path that was changed, or would be in a dry run. With a target_path it lies there.

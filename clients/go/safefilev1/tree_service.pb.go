@@ -1230,7 +1230,8 @@ type StartTreeJobRequest struct {
 	TargetPath string `protobuf:"bytes,4,opt,name=target_path,json=targetPath,proto3" json:"target_path,omitempty"`
 	// For a move or a copy: directories may exist at the target already. This goes on with a job that has ended early. No
 	// file is replaced: the job fails with ALREADY_EXISTS, unless it is a copy and the contents are equal. A copy
-	// therefore needs the right `read` at the target, too.
+	// therefore needs the right `read` at the target, too. A directory below `target_path` is closed to the group and to
+	// others if they could not enter its source.
 	Merge bool `protobuf:"varint,5,opt,name=merge,proto3" json:"merge,omitempty"`
 	// Makes it safe to repeat the call: the same id returns the same job. Empty starts a new one each time.
 	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`

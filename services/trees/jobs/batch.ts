@@ -103,6 +103,7 @@ export class TreeJobBatch {
       return this.arrive(step, undefined);
     }
     if (stat?.type !== "directory") throw new ChangedMeanwhileError({ path });
+    if (kind === "narrow") return this.setMode(targetOf(work, path), step.mode);
     if (kind === "enter") {
       entered.set(path, this.intents.length);
       return this.arrive(step, stat);
@@ -184,7 +185,10 @@ export class TreeJobBatch {
     if ((wanted & OWN_BITS) === OWN_BITS) return;
     const found = await peekAnew(this.parts.volume, path);
     const mode = [wanted, modeWithoutGroup(wanted)].find((each) => found?.mode === (each | OWN_BITS));
-    if (mode === undefined) return;
+    if (mode !== undefined) this.setMode(path, mode);
+  }
+
+  private setMode(path: FilePath, mode: number | undefined): void {
     this.push({ path, kind: "MAKE_DIRECTORY", source: undefined, mode, precondition: ANYTHING });
   }
 }

@@ -4,7 +4,9 @@
  */
 
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
+import { allOf } from "../../model/async/each.js";
 import { forEachInSlices, mapInSlices } from "../../model/async/event-loop.js";
+import { modeMerged } from "../../model/attributes/umask.js";
 import { baseNameOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { entriesIn, peekAnew, type WalkedEntry, walk } from "../../read/query/tree.js";
 import type { EntryType, Volume } from "../../volume/volume.js";
@@ -14,10 +16,12 @@ import type { TreeWork } from "./job.js";
 /**
  * One step of the job. `kind` is "file" if a file or link is deleted, moved or copied, and "copied" if its copy already
  * exists at the target. It is "special" for a socket, pipe or device, which is moved or deleted, but never copied.
- * "enter" creates a directory at the target, and "leave" follows the last entry of a directory.
+ * "enter" creates a directory at the target, and "leave" follows the last entry of a directory. "narrow" gives `mode` to
+ * a directory below the target that exists already, and that more users can enter than its source.
  */
 export interface TreeJobStep extends WalkedEntry {
-  readonly kind: "file" | "copied" | "special" | "enter" | "leave";
+  readonly kind: "file" | "copied" | "special" | "enter" | "leave" | "narrow";
+  readonly mode?: number;
 }
 
 interface Visit extends WalkedEntry {
@@ -28,9 +32,12 @@ interface Visit extends WalkedEntry {
 export const targetOf = ({ path, target = path }: TreeWork, source: FilePath): FilePath =>
   `${target}${source.slice(path.length)}` as FilePath;
 
+export const narrowed = (path: FilePath): string =>
+  `${path} existed already, and more users could enter it than its source allows, so the job must close it`;
+
 /** Whether a step counts as progress. A directory counts once: on creation in a copy, and otherwise on removal. */
 export const isCounted = ({ action }: TreeWork, { kind }: TreeJobStep): boolean =>
-  kind !== "special" && kind !== (action === "copy" ? "leave" : "enter");
+  kind !== "special" && kind !== "narrow" && kind !== (action === "copy" ? "leave" : "enter");
 
 /**
  * Stats the roots of the source and the target. Throws if the source is missing, or if the target exists and `mayMerge`
@@ -78,5 +85,10 @@ export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boo
       if (there) await assertCopied(volume, path, target);
       yield { kind: there ? "copied" : "file", path, type };
     } else if (work.target && !there) yield { kind: "enter", path, type };
+    else if (work.merge && path !== work.path) {
+      const [source, existing] = await allOf([peekAnew(volume, path), peekAnew(volume, target)]);
+      const mode = source && existing && modeMerged(source.mode, existing.mode);
+      if (mode !== undefined && mode !== existing?.mode) yield { kind: "narrow", path, type, mode };
+    }
   }
 }

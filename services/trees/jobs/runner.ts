@@ -19,7 +19,7 @@ import { TreeJobBatch } from "./batch.js";
 import { OtherContentError } from "./copies.js";
 import type { TreeJobDependencies } from "./dependencies.js";
 import { neededRightsOf, type TreeJobEntry, type TreeJobRequest, type TreeJobView, treesOfJob } from "./job.js";
-import { isCounted, remainderOf, targetOf } from "./remainder.js";
+import { isCounted, narrowed, remainderOf, targetOf } from "./remainder.js";
 
 /**
  * How long a job retries while a lock, the volume or Redis is unavailable. A job that has begun to commit waits longer,
@@ -131,6 +131,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     for await (const step of this.remainder()) {
       entriesTotal += Number(isCounted(request, step));
       if (request.action !== "copy") passed?.assertFree(step.path);
+      if (step.kind === "narrow") warnings.add(narrowed(targetOf(request, step.path)));
       if (step.kind === "special" && request.action === "copy") warnings.add(skipped(step.path));
       else if (request.target && step.kind !== "leave") passed?.assertFree(targetOf(request, step.path));
     }

@@ -107,19 +107,6 @@ test("a repeated import makes a revision only of a file that lacks something of 
   assert.deepEqual(revisions, [1n, 2n, 3n, 3n, 3n, 3n]);
 });
 
-test("an import names an existing directory that is more open than the archive has it", async () => {
-  const tree = await tempDir(cleanup);
-  for (const name of ["private", "new"]) await mkdir(`${tree}/${name}`, 0o700);
-  await mkdir(`${tree}/shared`, 0o755);
-  for (const name of ["private", "shared"]) await mkdir(`${volume}/open/${name}`, { recursive: true, mode: 0o755 });
-  const job = await client.importTree("open", tar(tree, ["c", "private", "new", "shared"]));
-  const noted: string[] = [];
-  for await (const { event } of client.watchRestore(job.restoreId, { notableOnly: true }))
-    if (event.case === "item" && /more users can enter/.test(event.value.note)) noted.push(event.value.path);
-  assert.deepEqual(noted, ["open/private"]);
-  assert.equal(statSync(`${volume}/open/private`).mode & 0o777, 0o755);
-});
-
 test("an archive that is cut off, damaged, too large or no tar changes nothing", async () => {
   for (const name of "ab") await client.write(`source/${name}`, Buffer.from("sound content"));
   const archive = await buffer(await client.exportTree("source"));

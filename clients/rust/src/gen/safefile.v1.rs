@@ -5329,7 +5329,7 @@ pub struct DroppedContent {
     #[prost(string, tag="5")]
     pub etag: ::prost::alloc::string::String,
 }
-/// One file or directory of a restore. Missing directories are created; existing ones stay as they are.
+/// One file or directory of a restore.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RestoreItem {
     /// The path that was changed, or would be in a dry run. With a target_path it lies there.
@@ -7039,7 +7039,8 @@ pub struct StartTreeJobRequest {
     pub target_path: ::prost::alloc::string::String,
     /// For a move or a copy: directories may exist at the target already. This goes on with a job that has ended early. No
     /// file is replaced: the job fails with ALREADY_EXISTS, unless it is a copy and the contents are equal. A copy
-    /// therefore needs the right `read` at the target, too.
+    /// therefore needs the right `read` at the target, too. A directory below `target_path` is closed to the group and to
+    /// others if they could not enter its source.
     #[prost(bool, tag="5")]
     pub merge: bool,
     /// Makes it safe to repeat the call: the same id returns the same job. Empty starts a new one each time.

@@ -1347,7 +1347,7 @@ export const DroppedContentSchema: GenMessage<DroppedContent> = /*@__PURE__*/
   messageDesc(file_safefile_v1_recovery_service, 19);
 
 /**
- * One file or directory of a restore. Missing directories are created; existing ones stay as they are.
+ * One file or directory of a restore.
  *
  * @generated from message safefile.v1.RestoreItem
  */

@@ -601,7 +601,8 @@ export type StartTreeJobRequest = Message<"safefile.v1.StartTreeJobRequest"> & {
   /**
    * For a move or a copy: directories may exist at the target already. This goes on with a job that has ended early. No
    * file is replaced: the job fails with ALREADY_EXISTS, unless it is a copy and the contents are equal. A copy
-   * therefore needs the right `read` at the target, too.
+   * therefore needs the right `read` at the target, too. A directory below `target_path` is closed to the group and to
+   * others if they could not enter its source.
    *
    * @generated from field: bool merge = 5;
    */
