@@ -31,6 +31,6 @@ export const rescue: Chapter = {
     assert.match((await admin("audit --path photos --json")).stdout, /dropped to make room/);
     await admin(`close-incident ${incidentId}`);
     await run("rm -r photos");
-    await admin("purge -r photos --yes");
+    await admin("purge -r photos --yes --rewrite-snapshots");
   },
 };
