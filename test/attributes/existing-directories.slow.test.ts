@@ -17,7 +17,7 @@ const MODES = {
   private: ["700", "755", "700"],
   "private/inner": ["755", "755", "755"],
   team: ["750", "3775", "3770"],
-  unlisted: ["711", "755", "755"],
+  unlisted: ["711", "755", "711"],
   closed: ["755", "700", "700"],
 };
 const modesAt = (root: string) =>
@@ -43,7 +43,8 @@ for (const [name, words, canUndo] of [
   test(`${name} closes an existing directory below its target as far as the source was closed`, async () => {
     await prepare(name);
     const { stdout, stderr } = await exitsWith(0, `${words} --json`, options);
-    assert.match(stdout + stderr, /to\/private\b.*existed already, and more users could enter it/);
+    assert.match(stdout + stderr, /to\/private\b.*the job must close it/);
+    assert.match(stdout + stderr, /It is the target, so it keeps its mode/);
     assert.deepEqual(modesAt(`${name}/to`), column(2));
     for (const directory of Object.keys(MODES))
       for (const [file, text] of Object.entries({ key: "secret\n", own: "own\n" }))
@@ -53,8 +54,29 @@ for (const [name, words, canUndo] of [
     assert.deepEqual(modesAt(`${name}/to`), column(1));
   });
 
-test("an import names a target that stays more open than its source", async () => {
-  await prepare("named");
-  const { stdout, stderr } = await exitsWith(0, "import named.tar named/to", options);
-  assert.match(stdout + stderr, /named\/to[^/].*Use chmod to close it/);
+test("a restore closes only the directories that get files, also if it does not select them", async () => {
+  await prepare("some");
+  await exitsWith(0, "restore some/from --snapshot some --to some/to --include private/inner/key", options);
+  assert.deepEqual(modesAt("some/to"), column(1).with(1, "700"));
 });
+
+test("an import names its target if a stripped directory was more closed", async () => {
+  await prepare("stripped");
+  shell(options.cwd, `tar cf private.tar -C ${volume}/stripped/from private`);
+  const { stderr } = await exitsWith(0, "import private.tar stripped/to --strip-components 1", options);
+  assert.match(stderr, /stripped\/to: .*It is the target/);
+});
+
+for (const [name, words] of [
+  ["restored", "restore restored/from --snapshot restored --to restored/to"],
+  ["merged", "cp -r merged/from merged/to --in-batches --merge"],
+] as const)
+  test(`the group bits of a ${name} directory count only if both have the same ACL`, async () => {
+    const names = ["source", "target", "both"];
+    shell(volume, `for d in ${name}/{from,to}/{${names}}; do mkdir -pm 750 $d; done`);
+    shell(`${volume}/${name}`, `touch from/{${names}}/key; setfacl -m u:3000:rx from/source to/target {from,to}/both`);
+    await exitsWith(0, `snapshot create ${name}/from ${name}`, options);
+    await exitsWith(0, words, options);
+    const modes = names.map((each) => statSync(`${volume}/${name}/to/${each}`).mode & 0o777);
+    assert.deepEqual(modes, [0o700, 0o700, 0o750]);
+  });

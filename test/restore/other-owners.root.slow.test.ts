@@ -17,7 +17,7 @@ test("a directory whose time it cannot set is named, and fails no restore", { sk
   assert.match(stderr, /1 directory did not get its time: .* \(shared\)/);
 });
 
-test("a directory that it cannot close stops a merge, and is named by a restore", { skip: !IS_ROOT }, async (t) => {
+test("a directory that it cannot close gets no private file", { skip: !IS_ROOT }, async (t) => {
   const { volume, run } = await served(t);
   const { uid, gid } = statSync(`${volume}/.safefile`);
   for (const each of ["from", "from/private", "to", "to/private"]) mkdirSync(`${volume}/${each}`, 0o700);
@@ -31,5 +31,6 @@ test("a directory that it cannot close stops a merge, and is named by a restore"
   assert.equal((await run("snapshot", "create", "from", "good")).code, 0);
   const { code, stdout, stderr } = await run("restore", "from", "--snapshot", "good", "--to", "to");
   assert.equal(code, 7);
-  assert.match(stdout + stderr, /to\/private.*Use chmod to close it/);
+  assert.match(stdout + stderr, /to\/private\/key: to\/private exists and is open to more users/);
+  assert(!existsSync(`${volume}/to/private/key`));
 });

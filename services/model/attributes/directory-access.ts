@@ -1,4 +1,6 @@
-import type { DirectoryRights } from "./acl.js";
+import { sameBytes } from "../content.js";
+import { type DirectoryRights, hasEntries, withMode, withNarrowGroup } from "./acl.js";
+import { modeWithoutGroup } from "./acl-text.js";
 
 /** All that decides who may use a directory. */
 export interface DirectoryAccess {
@@ -15,3 +17,30 @@ export const UNKNOWN_RIGHTS =
 
 /** Whether `mode` allows nothing that `other` denies. */
 export const isNoWider = (mode: number, other: number): boolean => (mode & ~other) === 0;
+
+type KnownAccess = Pick<DirectoryAccess, "mode"> & { readonly rights?: DirectoryRights | undefined };
+
+/**
+ * The mode of an existing directory that gets the entries of another. Only the rights of that source may have kept them
+ * private. So if the group or others could list or enter it, but not the source, they keep only what both gave them.
+ */
+export function modeMerged(source: KnownAccess, existing: KnownAccess): number {
+  const allowed = hasOtherGroup(source.rights, existing.rights) ? modeWithoutGroup(source.mode) : source.mode;
+  const gained = existing.mode & ~allowed;
+  const narrowed = (gained & 0o050 ? 0o070 : 0) | (gained & 0o005 ? 0o007 : 0);
+  return existing.mode & (allowed | ~narrowed);
+}
+
+/** Whether the group bits of `existing` may admit users whom those of `source` do not. With an ACL they are its mask. */
+function hasOtherGroup(source: DirectoryRights | undefined, existing: DirectoryRights | undefined): boolean {
+  if (!source || !existing) return false;
+  const has = (acl: Uint8Array) => sameBytes(withMode(acl, 0), withMode(existing.acl, 0));
+  if (source.owner.gid === existing.owner.gid) return !has(source.acl);
+  return !hasEntries(source.acl) || !has(withNarrowGroup(source.acl));
+}
+
+/** What the user is told of a directory that `modeMerged` would narrow. The message is `<path> <text>`. */
+export const MORE_OPEN = "exists and is open to more users than its source";
+export const NARROWED = `${MORE_OPEN}, so the job must close it to them`;
+/** The caller has chosen that place, and a private source would otherwise close a shared directory. */
+export const TARGET_STAYS_OPEN = `${MORE_OPEN}. It is the target, so it keeps its mode; run chmod(1) on it to close it`;

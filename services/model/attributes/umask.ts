@@ -35,16 +35,6 @@ export const keptMode = (mode: number, copied = 0): number =>
 /** The mode of a copy that replaces a file. The group and others get only what both files gave them. */
 export const modeOver = (source: number, replaced: number): number => source & (0o700 | keptMode(replaced, source));
 
-/**
- * The mode of an existing directory that gets the entries of another. Only the mode of that source may have kept them
- * private. So if the group or others cannot enter the source but could enter here, they get only what both gave them.
- */
-export function modeMerged(source: number, existing: number): number {
-  const entering = existing & ~source;
-  const narrowed = (entering & 0o010 ? 0o070 : 0) | (entering & 0o001 ? 0o007 : 0);
-  return existing & (source | ~narrowed);
-}
-
 /** The mode of a path that is made again. The new content may be more private than the last one. */
 export function modeAgain(last: number, { copied = 0o777, umask = 0 }: ModeRequest): number {
   const absent = (copied & 0o070 ? 0 : 0o070) | (copied & 0o007 ? 0 : 0o007);

@@ -10,7 +10,6 @@ import {
   withoutPrivileges,
 } from "../../model/attributes/file-metadata.js";
 import { withoutGroup } from "../../model/attributes/lost-group.js";
-import { modeMerged } from "../../model/attributes/umask.js";
 import { sameBytes } from "../../model/content.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { hasContent, sameTarget } from "../../model/link.js";
@@ -18,7 +17,7 @@ import type { FilePath } from "../../model/paths/path.js";
 import type { FoundDirectories } from "../../past/found-directories.js";
 import type { SourceRevision } from "../../past/past-content.js";
 import { digestOf } from "../../storage/objects/store.js";
-import { hasCapability, isGroupLost } from "../../volume/capabilities.js";
+import { isGroupLost } from "../../volume/capabilities.js";
 import { volumeUser } from "../../volume/user.js";
 import { checkExpectedLink } from "../../write/pipeline/link-rule.js";
 import { isUnowned } from "../../write/pipeline/rights.js";
@@ -33,9 +32,6 @@ import type { SelectedPath } from "./selection.js";
 
 const SINCE_START =
   "It was changed after the restore had started, and was left as it is. Restore it again to replace that change.";
-const MORE_OPEN =
-  "It existed already and keeps its mode, so more users can enter it than its source allows. Use chmod to close it.";
-const CLOSED = "It existed already, and more users could enter it than its source allows. It is now closed to them.";
 
 /** Compares what a path should hold with what it holds, and applies the overwrite policy. Changes nothing. */
 export class RestoreComparison {
@@ -151,15 +147,14 @@ export class RestoreComparison {
       : knowsHardLinks === true;
   }
 
-  /** Restores the recorded rights of an existing directory. */
+  /** Restores the recorded rights of an existing directory. An import or a restore to another path only narrows them. */
   private async withRights(
     { mode, rights, mtimeNs }: SourceRevision,
     live: FileInfo,
     idle: RestoreStep,
   ): Promise<RestoreStep> {
     const { overwrite, target, archive } = this.job.request;
-    if (!archive && !rights) return idle;
-    if (target !== undefined || archive || !rights) return this.closing(mode, live, idle);
+    if (target !== undefined || archive || !rights) return idle;
     if (await hasRights(this.dependencies.volume, live, { mode, rights }))
       return live.owner && isUnowned(rights.owner, live.owner) ? unowned(idle) : idle;
     if (overwrite !== "always") return { ...idle, action: "KEPT" };
@@ -172,21 +167,6 @@ export class RestoreComparison {
     } as const;
     if (!reopens(live.mode, live.owner?.uid, mode)) return { ...idle, action: "RESTORED", change };
     return { ...idle, action: "RESTORED", change: { ...change, reopens: true }, note: REOPENED };
-  }
-
-  /**
-   * An import, or a restore to another path, brings files that only their directory's mode may have kept private. So it
-   * closes an existing directory as far as its source was closed, and never opens one. The job's target stays as it
-   * is: the caller has chosen that place, and an archive of a temporary directory would close a shared one.
-   */
-  private closing(sourceMode: number, live: FileInfo, idle: RestoreStep): RestoreStep {
-    const { overwrite, path, target = path } = this.job.request;
-    const mode = modeMerged(sourceMode, live.mode);
-    if (mode === live.mode) return idle;
-    if (overwrite === "never" || idle.path === target) return { ...idle, note: MORE_OPEN };
-    if (live.owner?.uid !== volumeUser().uid && !hasCapability("FOWNER")) return left(idle, MORE_OPEN);
-    const change = { kind: "MAKE_DIRECTORY", keepsDirectory: true, mode } as const;
-    return { ...idle, action: "RESTORED", change, note: CLOSED };
   }
 
   private async toward(source: SourceRevision, live: FileInfo | undefined, idle: RestoreStep): Promise<RestoreStep> {

@@ -28,9 +28,10 @@ import { RestoreComparison } from "./comparison.js";
 import { type ComparedPath, withoutCovered, withoutNeeded } from "./contradictions.js";
 import { erasedSince } from "./erased-since.js";
 import { HardLinks } from "./hard-links.js";
-import { type LayoutRules, TreeLayout } from "./layout.js";
+import { type LayoutRules, type Parent, TreeLayout } from "./layout.js";
 import { leavingMovedIn } from "./moved-in.js";
 import { NewerLogs } from "./newer-logs.js";
+import { OpenDirectories } from "./open-directories.js";
 import { Parents } from "./parents.js";
 import type { SelectedPath } from "./selection.js";
 import { Selection } from "./selection.js";
@@ -197,7 +198,8 @@ export class Planner {
         : isErased?.(directory) || ((await point.captures?.excludes(directory)) ?? false);
     const mustStay = async (directory: FilePath) => target === undefined && (await isExcluded(directory));
     const allowed = await leavingMovedIn(dependencies, job, spill, wanted, this.stop);
-    const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay });
+    const recorded = (directory: FilePath) => parentOf(directory).then((found) => found?.rights && found);
+    const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay }, recorded);
     const timeOf = (directory: FilePath) => parents.timeOf(directory);
     const after = await timesAfter(dependencies, job, spill, this.directories, steps, this.times, timeOf);
     const all = chained(await parents.leftBeside(steps), steps);
@@ -208,19 +210,26 @@ export class Planner {
     const { archives } = this.dependencies;
     const { request } = this.job;
     if (!archives) throw new Error("an import was started without a reader of archives");
+    const { topMode } = request.archive ?? {};
+    using modes = this.spill.map<FilePath, number>();
+    if (topMode && request.path) await modes.set(request.path, topMode);
     const selectedOf = ({ target, sha256, ...entry }: ArchiveEntry): SelectedPath => {
       this.onPath();
       return { target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } };
     };
-    using wanted = await this.stepsOf(this.compare(mapped(archives.select(request), (batch) => batch.map(selectedOf))));
+    const selected = mapped(archives.select(request), async (batch) => {
+      for (const { target, type, mode } of batch) if (type === "directory") await modes.set(target, mode);
+      return batch.map(selectedOf);
+    });
+    using wanted = await this.stepsOf(this.compare(selected));
     // An archive need not have the directories above its entries.
     const madeAgainAt = this.newParentSearch();
-    const { topMode } = request.archive ?? {};
     const parentOf = async (path: FilePath) => {
       const last = await madeAgainAt(path);
       return topMode && path === request.path ? { ...last, mode: topMode & (last?.mode ?? topMode) } : last;
     };
-    const steps = await this.arrange(wanted, { mayReplace: false, parentOf });
+    const archived = async (directory: FilePath) => ({ mode: await modes.get(directory) });
+    const steps = await this.arrange(wanted, { mayReplace: false, parentOf }, archived);
     const after = await timesAfter(this.dependencies, this.job, this.spill, this.directories, steps, this.times);
     return { steps, after };
   }
@@ -273,9 +282,17 @@ export class Planner {
     return steps;
   }
 
-  private async arrange(wanted: Items<RestoreStep>, rules: LayoutRules): Promise<Items<RestoreStep>> {
-    const layout = new TreeLayout(this.dependencies, this.spill, this.intents, rules, this.directories);
-    return await layout.arrange(await this.hardLinks.applyTo(wanted), this.stop);
+  private async arrange(
+    wanted: Items<RestoreStep>,
+    rules: LayoutRules,
+    sourceOf: (directory: FilePath) => Promise<Parent | undefined>,
+  ): Promise<Items<RestoreStep>> {
+    const { dependencies, spill, intents, directories } = this;
+    const { archive, path, target = archive && path } = this.job.request;
+    let steps = await this.hardLinks.applyTo(wanted);
+    const parts = { volume: dependencies.volume, directories, intents, spill };
+    if (target !== undefined) steps = await new OpenDirectories(parts, target, sourceOf).applyTo(steps);
+    return await new TreeLayout(dependencies, spill, intents, rules, directories).arrange(steps, this.stop);
   }
 }
 

@@ -6,7 +6,7 @@
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { allOf } from "../../model/async/each.js";
 import { forEachInSlices, mapInSlices } from "../../model/async/event-loop.js";
-import { modeMerged } from "../../model/attributes/umask.js";
+import { modeMerged } from "../../model/attributes/directory-access.js";
 import { baseNameOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { entriesIn, peekAnew, type WalkedEntry, walk } from "../../read/query/tree.js";
 import type { EntryType, Volume } from "../../volume/volume.js";
@@ -31,9 +31,6 @@ interface Visit extends WalkedEntry {
 
 export const targetOf = ({ path, target = path }: TreeWork, source: FilePath): FilePath =>
   `${target}${source.slice(path.length)}` as FilePath;
-
-export const narrowed = (path: FilePath): string =>
-  `${path} existed already, and more users could enter it than its source allows, so the job must close it`;
 
 /** Whether a step counts as progress. A directory counts once: on creation in a copy, and otherwise on removal. */
 export const isCounted = ({ action }: TreeWork, { kind }: TreeJobStep): boolean =>
@@ -86,9 +83,19 @@ export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boo
       yield { kind: there ? "copied" : "file", path, type };
     } else if (work.target && !there) yield { kind: "enter", path, type };
     else if (work.merge && path !== work.path) {
-      const [source, existing] = await allOf([peekAnew(volume, path), peekAnew(volume, target)]);
-      const mode = source && existing && modeMerged(source.mode, existing.mode);
-      if (mode !== undefined && mode !== existing?.mode) yield { kind: "narrow", path, type, mode };
+      const mode = await narrowerModeAt(volume, work, path);
+      if (mode !== undefined) yield { kind: "narrow", path, type, mode };
     }
   }
+}
+
+/** The mode that closes the existing target of a directory as far as that is closed; undefined if it needs none. */
+export async function narrowerModeAt(volume: Volume, work: TreeWork, path: FilePath): Promise<number | undefined> {
+  const accessOf = async (directory: FilePath) => {
+    const stat = await peekAnew(volume, directory);
+    return stat?.type === "directory" ? { mode: stat.mode, rights: await volume.rights(directory) } : undefined;
+  };
+  const [source, existing] = await allOf([accessOf(path), accessOf(targetOf(work, path))]);
+  const mode = source && existing && modeMerged(source, existing);
+  return mode === existing?.mode ? undefined : mode;
 }

@@ -8,6 +8,7 @@ import { Recorder } from "../../jobs/recorder.js";
 import { Runner, type Summary } from "../../jobs/runner.js";
 import { TREE_JOB_LABEL } from "../../jobs/tree-job-label.js";
 import type { TreeLease } from "../../locks/leases/tree-lease.js";
+import { NARROWED, TARGET_STAYS_OPEN } from "../../model/attributes/directory-access.js";
 import type { LargeChange } from "../../model/large-change.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { unknownKind } from "../../model/unknown-kind.js";
@@ -19,7 +20,7 @@ import { TreeJobBatch } from "./batch.js";
 import { OtherContentError } from "./copies.js";
 import type { TreeJobDependencies } from "./dependencies.js";
 import { neededRightsOf, type TreeJobEntry, type TreeJobRequest, type TreeJobView, treesOfJob } from "./job.js";
-import { isCounted, narrowed, remainderOf, targetOf } from "./remainder.js";
+import { isCounted, narrowerModeAt, remainderOf, targetOf } from "./remainder.js";
 
 /**
  * How long a job retries while a lock, the volume or Redis is unavailable. A job that has begun to commit waits longer,
@@ -128,10 +129,12 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     if (!counting && !passed) return;
     let entriesTotal = 0;
     const warnings = new Warnings();
+    if (request.merge && (await narrowerModeAt(this.dependencies.volume, request, request.path)) !== undefined)
+      warnings.add(`${request.target} ${TARGET_STAYS_OPEN}`);
     for await (const step of this.remainder()) {
       entriesTotal += Number(isCounted(request, step));
       if (request.action !== "copy") passed?.assertFree(step.path);
-      if (step.kind === "narrow") warnings.add(narrowed(targetOf(request, step.path)));
+      if (step.kind === "narrow") warnings.add(`${targetOf(request, step.path)} ${NARROWED}`);
       if (step.kind === "special" && request.action === "copy") warnings.add(skipped(step.path));
       else if (request.target && step.kind !== "leave") passed?.assertFree(targetOf(request, step.path));
     }
