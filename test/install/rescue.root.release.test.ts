@@ -107,7 +107,7 @@ test("after a script has ruined a quarter of a share", {
   }
   // Now only the alarm keeps the good state.
   await admin(`safefile snapshot delete ${firstPoint}; safefile retention . --keep-last 1 --keep-deleted 1s`);
-  assert.match(await timed("safefile prune | tail -n 1"), /^removed [1-9]/);
+  assert.match(await timed("safefile prune"), /^removed [1-9]/m);
   assert.equal((await openIncidents()).filter(({ kind }) => kind === "alarm").length, 1);
 
   const assertRuined = async () => assert.ok(onlyIn(original, await stateOf(SHARE)).length > Number(FILES) / 4);

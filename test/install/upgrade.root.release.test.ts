@@ -45,10 +45,14 @@ test("the manual's upgrade touches no running replica", { ...SLOW, skip: whyNoHo
   };
   const directories = () =>
     root("for at in 1 2; do readlink /proc/$(</run/safefile-$at.pid)/exe | cut -d/ -f3; done | uniq");
-  const underLoad = async (script: string) => {
+  const underLoad = async (script: string, hasPause = false) => {
     let isOver = false;
     const load = async () => {
-      while (!isOver) await snapshot();
+      while (!isOver)
+        await snapshot().catch((error: Error) => {
+          // As the manual says, the command does not wait for the end of the pause.
+          if (!hasPause || !/^exit [56]$/m.test(error.message)) throw error;
+        });
     };
     await Promise.all([root(script).finally(() => (isOver = true)), load()]);
   };
@@ -60,7 +64,7 @@ test("the manual's upgrade touches no running replica", { ...SLOW, skip: whyNoHo
   await root(codeOf(PAGE, "restart --no-block"));
   await until(async () => (await root("cat /var/log/journal.txt")).includes(WAITING));
   await snapshot();
-  await underLoad(codeOf(PAGE, "systemctl restart safefile-2"));
+  await underLoad(codeOf(PAGE, "systemctl restart safefile-2"), true);
   installed = "/opt/safefile";
   await root("rm -r /opt/safefile-0.7.0");
   assert.equal(await directories(), `safefile-${VERSION}`);
