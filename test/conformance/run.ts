@@ -21,6 +21,8 @@ export interface Service {
   readonly proxyTls?: ProxyTls;
   /** Arguments with which every client is opened. */
   readonly credentials?: { readonly token?: string };
+  /** The name that these credentials give the caller. A case finds it as `$caller`. */
+  readonly identity?: string;
 }
 
 /** A local port where no server listens. */
@@ -75,6 +77,7 @@ class Run {
       a: new FaultyProxy(service.a, service.proxyTls, one.streamsMax),
       b: new FaultyProxy(service.b, service.proxyTls, one.streamsMax),
     };
+    this.#variables.set("caller", service.identity ?? "anonymous");
     this.#golden = plant !== undefined && "golden" in plant ? plant.golden : "";
     if (plant !== undefined && "on" in plant) for (const proxy of this.#both) proxy.misbehave(plant);
   }

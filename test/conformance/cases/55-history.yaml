@@ -116,7 +116,7 @@
       with:
         path: t
         undo:
-          identity: anonymous
+          identity: $caller
           sinceTime: $first.result.revision.createTime
           untilTime: $mended.result.revision.createTime
       as: job

@@ -62,7 +62,8 @@ for (const [at, { name, driver }] of clients.entries())
       upstream: grpc.credentials.createSsl(readFileSync(tls.ca)),
       serverName: SERVER_NAME,
     };
-    const service = { volume, a, b, proxyTls, credentials: { ...tls, token: await first.jwt() } };
+    const token = await first.jwt();
+    const service = { volume, a, b, proxyTls, credentials: { ...tls, token }, identity: "jwt:corp/alice" };
     const failures: string[] = [];
     await eachOf(cases, CONCURRENCY, (one) =>
       runCase(one, driver, service, `${name}/${one.name}`).catch((error) => failures.push(`${one.name}: ${error}`)),
