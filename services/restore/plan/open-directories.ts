@@ -8,7 +8,7 @@ import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import { volumeUser } from "../../volume/user.js";
 import type { Volume } from "../../volume/volume.js";
 import type { RestoreIntents } from "../intents.js";
-import { blank, left, type RestoreStep } from "../step.js";
+import { blank, failed, left, type RestoreStep } from "../step.js";
 import type { Parent } from "./layout.js";
 
 interface Parts {
@@ -40,20 +40,24 @@ export class OpenDirectories {
   async applyTo(wanted: Items<RestoreStep>): Promise<Items<RestoreStep>> {
     const { directories, spill } = this.parts;
     if (!(await directories.isThere(this.target))) return wanted;
-    let isAnyLeft = false;
-    for await (const step of wanted) if (await this.obstacleOf(step)) isAnyLeft = true;
-    if (!isAnyLeft && this.closings.size === 0) return wanted;
+    using refused = spill.map<FilePath, RestoreStep>();
+    for await (const step of wanted) {
+      const instead = await this.refusalOf(step).catch((error: unknown) => failed(step, error));
+      if (instead) await refused.set(step.path, instead);
+    }
+    if (refused.size + this.closings.size === 0) return wanted;
     const others = mapped(wanted, async (step) => {
-      const obstacle = await this.obstacleOf(step);
-      if (obstacle) return left(step, `${obstacle} ${MORE_OPEN}, and the job may not close it. Close it, and repeat.`);
-      return step.action === "UNCHANGED" && (await this.closings.has(step.path)) ? undefined : step;
+      if (step.action === "UNCHANGED" && (await this.closings.has(step.path))) return undefined;
+      return (await refused.get(step.path)) ?? step;
     });
     const closings = mapped(this.closings, ([, step]) => step);
     return await spill.listOf(chained<RestoreStep>(closings, others));
   }
 
-  private async obstacleOf({ path, action, change }: RestoreStep): Promise<string> {
-    return change && action !== "DELETED" ? await this.above(path) : "";
+  private async refusalOf(step: RestoreStep): Promise<RestoreStep | undefined> {
+    const obstacle = step.change && step.action !== "DELETED" && (await this.above(step.path));
+    if (!obstacle) return undefined;
+    return left(step, `${obstacle} ${MORE_OPEN}, and the job may not close it. Close it, and repeat.`);
   }
 
   private async above(path: FilePath): Promise<string> {
