@@ -147,7 +147,7 @@ export class RestoreComparison {
       : knowsHardLinks === true;
   }
 
-  /** Restores the recorded rights of an existing directory. An import or a restore to another path only narrows them. */
+  /** Restores the recorded rights of an existing directory. For an import or another path, see `OpenDirectories`. */
   private async withRights(
     { mode, rights, mtimeNs }: SourceRevision,
     live: FileInfo,

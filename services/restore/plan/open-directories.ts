@@ -1,3 +1,4 @@
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { chained, type Items, mapped } from "../../model/async/sequences.js";
 import { MORE_OPEN, modeMerged, NARROWED, TARGET_STAYS_OPEN } from "../../model/attributes/directory-access.js";
 import { type FilePath, parentOf } from "../../model/paths/path.js";
@@ -37,11 +38,13 @@ export class OpenDirectories {
     this.closings = parts.spill.map();
   }
 
-  async applyTo(wanted: Items<RestoreStep>): Promise<Items<RestoreStep>> {
+  async applyTo(wanted: Items<RestoreStep>, stop: AbortSignal): Promise<Items<RestoreStep>> {
     const { directories, spill } = this.parts;
     if (!(await directories.isThere(this.target))) return wanted;
     using refused = spill.map<FilePath, RestoreStep>();
     for await (const step of wanted) {
+      stop.throwIfAborted();
+      await yieldIfDue();
       const instead = await this.refusalOf(step).catch((error: unknown) => failed(step, error));
       if (instead) await refused.set(step.path, instead);
     }

@@ -291,7 +291,7 @@ export class Planner {
     const { archive, path, target = archive && path } = this.job.request;
     let steps = await this.hardLinks.applyTo(wanted);
     const parts = { volume: dependencies.volume, directories, intents, spill };
-    if (target !== undefined) steps = await new OpenDirectories(parts, target, sourceOf).applyTo(steps);
+    if (target !== undefined) steps = await new OpenDirectories(parts, target, sourceOf).applyTo(steps, this.stop);
     return await new TreeLayout(dependencies, spill, intents, rules, directories).arrange(steps, this.stop);
   }
 }
