@@ -20,38 +20,45 @@ const UNCONDITIONAL = { precondition: ANYTHING, targetPrecondition: ANYTHING, ov
 
 interface Budget {
   readonly most: Cost;
-  /** On NFS, a deleted file takes one more rename across directories. */
-  readonly deletes?: true;
+  readonly moreOnNfs?: Partial<Cost>;
   /** `at` names the files of this run. The rows run in order, and `at("rested…")` exists at first. */
   change(core: Core, at: (name: string) => FilePath): Promise<unknown>;
 }
+
+/** A deleted file takes one more rename across directories. */
+const DELETION_ON_NFS = { changes: 1, chain: 1, across: 1 };
+/** A replaced file is held by a link, which is made and removed. Only a transaction waits for these two calls. */
+const OVERWRITE_ON_NFS = { changes: 2 };
 
 const RESTED = ["rested", "rested-a", "rested-b"];
 const BUDGETS: Record<string, Budget> = {
   "a rested file": {
     most: { changes: 11, chain: 6, across: 1, reads: 10, redis: 6, redisChain: 1 },
+    moreOnNfs: OVERWRITE_ON_NFS,
     change: (core, at) => core.write(at("rested"), "second"),
   },
   "a busy file": {
     most: { changes: 6, chain: 4, across: 1, reads: 1, redis: 6, redisChain: 1 },
+    moreOnNfs: OVERWRITE_ON_NFS,
     change: (core, at) => core.write(at("rested"), "third"),
   },
   "a new file": {
-    most: { changes: 12, chain: 7, across: 0, reads: 5, redis: 6, redisChain: 1 },
+    most: { changes: 12, chain: 7, across: 0, reads: 4, redis: 6, redisChain: 1 },
     change: (core, at) => core.write(at("new"), "first"),
   },
   "a transaction of two rested files": {
     most: { changes: 24, chain: 7, across: 3, reads: 18, redis: 8, redisChain: 1 },
+    moreOnNfs: { changes: 4, chain: 2 },
     change: (core, at) => core.changeAll([toWrite(at("rested-a"), "a"), toWrite(at("rested-b"), "b")]),
   },
   "a move": {
     most: { changes: 22, chain: 14, across: 3, reads: 5, redis: 8, redisChain: 1 },
-    deletes: true,
+    moreOnNfs: DELETION_ON_NFS,
     change: (core, at) => core.changeAll(moveOf(at("new"), at("moved"), UNCONDITIONAL)),
   },
   "a delete": {
     most: { changes: 10, chain: 8, across: 2, reads: 2, redis: 6, redisChain: 1 },
-    deletes: true,
+    moreOnNfs: DELETION_ON_NFS,
     change: (core, at) => core.changeAll([toRemove(at("moved"))]),
   },
 };
@@ -70,10 +77,15 @@ async function makeShards({ volume }: Core, paths: readonly FilePath[]): Promise
     await succeeded(volume.makeDirectory(volume.control(name)), ["EEXIST"]);
 }
 
-function excessOf(title: string, { most, deletes }: Budget, meters: readonly RequestMeter[], isNfs = false): string[] {
+function excessOf(
+  title: string,
+  { most, moreOnNfs }: Budget,
+  meters: readonly RequestMeter[],
+  isNfs = false,
+): string[] {
   return (Object.keys(most) as (keyof Cost)[]).flatMap((count) => {
     const least = Math.min(...meters.map(({ cost }) => cost[count]));
-    const allowed = most[count] + Number(deletes === true && isNfs && ["changes", "chain", "across"].includes(count));
+    const allowed = most[count] + ((isNfs && moreOnNfs?.[count]) || 0);
     return least > allowed ? `${title}: ${count} ${least} > ${allowed}: ${meters.at(-1)?.rounds.join(" | ")}` : [];
   });
 }

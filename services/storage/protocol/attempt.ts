@@ -15,6 +15,7 @@ import {
   NO_VACANT_RENAME,
   type Stat,
   succeeded,
+  unless,
   type Volume,
 } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
@@ -215,7 +216,7 @@ export class Attempt implements AsyncDisposable {
 
   /** Says what `commit` must find at the live paths. `live` is that of a single file. Call this before `journal`. */
   expect(expected: readonly Expected[], live: LiveName | undefined): void {
-    this.lastCheck = new LastCheck(this.volume, this.operation, expected);
+    this.lastCheck = new LastCheck(this.volume, this.operation, expected, this.stagedAt);
     this.lastCheck.begin(this.asDirectory ? undefined : live);
   }
 
@@ -338,8 +339,6 @@ export class Attempt implements AsyncDisposable {
   }
 
   private async create(live: LiveName, keepsBaton: boolean): Promise<void> {
-    // Check for fencing first: GlusterFS can link a cached name even after a competitor has renamed it away.
-    if (this.volume.kind === "network" && !(await this.stillStaged())) throw gone("the staged name is gone");
     try {
       await this.publish("link", live, keepsBaton);
     } catch (error) {
@@ -364,7 +363,7 @@ export class Attempt implements AsyncDisposable {
   }
 
   private stagedState(): ReturnType<typeof stagedStateOf> {
-    return stagedStateOf(this.volume, this.operation, this.stagedAt);
+    return stagedStateOf(this.volume, this.operation, this.stagedAt, this.record);
   }
 
   /** Whether `keepBaton` is worthwhile. `periodMs` is the time since the path's previous change. */
@@ -435,15 +434,14 @@ export class Attempt implements AsyncDisposable {
     if (this.reached === "new") return "NOT_COMMITTED";
     const fenced = this.volume.control(fencedName(this.operation));
     const isOurs = await succeeded(this.volume.rename(this.name, fenced), ["ENOENT"]);
+    // A create commits by link, so the rename can succeed after the commit.
     const found = await this.stagedState();
-    // A create commits by link, so the rename above can succeed after the commit. Remove the name in `fenced/`, which
-    // could later be mistaken for proof of an abort.
-    if (found === "COMMITTED") await succeeded(this.volume.unlink(fenced), ["ENOENT"]);
     if (this.record && found !== "STOPPED") return found === "COMMITTED" ? "COMMITTED" : "UNKNOWN";
     const followers = this.followers.map(({ operation }) => operation);
     if (this.record) await this.shared.journals.abort(this.operation, reason, followers);
     // Truncate to free the space. The fenced name itself must stay, as proof that the operation did not commit.
-    for (const file of this.files) await file?.truncate(0);
+    // A file server has dropped a file that a competitor has revoked.
+    for (const file of this.files) if (file) await unless(["ESTALE", "ENOENT"], file.truncate(0));
     if (this.asDirectory) await unlinkLinks(this.volume, fencedName(this.operation), this.files);
     for (const baton of this.owned.values()) await this.shared.batons.move(baton, passedBack(baton));
     // The proof is needed only if a record exists, since no operation commits without one. Otherwise remove it.

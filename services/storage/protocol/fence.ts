@@ -4,7 +4,6 @@
  */
 import { LRUCache } from "lru-cache";
 import { allOf } from "../../model/async/each.js";
-import { pause } from "../../model/async/waiting.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/paths/path.js";
@@ -20,8 +19,6 @@ import type { Takeover } from "./takeover.js";
 /** The most directories that are fsynced one by one. Beyond that, the whole file system is synced once. */
 const DIRECTORIES_MAX = 16;
 const DURABLE_MAX = 10_000;
-/** How long a GlusterFS client may still find a name that another host has renamed: a second in each of two caches. */
-const OLD_NAME_MS = 2_000;
 
 /** The result of raising the epochs in the batons (ownership records) of a lock's paths. */
 export interface Raised {
@@ -106,12 +103,7 @@ export class Fence {
     const seen = newestBaton(location, (await volume.list(volume.control(directory))) ?? []);
     const owned = seen?.owner === operation && !isFinished(seen) ? seen : undefined;
     const wasUnderWay = owned !== undefined || (await isStaged(volume, operation));
-    let resolution = await resolver.fence(operation);
-    if (resolution === "STOPPED" && volume.keepsOldNames) {
-      // Until its host has forgotten the staged name, the operation can still publish a new file by a link.
-      await pause(OLD_NAME_MS);
-      resolution = await resolver.fence(operation);
-    }
+    const resolution = await resolver.fence(operation);
     if (resolution === "COMMITTED") await resolver.publishAll(operation);
     if (resolution === "STOPPED") {
       // The operation may have a record and no abort. After a power cut, only the baton keeps a replay from redoing it.

@@ -10,11 +10,18 @@ import { fencedName } from "./names.js";
  * Holds the file at `live`, so that a write by another program can still be found and kept after a rename has replaced
  * it. Undefined if there is none, or if the kernel refuses.
  *
- * NFS replaces a file that is open on its mount by two renames (I2), so there the file gets a second name instead.
+ * NFS replaces a file that is open on its mount by two renames (I2), so there the file gets a second name instead. It lies
+ * `beside` a name of the operation. Only the operation's own replica can count on its staging directory, and uses it
+ * because all writers would wait for each other in `fenced/`.
  */
-export async function hold(volume: Volume, live: Name, operation: OperationId): Promise<HeldFile | undefined> {
+export async function hold(
+  volume: Volume,
+  live: Name,
+  operation: OperationId,
+  beside = fencedName(operation),
+): Promise<HeldFile | undefined> {
   if (!(await hidesOpenFiles(volume, operation))) return await volume.hold(live);
-  const name = volume.control(`${fencedName(operation)}.${ulid()}`);
+  const name = volume.control(`${beside}.${ulid()}`);
   // EEXIST means that a network file system retransmitted a call that had already succeeded.
   const linking = unless(["EEXIST"], volume.link(live, name));
   if (!(await succeeded(linking, [...NO_LINK, "ENOENT", "EXDEV", "ENOSPC", "EDQUOT"]))) return undefined;

@@ -23,6 +23,8 @@ export class LastCheck implements AsyncDisposable {
     private readonly volume: Volume,
     private readonly operation: OperationId,
     readonly expected: readonly Expected[],
+    /** The operation's staged name. */
+    private readonly stagedAt: string,
   ) {}
 
   /** `live` is set if the commit point is a rename onto that name. */
@@ -49,7 +51,7 @@ export class LastCheck implements AsyncDisposable {
     await this.begun;
     await eachOf(this.expected, PARALLEL, async (each) => {
       if (each.isForced) return;
-      if (live && !this.begun) this.held ??= await hold(volume, live, this.operation);
+      if (live && !this.begun) this.held ??= await hold(volume, live, this.operation, this.stagedAt);
       const found = live ? undefined : await unless(["ENOENT"], volume.find(each.path)).catch(ignoreNotPlain);
       await using located = found?.live;
       const name = live ?? located;
@@ -68,7 +70,7 @@ export class LastCheck implements AsyncDisposable {
     };
     // There the file is held by a link, after which its ctime says nothing.
     if (volume.hasSillyRenames) await check(await volume.stat(live));
-    this.held = await hold(volume, live, this.operation);
+    this.held = await hold(volume, live, this.operation, this.stagedAt);
     await check(await this.held?.stat());
   }
 

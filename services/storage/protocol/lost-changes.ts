@@ -5,7 +5,7 @@ import type { Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { ignoreDamagedPack, type PackedHead } from "../journal/packed.js";
 import type { UnpackedChange } from "../journal/unpacked.js";
-import { fencedName } from "./names.js";
+import { fencedStateOf } from "./fenced.js";
 import { isStaged } from "./staging.js";
 
 /** The newest revision of a path that the index knows. */
@@ -92,11 +92,7 @@ export class LostChanges {
   }
 
   private async isUncommitted(operation: OperationId): Promise<boolean> {
-    if (await isStaged(this.volume, operation)) return true;
-    const fenced = await this.volume.stat(this.volume.control(fencedName(operation)));
-    // A temporary file in `fenced/` normally means an abort. But a create commits by hard link, so its temporary file
-    // can still be moved there afterwards. A link count of two shows that it has committed.
-    return fenced !== undefined && (fenced.type !== "file" || fenced.links < 2);
+    return (await isStaged(this.volume, operation)) || (await fencedStateOf(this.volume, operation)) === "STOPPED";
   }
 }
 

@@ -5,7 +5,7 @@
  * several files commits by renaming their directory into `committed/`. An incarnation is one run of a replica process.
  */
 import assert from "node:assert/strict";
-import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
+import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
 
 /** Created when a volume is first used. */
@@ -41,6 +41,14 @@ export const stagingOf = (incarnation: IncarnationId): string => `staging/${inca
  */
 export const stagedName = (operation: OperationId): string => `staging/${partsOf(operation).incarnation}/${operation}`;
 export const fencedName = (operation: OperationId): string => `fenced/${operation}`;
+/** On a network volume, the trace of a fenced file that is being unlinked, and the outcome of its operation (fenced.ts). */
+export const revokedName = (operation: OperationId): string => `${fencedName(operation)}.revoked`;
+export const verdictName = (operation: OperationId): string => `${fencedName(operation)}.verdict`;
+/** The operation that an entry of `fenced/` shows to be fenced, if any. */
+export function operationFencedBy(leaf: string): OperationId | undefined {
+  const operation = leaf.replace(/\.revoked$/, "");
+  return isOperationId(operation) ? operation : undefined;
+}
 export const committedName = (operation: OperationId): string => `committed/${operation}`;
 /** A hard link to `format`, which an incarnation creates and removes to probe whether the volume accepts writes. */
 export const probeName = (incarnation: IncarnationId): string => `fenced/${incarnation}.probe`;

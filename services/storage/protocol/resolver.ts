@@ -11,20 +11,12 @@ import { setThrough } from "./attribute-change.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "./batons.js";
 import { changeInPlace, locksOwnerOut } from "./directory-change.js";
 import type { Expected } from "./expected.js";
+import { fencedStateOf, settleFenced } from "./fenced.js";
 import { keepFound } from "./found.js";
 import { type Head, ignoreDamage, isDamage, MissingRecordError } from "./heads.js";
 import { correctLateRights } from "./late-rights.js";
 import { dateMoved, followsCopy, movedFilesIn, undated, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
-import {
-  attributesLeaf,
-  closedName,
-  committedName,
-  datedLeaf,
-  deleteLeaf,
-  directoryLeaf,
-  fencedName,
-  writeLeaf,
-} from "./names.js";
+import { attributesLeaf, closedName, committedName, datedLeaf, deleteLeaf, directoryLeaf, writeLeaf } from "./names.js";
 import { OutsideFiles } from "./outside-files.js";
 import { remedyOf } from "./remedy.js";
 import { type IndexedChange, Removals } from "./removals.js";
@@ -50,7 +42,8 @@ export type Resolution = "COMMITTED" | "STOPPED" | "CLOSED";
  * exists. Each operation has a single-use temporary name, its staged name. The invariants are:
  *
  * - Exactly one outcome. An operation commits by a rename or link of its staged name, and is fenced by a rename of
- *   the same name. Whichever comes first decides. No clock, lease or Redis key takes part.
+ *   the same name. Whichever comes first decides. No clock, lease or Redis key takes part. On a network volume the
+ *   fence of a file ends only with its unlink, since a link may not look at the name (fenced.ts).
  * - No lost update. Before taking a path's baton (ownership record), an operation resolves the previous owner, which
  *   is then either fenced, or committed and the base of the new change.
  * - No change without a record. The record is durable before the commit point, an abort before the response.
@@ -99,8 +92,8 @@ export class Resolver {
   /** Whether `operation` has committed. This call does not fence it, so it may commit right after a result of false. */
   async hasCommitted(operation: OperationId): Promise<boolean> {
     if (await isStaged(this.volume, operation)) return false;
-    const fenced = await this.volume.stat(this.volume.control(fencedName(operation)));
-    if (fenced) return fenced.type === "file" && fenced.links >= 2;
+    const fenced = await fencedStateOf(this.volume, operation);
+    if (fenced) return fenced === "COMMITTED";
     if (await this.volume.stat(this.volume.control(closedName(partsOf(operation).incarnation)))) return false;
     return this.mayHaveCommitted(operation);
   }
@@ -122,16 +115,9 @@ export class Resolver {
 
   /** Fences `operation` unless it has committed, but finishes nothing. */
   async fence(operation: OperationId): Promise<Resolution> {
-    const fenced = this.volume.control(fencedName(operation));
     await fenceStaged(this.volume, operation);
-    const stats = await this.volume.stat(fenced);
-    if (stats) {
-      // A name in `fenced/` normally proves an abort. But a create commits by hard link, which leaves its staged name
-      // in place, so the name can be fenced after the commit. A link count of two reveals that case.
-      if (stats.type !== "file" || stats.links < 2) return "STOPPED";
-      await succeeded(this.volume.unlink(fenced), ["ENOENT"]);
-      return "COMMITTED";
-    }
+    const fenced = await settleFenced(this.volume, operation, () => this.journals.find(operation).catch(ignoreDamage));
+    if (fenced) return fenced;
     const { incarnation } = partsOf(operation);
     if (await this.volume.stat(this.volume.control(closedName(incarnation)))) return "CLOSED";
     return (await this.mayHaveCommitted(operation)) ? "COMMITTED" : "STOPPED";

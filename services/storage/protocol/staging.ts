@@ -8,7 +8,9 @@
  */
 import { DrainingError } from "../../errors/index.js";
 import { type IncarnationId, isRedo, type OperationId, partsOf } from "../../model/operation.js";
+import type { OperationRecord } from "../../model/record.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+import { settleFenced } from "./fenced.js";
 import { fencedName, stagedName, stagingOf } from "./names.js";
 import { fencePayloads } from "./payloads.js";
 
@@ -70,10 +72,11 @@ export async function stagedStateOf(
   volume: Volume,
   operation: OperationId,
   staged: string,
+  record: OperationRecord | undefined,
 ): Promise<"STAGED" | "STOPPED" | "COMMITTED" | "UNKNOWN"> {
   if (await volume.isThere(volume.control(staged))) return "STAGED";
-  const fenced = await volume.stat(volume.control(fencedName(operation)));
-  if (fenced) return fenced.type === "file" && fenced.links >= 2 ? "COMMITTED" : "STOPPED";
+  const fenced = await settleFenced(volume, operation, async () => record, { isOwn: true });
+  if (fenced) return fenced;
   const staging = volume.control(stagingOf(partsOf(operation).incarnation));
   return (await volume.isThere(staging)) ? "COMMITTED" : "UNKNOWN";
 }

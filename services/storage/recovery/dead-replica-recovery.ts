@@ -9,7 +9,7 @@ import { JOURNAL_START } from "../journal/position.js";
 import type { Checkpoint } from "../journal/record.js";
 import { type Batons, isFinished } from "../protocol/batons.js";
 import { type Incarnation, identityOf } from "../protocol/incarnation.js";
-import { namesIn, stagingOf } from "../protocol/names.js";
+import { namesIn, operationFencedBy, stagingOf } from "../protocol/names.js";
 import type { Resolver } from "../protocol/resolver.js";
 import { isInnerDirectory } from "../protocol/staging.js";
 import type { WaitingOperations } from "../protocol/waiting.js";
@@ -239,7 +239,8 @@ export class DeadReplicaRecovery {
 
   private async fencedOf(incarnation: IncarnationId): Promise<OperationId[]> {
     const names = await namesIn(this.on.volume, "fenced");
-    return names.filter(isOperationId).filter((operation) => partsOf(operation).incarnation === incarnation);
+    const operations = new Set(names.flatMap((name) => operationFencedBy(name) ?? []));
+    return [...operations].filter((operation) => partsOf(operation).incarnation === incarnation);
   }
 
   private async passOn(path: FilePath, recorded: OperationId): Promise<void> {
