@@ -4,6 +4,7 @@
  */
 
 import { errnoName, isRefusal } from "../errors/errno.js";
+import type { Emitter } from "../model/async/emitter.js";
 import type { DirectoryRights } from "../model/attributes/acl.js";
 import type { DirectoryAccess } from "../model/attributes/directory-access.js";
 import type { FileMetadata, LiveAttributes, PartialMetadata } from "../model/attributes/file-metadata.js";
@@ -271,6 +272,8 @@ export interface Volume {
   readonly keepsOldNames?: boolean;
   /** Whether this is NFS, which gives a file that is in use a hidden name instead of removing it. */
   readonly hasSillyRenames?: boolean;
+  /** On NFS: a failed rename has left its live target without a file. The rename throws once the listeners have ended. */
+  readonly dropped?: Emitter<[path: FilePath], Promise<void>>;
   /** Whether the system gives new files extended attributes automatically, such as SELinux labels or NFSv4 ACLs. */
   readonly assignsXattrs?: boolean;
   /** Changes with every start of this host's kernel. */

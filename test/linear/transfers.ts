@@ -54,7 +54,7 @@ export class Transfers {
     if (this.committed === 0) this.problems.push("no transfer has committed");
     if (!isSerializable(this.reads, this.transfers))
       this.problems.push("I23: the reads of the accounts are NOT linearizable");
-    return this.problems.slice(-10);
+    return this.problems.slice(0, 10);
   }
 
   private client(at: number): SafefileClient {
@@ -99,7 +99,7 @@ export class Transfers {
     const total = accounts.reduce((sum, { balance }) => sum + balance, 0);
     if (total !== BALANCE * ACCOUNTS.length)
       this.problems.push(
-        `I23: ${what} has the total ${total}, at revisions ${accounts.map(({ revision }) => revision)}`,
+        `I23: ${what} has the total ${total}: ${accounts.map(({ balance, revision }) => `${balance} at ${revision}`)}`,
       );
     return accounts;
   }

@@ -14,6 +14,7 @@ import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../su
 import { startRedis } from "../support/redis.js";
 import { BATON_CASES } from "./batons.js";
 import { BUDGET_CASES } from "./budgets.js";
+import { DROPPED_FILE_CASES } from "./dropped-files.js";
 import { LATE_LINK_CASES } from "./late-links.js";
 import { newDirectory, type SharedVolume } from "./shared-volume.js";
 import { STALE_CASES } from "./stale-names.js";
@@ -88,6 +89,7 @@ async function fencedWhileOpen(
 export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
   ...BATON_CASES,
   ...BUDGET_CASES,
+  ...DROPPED_FILE_CASES,
   ...LATE_LINK_CASES,
   ...STALE_CASES,
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile, rename, stat, writeFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { NameGates } from "../../services/volume/network/name-gates.js";
 import { withoutSillyRenames } from "../../services/volume/network/silly-renames.js";
@@ -39,6 +40,20 @@ test("I2: a file that a failed rename has hidden gets its name back", async (t) 
   };
   await assert.rejects(volume.rename(volume.control("new"), live), { code: "ENOENT" });
   assert.equal(await readFile(`${root}/f`, "utf8"), "old");
+});
+
+test("I2: a file is not replaced while a link to it is being made", async (t) => {
+  const { real, volume, live } = await site(t);
+  const order: string[] = [];
+  const linked = Promise.withResolvers<void>();
+  real.link = () => linked.promise.then(() => void order.push("link"));
+  real.rename = async () => void order.push("rename");
+  real.peek = async () => undefined;
+  const both = [volume.link(live, volume.control("held")), volume.rename(volume.control("new"), live)];
+  await setImmediate();
+  linked.resolve();
+  await Promise.all(both);
+  assert.deepEqual(order, ["link", "rename"]);
 });
 
 test("a change of a name waits for earlier calls, and holds up later ones of that name alone", async () => {

@@ -43,7 +43,7 @@ import { Scheduler } from "../../scheduler/scheduler.js";
 import { Attempt } from "../../storage/protocol/attempt.js";
 import { Clock, type ClockReport } from "../../storage/protocol/clock.js";
 import { Fence } from "../../storage/protocol/fence.js";
-import { DoubtError, OutsideChangeError, SetAsideError } from "../../storage/protocol/found.js";
+import { DoubtError, DroppedFileError, OutsideChangeError, SetAsideError } from "../../storage/protocol/found.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Part } from "../../storage/protocol/part.js";
@@ -154,15 +154,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     onJournalFailed: (error) =>
       listener.leave(`the journal cannot be made durable: ${String((error as Error).cause ?? error)}`),
     onCheckpointFailed: (error) => listener.warn("a checkpoint failed; it is tried again", error),
-    onDamage: (error) =>
-      listener.warn(
-        error instanceof SetAsideError
-          ? "files were moved to found/"
-          : error instanceof OutsideChangeError
-            ? "another program has changed a log during an append"
-            : "a part of the history is damaged; the rest stays in use",
-        error,
-      ),
+    onDamage: (error) => listener.warn(titleOfDamage(error), error),
     onRescue: (name) => {
       const message = `The journal segment ${name} had lost its name, and was saved from the open file. Find what removes files below .safefile, and run \`safefile verify\`: earlier segments may be gone.`;
       listener.warn("the journal had lost its name", new DoubtError(message));
@@ -409,6 +401,13 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     uploads,
     contents,
   };
+}
+
+function titleOfDamage(error: unknown): string {
+  if (error instanceof SetAsideError) return "files were moved to found/";
+  if (error instanceof DroppedFileError) return "NFS has deleted a file that another program had open";
+  if (error instanceof OutsideChangeError) return "another program has changed a log during an append";
+  return "a part of the history is damaged; the rest stays in use";
 }
 
 const partOf = (intent: Intent): Part => {

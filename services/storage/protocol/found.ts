@@ -29,6 +29,9 @@ export class OutsideChangeError extends DoubtError {}
  */
 export class SetAsideError extends OutsideChangeError {}
 
+/** Reports that the NFS client has deleted a live file which another program had open. */
+export class DroppedFileError extends OutsideChangeError {}
+
 /**
  * Durably moves an internal file into `found/`. If the history is stored in a separate root directory, each root has
  * its own `found/`, and the file stays within its root. Returns the new name; undefined if the file is gone. With

@@ -293,7 +293,7 @@ export class Resolver {
   }
 
   /** The newest committed change of `path`. Its owner is not fenced. */
-  private async newestOf(path: FilePath): Promise<Head | undefined> {
+  async newestOf(path: FilePath): Promise<Head | undefined> {
     const baton = await this.batons?.probe(path);
     if (!baton) return undefined;
     const mayBeOwner = !isFinished(baton) && !isWaiting(baton) && (await this.hasCommitted(baton.owner));

@@ -1,11 +1,5 @@
 import { hash } from "node:crypto";
-import {
-  type LiveAttributes,
-  metadataOf,
-  sameDirectoryRights,
-  sameMetadata,
-  sameStatFields,
-} from "../../model/attributes/file-metadata.js";
+import { metadataOf, sameDirectoryRights, sameMetadata, sameStatFields } from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import { hasContent, sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
@@ -154,15 +148,6 @@ export class Live {
     await using live = await this.volume.locate(path);
     if (!sameLinkMetadata(content, stat.owner, await this.volume.extended(live))) return false;
     return sameTarget(await this.volume.readLink(live), content.link);
-  }
-
-  /**
-   * The xattrs and ACL of the regular file at `path`; undefined if there is no such file. They fill in attributes that
-   * a stored record lacks.
-   */
-  async extendedAt(path: FilePath): Promise<LiveAttributes | undefined> {
-    const live = await unless(["ENOENT", "EACCES"], this.volume.examine(path, 0)).catch(ignoreNotPlain);
-    return live?.stat.type === "file" ? live.extended : undefined;
   }
 
   /** Whether the directory at `path` may be one whose removal the power cut has undone. Such a directory is empty. */

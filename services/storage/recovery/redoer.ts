@@ -1,12 +1,9 @@
-import { completedBy, isWhollyRecorded } from "../../model/attributes/file-metadata.js";
-import { type Content, sameBytes } from "../../model/content.js";
 import { isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import type { Left } from "../../model/record.js";
-import { appendWithHoles } from "../../volume/holes.js";
 import { isUnwritten } from "../../volume/unchanged.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
-import { ContentCorruptError, type Store } from "../objects/store.js";
+import type { Store } from "../objects/store.js";
 import { addedBytes } from "../protocol/append-publisher.js";
 import { absentBaton } from "../protocol/baton.js";
 import type { Claim } from "../protocol/baton-files.js";
@@ -22,6 +19,7 @@ import type { Boots } from "./boots.js";
 import type { PathHistory } from "./history.js";
 import { Live } from "./live.js";
 import { logStateOf } from "./log-state.js";
+import { copyRevision } from "./revision-copy.js";
 import { SharedSync } from "./shared-sync.js";
 
 const REDO_ATTEMPTS_MAX = 1000;
@@ -168,7 +166,8 @@ export class Redoer {
   private async redoBy(operation: OperationId, redo: PathRedo): Promise<boolean> {
     const { path, known, left, seen } = redo;
     if (left.content) {
-      await this.fill(this.volume.control(stagedName(operation)), path, known.head);
+      const head = (await this.heads.headAt(path, known.head)) as Head;
+      await copyRevision(this.volume, this.store, head, this.volume.control(stagedName(operation)));
       await this.synced.sync();
     } else await this.stage(operation, left);
     const taken = await this.take(path, seen, { owner: operation, last: seen.last, aboveEpoch: known.epoch });
@@ -197,28 +196,6 @@ export class Redoer {
 
   private replacementOf(path: FilePath, { head: operation }: PathHistory): Replacement {
     return { volume: this.volume, operation, path, report: this.report };
-  }
-
-  /** Stages a copy of the head's content. Throws ContentCorruptError if that does not match its digest. */
-  private async fill(staged: Name, path: FilePath, head: OperationId): Promise<void> {
-    const { change } = (await this.heads.headAt(path, head)) as Head;
-    const { mtimeNs } = change;
-    const content = change.content as Content;
-    if (content.link) return void (await this.volume.makeLink(staged, content.link, { ...content, mtimeNs }));
-    const live = isWhollyRecorded(content) ? undefined : await this.live.extendedAt(path);
-    const attributes = { ...completedBy(content, live), mtimeNs };
-    await using handle = await this.volume.create(staged);
-    let position = 0;
-    for await (const chunk of "inline" in content.body ? [content.body.inline] : this.store.read(content)) {
-      if (chunk.length === content.sizeBytes) {
-        const { sha256 } = await handle.fill(chunk, attributes);
-        if (!sameBytes(sha256, content.sha256)) throw new ContentCorruptError(`what ${head} left`);
-        return;
-      }
-      await appendWithHoles(handle, chunk, position);
-      position += chunk.length;
-    }
-    await handle.setAttributes(attributes);
   }
 
   /**
