@@ -3902,7 +3902,7 @@ type ApplyRetentionResponse struct {
 	// EXPIRED. Empty if the volume has more than 50,000 revisions, or its history could not be measured; GetUsage then
 	// has the parts, or the error.
 	Parts []*HistoryPart `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
-	// The `warning` of each tried policy that has one.
+	// The `warning` of each tried policy that has one. A further one says if the history could not be measured.
 	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -44,7 +44,10 @@ export function toHistoryParts(
   }));
 }
 
-/** What holds the history that a prune has left. It never fails the prune, which has done its work. */
+export const UNMEASURED =
+  "The prune itself is not affected, but the history that is left could not be measured. GetUsage or `safefile du` gives it, or the cause.";
+
+/** What holds the history that a prune has left. A failure gives undefined, since the prune has done its work. */
 export async function partsAfterPrune(history: History, request: Omit<HoldingsRequest, "placeOf">) {
   const placeOf = (path: FilePath, isDirectory: boolean): string => {
     const tree = request.trees.find((each) => isWithin(path, each))!;
@@ -54,6 +57,6 @@ export async function partsAfterPrune(history: History, request: Omit<HoldingsRe
   };
   const { packs } = history.manifests.known.manifest;
   if (packs.reduce((sum, { changes }) => sum + changes, 0) > PRUNE_REVISIONS_MAX) return [];
-  const holdings = await asHint(history.holdings({ ...request, placeOf }));
-  return holdings ? toHistoryParts(await holdings.parts(), request.rights.mayReadAll("")) : [];
+  const parts = await asHint(history.holdings({ ...request, placeOf }).then((holdings) => holdings.parts()));
+  return parts && toHistoryParts(parts, request.rights.mayReadAll(""));
 }

@@ -10,7 +10,7 @@ import { fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import type { Services } from "../grpc/services.js";
-import { partsAfterPrune } from "../history/history-parts.js";
+import { partsAfterPrune, UNMEASURED } from "../history/history-parts.js";
 import { changedPolicies, fromPolicies, refuseGlob, toPolicies, toRanges } from "./retention-policies.js";
 
 const sumOf = (first: Retained, next: Retained): Retained => ({
@@ -87,8 +87,9 @@ export const retentionHandlers = (on: ApiDependencies): Services["recovery"] => 
     const ranges = toRanges(retained.removed.filter((range) => rights.mayRead(range.path)));
     const removed = fitting(RevisionRangeSchema, ranges);
     const parts = await partsAfterPrune(history, { trees, policies, trustsClock: trustClock, rights, signal });
+    if (!parts) warnings.push(UNMEASURED);
     return {
-      parts,
+      parts: parts ?? [],
       revisionsSeen: BigInt(retained.revisionsSeen),
       revisionsRemoved: BigInt(retained.revisionsRemoved),
       bytesRemoved: BigInt(retained.bytesRemoved),

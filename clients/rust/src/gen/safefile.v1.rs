@@ -5688,7 +5688,7 @@ pub struct ApplyRetentionResponse {
     /// has the parts, or the error.
     #[prost(message, repeated, tag="12")]
     pub parts: ::prost::alloc::vec::Vec<HistoryPart>,
-    /// The `warning` of each tried policy that has one.
+    /// The `warning` of each tried policy that has one. A further one says if the history could not be measured.
     #[prost(string, repeated, tag="30")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }

@@ -2226,7 +2226,7 @@ export type ApplyRetentionResponse = Message<"safefile.v1.ApplyRetentionResponse
   parts: HistoryPart[];
 
   /**
-   * The `warning` of each tried policy that has one.
+   * The `warning` of each tried policy that has one. A further one says if the history could not be measured.
    *
    * @generated from field: repeated string warnings = 30;
    */
