@@ -77,6 +77,13 @@ export interface RestoreStep extends RestoreItem {
   readonly after?: readonly FilePath[] | undefined;
   /** For the log of a database: that database. The step runs only if the job has restored it. */
   readonly follows?: FilePath;
+  /** The directories above the path that the job closes first. The step runs only if they are closed. */
+  readonly closedAbove?: readonly ClosedDirectory[];
+}
+
+export interface ClosedDirectory {
+  readonly path: FilePath;
+  readonly mode: number;
 }
 
 export interface StepChange {
@@ -137,6 +144,7 @@ export const itemOf = ({
   round: _round,
   after: _after,
   follows: _follows,
+  closedAbove: _closedAbove,
   ...item
 }: RestoreStep): RestoreItem => item;
 export const left = (step: RestoreStep, note: string): RestoreStep => ({ ...itemOf(step), action: "LEFT", note });

@@ -1,6 +1,6 @@
 /** A replica that is not root restores into directories of other users. */
 import assert from "node:assert/strict";
-import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { served } from "../clients/served.js";
 import { IS_ROOT } from "../support/ordinary-user.js";
@@ -34,3 +34,24 @@ test("a directory that it cannot close gets no private file", { skip: !IS_ROOT }
   assert.match(stdout + stderr, /to\/private\/key: to\/private exists and is open to more users/);
   assert(!existsSync(`${volume}/to/private/key`));
 });
+
+for (const count of [1, 300])
+  test(`a directory whose closing fails gets none of its ${count} private files`, { skip: !IS_ROOT }, async (t) => {
+    const { volume, run } = await served(t);
+    const { uid, gid } = statSync(`${volume}/.safefile`);
+    for (const each of ["from", "from/stuck", "from/fine", "to", "to/stuck", "to/fine"]) {
+      mkdirSync(`${volume}/${each}`, 0o700);
+      chownSync(`${volume}/${each}`, uid, gid);
+    }
+    for (const name of ["stuck", "fine"]) {
+      for (let at = 0; at < count; at++) writeFileSync(`${volume}/from/${name}/${at}`, "secret", { mode: 0o644 });
+      chmodSync(`${volume}/to/${name}`, 0o777);
+    }
+    assert.equal((await run("snapshot", "create", "from", "good")).code, 0);
+    const planned = await run("restore", "from", "--snapshot", "good", "--to", "to", "--dry-run");
+    chownSync(`${volume}/to/stuck`, 0, 0);
+    const { code, stdout, stderr } = await run("apply-plan", /apply-plan (\w+)/.exec(planned.stderr)![1]!);
+    assert.notEqual(code, 0);
+    assert.deepEqual([readdirSync(`${volume}/to/stuck`).length, readdirSync(`${volume}/to/fine`).length], [0, count]);
+    assert.match(stdout + stderr, /the job could not close to\/stuck/);
+  });

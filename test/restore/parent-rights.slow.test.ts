@@ -274,6 +274,10 @@ test("a migrated volume records the directories that exist, and others come back
   const point = await now();
   const named = await run(client, { path: "later/tree", tree: true, point, targetPath: "named" });
   assert.deepEqual([named.lines, modeOf(`${root}/named`)], [["LEFT named", "RESTORED named/x"], "700"]);
+  fs.mkdirSync(`${root}/open/tree`, { recursive: true, mode: 0o755 });
+  const { items } = await run(client, { path: "later", tree: true, point, targetPath: "open" });
+  assert.deepEqual([modeOf(`${root}/open/tree`), fs.existsSync(`${root}/open/tree/x`)], ["700", true]);
+  assert.match(items.find(({ path }) => path === "open/tree")?.note ?? "", /history does not say who could enter/);
   const { warnings } = await client.undelete("later/tree/x");
   assert.match(warnings.join(), /^later\/tree is closed to other users/);
   assert.equal(modeOf(`${root}/later/tree`), "700");

@@ -41,6 +41,6 @@ function hasOtherGroup(source: DirectoryRights | undefined, existing: DirectoryR
 
 /** What the user is told of a directory that `modeMerged` would narrow. The message is `<path> <text>`. */
 export const MORE_OPEN = "exists and is open to more users than its source";
-export const NARROWED = `${MORE_OPEN}, so the job must close it to them`;
+export const NARROWED = `${MORE_OPEN}, so the job must close it`;
 /** The caller has chosen that place, and a private source would otherwise close a shared directory. */
 export const TARGET_STAYS_OPEN = `${MORE_OPEN}. It is the target, so it keeps its mode; run chmod(1) on it to close it`;

@@ -9,8 +9,8 @@ import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import { volumeUser } from "../../volume/user.js";
 import type { Volume } from "../../volume/volume.js";
 import type { RestoreIntents } from "../intents.js";
-import { blank, failed, left, type RestoreStep } from "../step.js";
-import type { Parent } from "./layout.js";
+import { blank, type ClosedDirectory, failed, left, type RestoreStep } from "../step.js";
+import { type Parent, UNKNOWN_PARENT } from "./layout.js";
 
 interface Parts {
   readonly volume: Pick<Volume, "rights">;
@@ -19,80 +19,95 @@ interface Parts {
   readonly spill: Spill;
 }
 
+/** The existing directories from the target down to one of them. */
+interface Way {
+  /** The first that is too open, and cannot be closed. */
+  readonly obstacle?: FilePath;
+  readonly closed: readonly ClosedDirectory[];
+}
+
+const UNKNOWN_SOURCE = "exists, and the history does not say who could enter its source";
+
 /**
  * An import, or a restore to another path, may put private files into a directory that exists and is more open than
  * their own. This adds the step that closes such a directory first, or else leaves the files out.
  */
 export class OpenDirectories {
-  /** For each examined directory, the directory at or above it that cannot be closed; "" for none. */
-  private readonly obstacles: SpillMap<FilePath, string>;
+  private readonly ways: SpillMap<FilePath, Way>;
   private readonly closings: SpillMap<FilePath, RestoreStep>;
 
   constructor(
     private readonly parts: Parts,
     private readonly target: FilePath | "",
-    /** The rights of the source of a directory at the target; undefined if they are not known. */
+    /** The rights of the source of a directory at the target. Without a mode, the job has no such source. */
     private readonly sourceOf: (directory: FilePath) => Promise<Parent | undefined>,
   ) {
-    this.obstacles = parts.spill.map();
+    this.ways = parts.spill.map();
     this.closings = parts.spill.map();
   }
 
   async applyTo(wanted: Items<RestoreStep>, stop: AbortSignal): Promise<Items<RestoreStep>> {
     const { directories, spill } = this.parts;
     if (!(await directories.isThere(this.target))) return wanted;
-    using refused = spill.map<FilePath, RestoreStep>();
+    using changed = spill.map<FilePath, RestoreStep>();
     for await (const step of wanted) {
       stop.throwIfAborted();
       await yieldIfDue();
-      const instead = await this.refusalOf(step).catch((error: unknown) => failed(step, error));
-      if (instead) await refused.set(step.path, instead);
+      const instead = await this.guarded(step).catch((error: unknown) => failed(step, error));
+      if (instead) await changed.set(step.path, instead);
     }
-    if (refused.size + this.closings.size === 0) return wanted;
+    if (changed.size + this.closings.size === 0) return wanted;
     const others = mapped(wanted, async (step) => {
       if (step.action === "UNCHANGED" && (await this.closings.has(step.path))) return undefined;
-      return (await refused.get(step.path)) ?? step;
+      return (await changed.get(step.path)) ?? step;
     });
     const closings = mapped(this.closings, ([, step]) => step);
     return await spill.listOf(chained<RestoreStep>(closings, others));
   }
 
-  private async refusalOf(step: RestoreStep): Promise<RestoreStep | undefined> {
-    const obstacle = step.change && step.action !== "DELETED" && (await this.above(step.path));
-    if (!obstacle) return undefined;
-    return left(step, `${obstacle} ${MORE_OPEN}, and the job may not close it. Close it, and repeat.`);
+  /** What takes the place of a step below a directory that is too open; undefined for any other step. */
+  private async guarded(step: RestoreStep): Promise<RestoreStep | undefined> {
+    if (!step.change || step.action === "DELETED") return undefined;
+    const { obstacle, closed } = await this.wayTo(step.path);
+    if (obstacle) return left(step, `${obstacle} ${MORE_OPEN}, and the job may not close it. Close it, and repeat.`);
+    return closed.length > 0 ? { ...step, closedAbove: closed } : undefined;
   }
 
-  private async above(path: FilePath): Promise<string> {
+  private async wayTo(path: FilePath): Promise<Way> {
     const parent = parentOf(path) as FilePath | "";
-    if (parent === "" || parent.length < this.target.length) return "";
-    const known = await this.obstacles.get(parent);
-    if (known !== undefined) return known;
-    const obstacle = (await this.above(parent)) || ((await this.close(parent)) ? "" : parent);
-    await this.obstacles.set(parent, obstacle);
-    return obstacle;
+    if (parent === "" || parent.length < this.target.length) return { closed: [] };
+    const known = await this.ways.get(parent);
+    if (known) return known;
+    const above = await this.wayTo(parent);
+    const way = above.obstacle ? above : await this.close(parent, above);
+    await this.ways.set(parent, way);
+    return way;
   }
 
-  /** Plans to close the directory if that is needed. Returns false if the service or the caller may not. */
-  private async close(path: FilePath): Promise<boolean> {
+  /** Plans to close the directory if that is needed, and if the service and the caller may. */
+  private async close(path: FilePath, above: Way): Promise<Way> {
     const { volume, directories, intents } = this.parts;
     const live = await directories.at(path);
     const source = live?.type === "directory" ? await this.sourceOf(path) : undefined;
-    if (!live || source?.mode === undefined) return true;
+    if (!live || source?.mode === undefined) return above;
     const mode = modeMerged(
       { mode: source.mode, rights: rightsOf(source.rights) },
       { mode: live.mode, rights: source.rights && (await volume.rights(path)) },
     );
-    if (mode === live.mode) return true;
+    if (mode === live.mode) return above;
     const idle: RestoreStep = { ...blank, path, type: "directory", action: "UNCHANGED", seen: "directory" };
     const change = { kind: "MAKE_DIRECTORY", keepsDirectory: true, mode } as const;
-    const step: RestoreStep =
-      path === this.target
-        ? { ...idle, note: `It ${TARGET_STAYS_OPEN}.` }
-        : { ...idle, action: "RESTORED", change, note: `It ${NARROWED}.` };
+    const noteOf = (text: string) =>
+      `It ${source === UNKNOWN_PARENT ? text.replace(MORE_OPEN, UNKNOWN_SOURCE) : text}.`;
+    if (path === this.target) {
+      await this.closings.set(path, { ...idle, note: noteOf(TARGET_STAYS_OPEN) });
+      return above;
+    }
+    // The round puts it before the files, whatever the mode leaves to the owner.
+    const step: RestoreStep = { ...idle, action: "RESTORED", change, round: -1, note: noteOf(NARROWED) };
     const isOwn = live.owner?.uid === volumeUser().uid || hasCapability("FOWNER");
-    if (step.change && !(isOwn && intents.allows(step))) return false;
+    if (!isOwn || !intents.allows(step)) return { ...above, obstacle: path };
     await this.closings.set(path, step);
-    return true;
+    return { closed: [...above.closed, { path, mode }] };
   }
 }

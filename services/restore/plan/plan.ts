@@ -198,8 +198,7 @@ export class Planner {
         : isErased?.(directory) || ((await point.captures?.excludes(directory)) ?? false);
     const mustStay = async (directory: FilePath) => target === undefined && (await isExcluded(directory));
     const allowed = await leavingMovedIn(dependencies, job, spill, wanted, this.stop);
-    const recorded = (directory: FilePath) => parentOf(directory).then((found) => found?.rights && found);
-    const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay }, recorded);
+    const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay }, parentOf);
     const timeOf = (directory: FilePath) => parents.timeOf(directory);
     const after = await timesAfter(dependencies, job, spill, this.directories, steps, this.times, timeOf);
     const all = chained(await parents.leftBeside(steps), steps);

@@ -126,7 +126,7 @@ export class StepExecutor {
     );
     const others = await filterInSlices(steps, (step) => {
       if (blocked.has(step) || !intents.allows(step)) return false;
-      const intent = step.after || step.follows ? undefined : intents.planned(step);
+      const intent = step.after || step.follows || step.closedAbove ? undefined : intents.planned(step);
       if (intent) add(step, intent);
       return !intent;
     });
@@ -134,7 +134,9 @@ export class StepExecutor {
       if (attributeBytes > ATTRIBUTE_BYTES_MAX) break;
       const made = await intents.sourcesOf(batch).catch(() => []);
       const prepare = async (step: RestoreStep, at: number) =>
-        (await this.awaitedBy(step)) ?? add(step, await intents.joined(step, step.change as StepChange, made[at]));
+        (await this.awaitedBy(step)) ??
+        (await this.openAbove(step)) ??
+        add(step, await intents.joined(step, step.change as StepChange, made[at]));
       await eachOf(batch, BATCH, (step, at) => prepare(step, at).catch(() => undefined));
     }
     return ready;
@@ -155,6 +157,13 @@ export class StepExecutor {
     for (const origin of follows ? [follows] : after)
       if (!(await dependencies.revisions.head(origin))?.record.requestId.startsWith(requestPrefixOf(job.id)))
         return origin;
+    return undefined;
+  }
+
+  /** A directory above the step's path that the job had to close, and that is still too open. */
+  private async openAbove({ closedAbove = [] }: RestoreStep): Promise<FilePath | undefined> {
+    for (const { path, mode } of closedAbove)
+      if (((await this.dependencies.volume.peek(path))?.mode ?? 0o077) & ~mode & 0o077) return path;
     return undefined;
   }
 
@@ -223,6 +232,9 @@ export class StepExecutor {
     const origin = await this.awaitedBy(step);
     const relation = step.follows ? "is the log of" : "was moved here from";
     if (origin) return left(step, `it ${relation} ${origin}, which did not come back`);
+    const open = await this.openAbove(step);
+    if (open)
+      return left(step, `the job could not close ${open}, which would show it to more users than its source does`);
     const intent = await this.intents.of(step, change);
     const submit = async (only: Intent, standing: Lease | undefined) => {
       const requestId = requestIdOf(job, position);
