@@ -44,12 +44,15 @@ export function durabilityFailure(onDurabilityError: OnDurabilityError, cause: u
 export const release = (calls: Pick<FileCalls, "close">, fd: number): Promise<void> =>
   calls.close(fd).catch(() => undefined);
 
+const isDropped = (error: unknown): boolean => ["ESTALE", "ENOENT"].includes(codeOf(error) ?? "");
+
 /** An open file of the real file system. */
 export class PosixHandle implements Handle {
   /** Sees the error of a failed read, and throws it. */
   onReadError: ((error: unknown) => never) | undefined;
   private syncing: Promise<void> | undefined;
   private hasNoAtime: boolean | undefined;
+  private isRevocable = false;
 
   constructor(
     private readonly calls: FileCalls,
@@ -66,7 +69,11 @@ export class PosixHandle implements Handle {
 
   /** Another host may remove an open file, as logrotate does. Its flush and close then fail without losing a write. */
   private losesNothing(error: unknown): boolean {
-    return this.isSynchronous && ["ESTALE", "ENOENT"].includes(codeOf(error) ?? "");
+    return this.isSynchronous && isDropped(error);
+  }
+
+  makeRevocable(): void {
+    this.isRevocable = true;
   }
 
   /**
@@ -257,6 +264,7 @@ export class PosixHandle implements Handle {
       await fdatasync(this.fd);
     } catch (error) {
       if (file && ["ENOSPC", "EDQUOT"].includes(codeOf(error) ?? "")) throw error;
+      if (this.isRevocable && isDropped(error)) throw error;
       if (!this.losesNothing(error)) throw durabilityFailure(this.onDurabilityError, error);
     }
   }
@@ -267,6 +275,7 @@ export class PosixHandle implements Handle {
    */
   closed(error?: unknown): void {
     this.fd = CLOSED;
+    if (this.isRevocable && isDropped(error)) return;
     if (error !== undefined && !this.isFlushed && !this.losesNothing(error))
       durabilityFailure(this.onDurabilityError, error);
   }

@@ -226,6 +226,11 @@ export interface Handle extends AsyncDisposable {
   /** Starts an fdatasync in the background. A later `writeBack` waits for its result. */
   beginSync(): void;
   /**
+   * Says that another host may unlink this file to fence its operation. A flush that finds it gone then fails that
+   * operation alone, and does not end the replica.
+   */
+  makeRevocable?(): void;
+  /**
    * Makes the content durable. Throws DurabilityError, after which nothing more may be acknowledged (I10). A file server
    * may report a lack of space only now. For an `expendable` file, which the caller then removes, that is thrown as it is.
    */

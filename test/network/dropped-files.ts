@@ -1,6 +1,7 @@
 /** Renames that come too late, while another program on their host reads the file for just a moment. */
 import assert from "node:assert/strict";
-import { open, readdir, readFile, stat } from "node:fs/promises";
+import { open, readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { basename } from "node:path";
 import { mock } from "node:test";
 import type { OperationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/paths/path.js";
@@ -66,6 +67,15 @@ export const DROPPED_FILE_CASES: Readonly<Record<string, (pair: Pair) => Promise
     using _late = overtaken(pair, () => rival.write(FILE, "acknowledged"));
     assert.equal((await refusal(pair.one.write(FILE, "fenced"))).reason, "LOCK_FENCED");
     await assertHolds(pair, "acknowledged", 2);
+  },
+
+  async "I4: a file without a revision outlasts a short read and a fenced writer"(pair) {
+    const { one, other, roots } = pair;
+    await one.write("d/first", "makes the directory");
+    await writeFile(`${roots[0]}/${FILE}`, "from outside");
+    using _late = overtaken(pair, ({ controlPath }) => other.resolver.fence(basename(controlPath!) as OperationId));
+    assert.equal((await refusal(one.write(FILE, "fenced"))).reason, "LOCK_FENCED");
+    assert.equal(await readFile(`${roots[1]}/${FILE}`, "utf8"), "from outside");
   },
 
   async "I1: a deletion outlasts a short read and a fenced writer"(pair) {

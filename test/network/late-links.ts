@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { open, readFile } from "node:fs/promises";
+import { basename } from "node:path";
 import { mock } from "node:test";
 import { promisify } from "node:util";
 import type { OperationId } from "../../services/model/operation.js";
@@ -106,6 +107,25 @@ export const LATE_LINK_CASES: Readonly<Record<string, (pair: Pair) => Promise<vo
       }
       assert.deepEqual([...resolutions], ["COMMITTED", "STOPPED"], sequel);
     }
+  },
+
+  async "I10: a writer that is fenced before it has flushed its file goes on serving"({ one, other, tamper }) {
+    for (const sizeBytes of [10, 2_000_000]) {
+      await one.write("file", "first");
+      tamper.create = async (real, name, mode) => {
+        const file = await real.create(name, mode);
+        if (!name.controlPath?.startsWith("staging/")) return file;
+        delete tamper.create;
+        const sync = file.sync.bind(file);
+        file.sync = async () => {
+          await other.resolver.fence(basename(name.at) as OperationId);
+          await sync();
+        };
+        return file;
+      };
+      assert.equal(await outcomeOf(one, { intents: [toWrite("file", "x".repeat(sizeBytes))] }), "LOCK_FENCED");
+    }
+    await one.write("file", "last");
   },
 
   async "I7: a replica that dies while it fences a create leaves the outcome to the next"(pair) {

@@ -11,7 +11,6 @@ import { SealedObjects } from "../../history/packs/sealed-objects.js";
 import { Archive } from "../../history/store/archive.js";
 import { assertKeys } from "../../history/store/locked-packs.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
-import type { FilePath } from "../../model/paths/path.js";
 import { Checkpointer } from "../../storage/checkpoint/checkpointer.js";
 import { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import { Journals } from "../../storage/journal/journals.js";
@@ -26,7 +25,7 @@ import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { IndexedHead } from "../../storage/protocol/lost-changes.js";
 import { Resolver } from "../../storage/protocol/resolver.js";
 import { WaitingOperations } from "../../storage/protocol/waiting.js";
-import { restoreDropped } from "../../storage/recovery/dropped-files.js";
+import { DroppedFiles } from "../../storage/recovery/dropped-files.js";
 import { RepairMark } from "../../storage/recovery/repair-mark.js";
 import { ignoreRefusal, type Volume } from "../../volume/volume.js";
 
@@ -93,11 +92,9 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   const store = new Store(volume, archive, new RecordedContents(journals), sealing);
   const resolver = new Resolver(volume, journals, new AppendPublisher(volume, journals, store), batons);
   cold.claims.lateRights.subscribe((path, mode) => resolver.correctLateRights(path, mode));
-  const newestOf = (path: FilePath) => resolver.newestOf(path);
   const nextOperation = () => incarnation.nextOperation();
-  volume.dropped?.subscribe((path) =>
-    restoreDropped({ volume, store, newestOf, nextOperation, report: onDamage }, path),
-  );
+  const dropped = new DroppedFiles({ volume, store, journals, batons, resolver, nextOperation, report: onDamage });
+  volume.dropped?.subscribe((path) => dropped.putBack(path));
   manifests.erased.subscribe(() => {
     for (const each of [journals, store, archive.packs]) each.emptyCaches();
   });

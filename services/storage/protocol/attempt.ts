@@ -362,8 +362,8 @@ export class Attempt implements AsyncDisposable {
     }
   }
 
-  private stagedState(): ReturnType<typeof stagedStateOf> {
-    return stagedStateOf(this.volume, this.operation, this.stagedAt, this.record);
+  private stagedState(isSelfFenced = false): ReturnType<typeof stagedStateOf> {
+    return stagedStateOf(this.volume, this.operation, this.stagedAt, this.record, isSelfFenced);
   }
 
   /** Whether `keepBaton` is worthwhile. `periodMs` is the time since the path's previous change. */
@@ -435,13 +435,14 @@ export class Attempt implements AsyncDisposable {
     const fenced = this.volume.control(fencedName(this.operation));
     const isOurs = await succeeded(this.volume.rename(this.name, fenced), ["ENOENT"]);
     // A create commits by link, so the rename can succeed after the commit.
-    const found = await this.stagedState();
+    const found = await this.stagedState(isOurs);
     if (this.record && found !== "STOPPED") return found === "COMMITTED" ? "COMMITTED" : "UNKNOWN";
     const followers = this.followers.map(({ operation }) => operation);
     if (this.record) await this.shared.journals.abort(this.operation, reason, followers);
     // Truncate to free the space. The fenced name itself must stay, as proof that the operation did not commit.
-    // A file server has dropped a file that a competitor has revoked.
-    for (const file of this.files) if (file) await unless(["ESTALE", "ENOENT"], file.truncate(0));
+    // A competitor unlinks a single file on a network volume (fenced.ts), also one that this replica has fenced.
+    const isRevoked = !isOurs && !this.asDirectory && this.volume.kind === "network";
+    for (const file of isRevoked ? [] : this.files) if (file) await unless(["ESTALE", "ENOENT"], file.truncate(0));
     if (this.asDirectory) await unlinkLinks(this.volume, fencedName(this.operation), this.files);
     for (const baton of this.owned.values()) await this.shared.batons.move(baton, passedBack(baton));
     // The proof is needed only if a record exists, since no operation commits without one. Otherwise remove it.

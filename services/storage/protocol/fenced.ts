@@ -8,7 +8,8 @@
  * 1. `revokedName` is created, and takes over as the trace of the fence.
  * 2. The file is unlinked. No link can follow, and the live path shows whether one came before.
  * 3. `verdictName` is created exclusively, since the live path shows that only until its next change. The first verdict
- *    holds. Like the fenced file, it has two links if the operation has committed.
+ *    holds. It is empty if the operation is stopped, and otherwise a link to `format`. Its link count would not do,
+ *    since GlusterFS may cache an old one.
  */
 import { type OperationId, partsOf } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -22,6 +23,9 @@ export type FencedState = "STOPPED" | "COMMITTED" | undefined;
 const stateBy = (stat: Stat | undefined): NonNullable<FencedState> =>
   stat?.type === "file" && stat.links >= 2 ? "COMMITTED" : "STOPPED";
 
+const stateByVerdict = (stat: Stat | undefined): NonNullable<FencedState> =>
+  stat?.sizeBytes ? "COMMITTED" : "STOPPED";
+
 const statOf = (volume: Volume, name: string) => volume.stat(volume.control(name));
 
 const isRevoked = async (volume: Volume, operation: OperationId): Promise<boolean> =>
@@ -31,23 +35,25 @@ const isRevoked = async (volume: Volume, operation: OperationId): Promise<boolea
 export async function fencedStateOf(volume: Volume, operation: OperationId): Promise<FencedState> {
   const fenced = await statOf(volume, fencedName(operation));
   if (fenced) return stateBy(fenced);
-  return (await isRevoked(volume, operation)) ? stateBy(await statOf(volume, verdictName(operation))) : undefined;
+  return (await isRevoked(volume, operation))
+    ? stateByVerdict(await statOf(volume, verdictName(operation)))
+    : undefined;
 }
 
 /**
  * The final state of an operation whose staged name is gone. Any replica may call this at any time, and repeat it.
- * `isOwn` says that the caller runs the operation, and has no link under way.
+ * `isAtRest` says that the caller runs the operation, and has fenced it itself or has not come near its link.
  */
 export async function settleFenced(
   volume: Volume,
   operation: OperationId,
   findRecord: () => Promise<OperationRecord | undefined>,
-  { isOwn = false } = {},
+  { isAtRest = false } = {},
 ): Promise<FencedState> {
   const fenced = await statOf(volume, fencedName(operation));
   if (!fenced) return (await isRevoked(volume, operation)) ? await revoke(volume, operation, findRecord) : undefined;
   const state = stateBy(fenced);
-  if (fenced.type !== "file" || (state === "STOPPED" && (isOwn || volume.kind === "local"))) return state;
+  if (fenced.type !== "file" || (state === "STOPPED" && (isAtRest || volume.kind === "local"))) return state;
   if (volume.kind === "network") return await revoke(volume, operation, findRecord, state === "COMMITTED");
   // Once the new file is replaced, this name would pass for the proof of an abort.
   await unlinkFenced(volume, operation);
@@ -69,11 +75,13 @@ async function revoke(
   if (!wasLinked) await unlinkFenced(volume, operation);
   if (!(await volume.stat(verdict))) {
     const hasCommitted = wasLinked || (await isLive(volume, await findRecord()));
-    const deciding = hasCommitted ? volume.link(revoked, verdict) : volume.createWith(verdict, "", false);
-    await succeeded(deciding, ["EEXIST", "ENOENT"]);
+    const deciding = hasCommitted
+      ? volume.link(volume.control("format"), verdict)
+      : volume.createWith(verdict, "", false);
+    await succeeded(deciding, ["EEXIST"]);
   }
   if (wasLinked) await unlinkFenced(volume, operation);
-  const state = stateBy(await volume.stat(verdict));
+  const state = stateByVerdict(await volume.stat(verdict));
   // These names are removed after the incarnation is closed, so a verdict that was read since then may be a second one.
   return (await statOf(volume, closedName(partsOf(operation).incarnation))) ? undefined : state;
 }

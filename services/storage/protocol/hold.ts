@@ -1,10 +1,24 @@
 import { ulid } from "ulid";
 import { asHint } from "../../model/async/hint.js";
 import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/paths/path.js";
+import { isLive } from "../../volume/network/stale-names.js";
 import { type HeldFile, type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { hidesOpenFiles } from "./deleted-files.js";
 import { NO_LINK } from "./moved-files.js";
 import { fencedName } from "./names.js";
+
+/** A live file that an operation holds by a link. */
+export interface HeldByLink {
+  readonly name: Name;
+  readonly operation: OperationId;
+}
+
+const heldByLinks = new WeakMap<Volume, Map<FilePath, HeldByLink>>();
+
+/** The latest link of this replica that still holds a file from `path`. */
+export const heldByLink = (volume: Volume, path: FilePath): HeldByLink | undefined =>
+  heldByLinks.get(volume)?.get(path);
 
 /**
  * Holds the file at `live`, so that a write by another program can still be found and kept after a rename has replaced
@@ -25,6 +39,9 @@ export async function hold(
   // EEXIST means that a network file system retransmitted a call that had already succeeded.
   const linking = unless(["EEXIST"], volume.link(live, name));
   if (!(await succeeded(linking, [...NO_LINK, "ENOENT", "EXDEV", "ENOSPC", "EDQUOT"]))) return undefined;
+  const all = heldByLinks.get(volume) ?? new Map<FilePath, HeldByLink>();
+  const path = isLive(live) ? live.path : undefined;
+  if (path) heldByLinks.set(volume, all.set(path, { name, operation }));
   return {
     stat: () => volume.stat(name),
     async read(into, position) {
@@ -32,6 +49,9 @@ export async function hold(
       return await file.read(into, position);
     },
     // The name is removed when the operation's incarnation is closed, at the latest.
-    [Symbol.asyncDispose]: () => asHint(volume.unlink(name)),
+    [Symbol.asyncDispose]() {
+      if (path && all.get(path)?.name === name) all.delete(path);
+      return asHint(volume.unlink(name));
+    },
   };
 }

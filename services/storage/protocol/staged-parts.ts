@@ -28,6 +28,7 @@ export function stageParts(
     if (part.makes !== "file") await volume.makeDirectory(leaf, part.mode);
     else if (part.uploadId) files[index] = await stageUpload(volume, part.uploadId, leaf);
     else files[index] = await volume.create(leaf, LIKELY_MODE);
+    if (volume.kind === "network") files[index]?.makeRevocable?.();
   });
 }
 

@@ -73,9 +73,10 @@ export async function stagedStateOf(
   operation: OperationId,
   staged: string,
   record: OperationRecord | undefined,
+  isSelfFenced = false,
 ): Promise<"STAGED" | "STOPPED" | "COMMITTED" | "UNKNOWN"> {
   if (await volume.isThere(volume.control(staged))) return "STAGED";
-  const fenced = await settleFenced(volume, operation, async () => record, { isOwn: true });
+  const fenced = await settleFenced(volume, operation, async () => record, { isAtRest: isSelfFenced || !record });
   if (fenced) return fenced;
   const staging = volume.control(stagingOf(partsOf(operation).incarnation));
   return (await volume.isThere(staging)) ? "COMMITTED" : "UNKNOWN";
