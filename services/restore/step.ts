@@ -77,13 +77,15 @@ export interface RestoreStep extends RestoreItem {
   readonly after?: readonly FilePath[] | undefined;
   /** For the log of a database: that database. The step runs only if the job has restored it. */
   readonly follows?: FilePath;
-  /** The directories above the path that the job closes first. The step runs only if they are closed. */
+  /** The directories above the path that keep it private. The step runs only while they are closed. */
   readonly closedAbove?: readonly ClosedDirectory[];
 }
 
 export interface ClosedDirectory {
   readonly path: FilePath;
   readonly mode: number;
+  /** The job makes it, perhaps in the transaction of the step. */
+  readonly isNew?: true;
 }
 
 export interface StepChange {
@@ -96,6 +98,8 @@ export interface StepChange {
   readonly keepsDirectory?: boolean;
   /** With `keepsDirectory`: the service cannot list or enter the directory before this change. */
   readonly reopens?: true;
+  /** With `keepsDirectory`: the change closes a directory for the files that the job puts there, or undoes that. */
+  readonly closing?: "done" | "undone";
   /** The path of the source revision, if it differs from the step's path. */
   readonly from?: FilePath | undefined;
   /** The operation whose record holds the source revision. */

@@ -1,6 +1,6 @@
 /** Files that only their directory's mode keeps private stay private when they come into an existing directory. */
 import assert from "node:assert/strict";
-import { readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { after, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
 import { exitsWith, jsonLines, tempDir } from "../support/cli.js";
@@ -79,4 +79,49 @@ for (const [name, words] of [
     await exitsWith(0, words, options);
     const modes = names.map((each) => statSync(`${volume}/${name}/to/${each}`).mode & 0o777);
     assert.deepEqual(modes, [0o700, 0o700, 0o750]);
+  });
+
+const modeOf = (path: string) => statSync(`${volume}/${path}`).mode & 0o777;
+
+for (const [name, change, words] of [
+  ["excluded", "true", "--exclude /excluded/to/private/key"],
+  ["edited", "echo more >>private/key", ""],
+  ["added", "echo secret >private/inner/new", ""],
+] as const)
+  test(`an undo leaves a directory closed in which an ${name} file stays`, async () => {
+    await prepare(name);
+    const { stdout } = await exitsWith(0, `restore ${name}/from --snapshot ${name} --to ${name}/to --json`, options);
+    shell(`${volume}/${name}/to`, change);
+    const undone = await exitsWith(7, `undo --restore ${jsonLines(stdout).at(-1)?.restoreId} ${words}`.trim(), options);
+    assert.match(undone.stdout + undone.stderr, /to\/private\b.*It stays closed/);
+    assert.deepEqual([modeOf(`${name}/to/private`), modeOf(`${name}/to/unlisted`)], [0o700, 0o755]);
+  });
+
+for (const [name, before, between, isWithheld] of [
+  ["made", "rm -r to", "mkdir -pm 755 to/private", true],
+  ["opened", "chmod 700 to/private", "chmod 755 to/private", true],
+  ["untouched", "rm -r to", "true", false],
+] as const)
+  test(`a plan ${isWithheld ? "withholds" : "restores"} the files of a directory that was ${name} since`, async () => {
+    await prepare(name);
+    shell(`${volume}/${name}`, before);
+    const planned = await exitsWith(0, `restore ${name}/from --snapshot ${name} --to ${name}/to --dry-run`, options);
+    shell(`${volume}/${name}`, between);
+    await exitsWith(isWithheld ? 7 : 0, `apply-plan ${/apply-plan (\w+)/.exec(planned.stderr)?.[1]}`, options);
+    const found = ["private/key", "private/inner/key", "team/key"].map((each) =>
+      existsSync(`${volume}/${name}/to/${each}`),
+    );
+    assert.deepEqual(found, [!isWithheld, !isWithheld, true]);
+  });
+
+for (const [name, words] of [
+  ["denied", "restore denied/from --snapshot denied --to denied/to"],
+  ["denied-merge", "cp -r denied-merge/from denied-merge/to --in-batches --merge"],
+] as const)
+  test(`a user whom the ACL of the source shuts out stays out: ${words.split(" ")[0]}`, async () => {
+    shell(volume, `for d in ${name}/{from,to}/{source,both}; do mkdir -pm 755 $d; done`);
+    shell(`${volume}/${name}`, "touch from/{source,both}/key; setfacl -m u:3000:--- from/source {from,to}/both");
+    await exitsWith(0, `snapshot create ${name}/from ${name}`, options);
+    await exitsWith(0, words, options);
+    assert.deepEqual([modeOf(`${name}/to/source`), modeOf(`${name}/to/both`)], [0o700, 0o755]);
   });

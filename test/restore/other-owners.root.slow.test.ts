@@ -53,5 +53,5 @@ for (const count of [1, 300])
     const { code, stdout, stderr } = await run("apply-plan", /apply-plan (\w+)/.exec(planned.stderr)![1]!);
     assert.notEqual(code, 0);
     assert.deepEqual([readdirSync(`${volume}/to/stuck`).length, readdirSync(`${volume}/to/fine`).length], [0, count]);
-    assert.match(stdout + stderr, /the job could not close to\/stuck/);
+    assert.match(stdout + stderr, /to\/stuck is not as closed as its source/);
   });

@@ -12,6 +12,7 @@ import type { Xattrs } from "./xattrs.js";
 const HEADER_BYTES = 4;
 const ENTRY_BYTES = 8;
 const USER_OBJ = 0x01;
+const USER = 0x02;
 const GROUP_OBJ = 0x04;
 const GROUP = 0x08;
 const MASK = 0x10;
@@ -69,6 +70,14 @@ export function withNarrowGroup(acl: Uint8Array): Uint8Array {
   const common = tagged(GROUP_OBJ, GROUP, OTHER).reduce((bits, at) => bits & bytes.readUInt16LE(at + 2), 0o7);
   for (const at of tagged(GROUP_OBJ)) bytes.writeUInt16LE(common, at + 2);
   return new Uint8Array(bytes);
+}
+
+/** The rights that everybody but the owner has at least, as three bits. */
+export function commonRights(mode: number, acl: Uint8Array = NO_ACL): number {
+  const bytes = Buffer.from(acl);
+  return entriesOf(bytes)
+    .filter((at) => [USER, GROUP_OBJ, GROUP].includes(bytes.readUInt16LE(at)))
+    .reduce((bits, at) => bits & bytes.readUInt16LE(at + 2), (mode >> 3) & mode & 0o7);
 }
 
 /** Permission bits and the access ACL that agrees with them. */

@@ -1,6 +1,5 @@
 import { sameBytes } from "../content.js";
-import { type DirectoryRights, hasEntries, withMode, withNarrowGroup } from "./acl.js";
-import { modeWithoutGroup } from "./acl-text.js";
+import { commonRights, type DirectoryRights, hasEntries, withMode, withNarrowGroup } from "./acl.js";
 
 /** All that decides who may use a directory. */
 export interface DirectoryAccess {
@@ -18,6 +17,9 @@ export const UNKNOWN_RIGHTS =
 /** Whether `mode` allows nothing that `other` denies. */
 export const isNoWider = (mode: number, other: number): boolean => (mode & ~other) === 0;
 
+/** The bits that let the group and others list or enter a directory. */
+export const SHOWING_BITS = 0o055;
+
 type KnownAccess = Pick<DirectoryAccess, "mode"> & { readonly rights?: DirectoryRights | undefined };
 
 /**
@@ -25,11 +27,19 @@ type KnownAccess = Pick<DirectoryAccess, "mode"> & { readonly rights?: Directory
  * private. So if the group or others could list or enter it, but not the source, they keep only what both gave them.
  */
 export function modeMerged(source: KnownAccess, existing: KnownAccess): number {
-  const allowed = hasOtherGroup(source.rights, existing.rights) ? modeWithoutGroup(source.mode) : source.mode;
+  const { mode, rights } = source;
+  const common = commonRights(mode, rights?.acl);
+  // With another group or ACL, someone whom the source shuts out may count as the group here, or as others.
+  const group = hasOtherGroup(rights, existing.rights) ? common << 3 : mode & 0o070;
+  const others = rights && hasSameUsers(rights, existing.rights) ? mode & 0o007 : common;
+  const allowed = (mode & ~0o077) | group | others;
   const gained = existing.mode & ~allowed;
   const narrowed = (gained & 0o050 ? 0o070 : 0) | (gained & 0o005 ? 0o007 : 0);
   return existing.mode & (allowed | ~narrowed);
 }
+
+const hasSameUsers = (source: DirectoryRights, existing: DirectoryRights | undefined): boolean =>
+  source.owner.gid === existing?.owner.gid && !hasOtherGroup(source, existing);
 
 /** Whether the group bits of `existing` may admit users whom those of `source` do not. With an ACL they are its mask. */
 function hasOtherGroup(source: DirectoryRights | undefined, existing: DirectoryRights | undefined): boolean {

@@ -1,6 +1,12 @@
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import { chained, type Items, mapped } from "../../model/async/sequences.js";
-import { MORE_OPEN, modeMerged, NARROWED, TARGET_STAYS_OPEN } from "../../model/attributes/directory-access.js";
+import {
+  MORE_OPEN,
+  modeMerged,
+  NARROWED,
+  SHOWING_BITS,
+  TARGET_STAYS_OPEN,
+} from "../../model/attributes/directory-access.js";
 import { type FilePath, parentOf } from "../../model/paths/path.js";
 import type { FoundDirectories } from "../../past/found-directories.js";
 import { rightsOf } from "../../past/stored-rights.js";
@@ -17,6 +23,8 @@ interface Parts {
   readonly directories: FoundDirectories;
   readonly intents: RestoreIntents;
   readonly spill: Spill;
+  /** The plan may be applied much later, when a directory has been made or opened. */
+  readonly isDryRun: boolean;
 }
 
 /** The existing directories from the target down to one of them. */
@@ -34,6 +42,8 @@ const UNKNOWN_SOURCE = "exists, and the history does not say who could enter its
  */
 export class OpenDirectories {
   private readonly ways: SpillMap<FilePath, Way>;
+  /** The modes of the directories that have a step of their own. */
+  private readonly modes: SpillMap<FilePath, number>;
   private readonly closings: SpillMap<FilePath, RestoreStep>;
 
   constructor(
@@ -43,12 +53,13 @@ export class OpenDirectories {
     private readonly sourceOf: (directory: FilePath) => Promise<Parent | undefined>,
   ) {
     this.ways = parts.spill.map();
+    this.modes = parts.spill.map();
     this.closings = parts.spill.map();
   }
 
   async applyTo(wanted: Items<RestoreStep>, stop: AbortSignal): Promise<Items<RestoreStep>> {
-    const { directories, spill } = this.parts;
-    if (!(await directories.isThere(this.target))) return wanted;
+    const { directories, spill, isDryRun } = this.parts;
+    if (!isDryRun && !(await directories.isThere(this.target))) return wanted;
     using changed = spill.map<FilePath, RestoreStep>();
     for await (const step of wanted) {
       stop.throwIfAborted();
@@ -68,6 +79,7 @@ export class OpenDirectories {
   /** What takes the place of a step below a directory that is too open; undefined for any other step. */
   private async guarded(step: RestoreStep): Promise<RestoreStep | undefined> {
     if (!step.change || step.action === "DELETED") return undefined;
+    if (step.type === "directory") await this.modes.set(step.path, step.change.mode ?? 0o777);
     const { obstacle, closed } = await this.wayTo(step.path);
     if (obstacle) return left(step, `${obstacle} ${MORE_OPEN}, and the job may not close it. Close it, and repeat.`);
     return closed.length > 0 ? { ...step, closedAbove: closed } : undefined;
@@ -86,17 +98,19 @@ export class OpenDirectories {
 
   /** Plans to close the directory if that is needed, and if the service and the caller may. */
   private async close(path: FilePath, above: Way): Promise<Way> {
-    const { volume, directories, intents } = this.parts;
+    const { volume, directories, intents, isDryRun } = this.parts;
     const live = await directories.at(path);
-    const source = live?.type === "directory" ? await this.sourceOf(path) : undefined;
-    if (!live || source?.mode === undefined) return above;
+    const isDirectory = live?.type === "directory";
+    const source = isDirectory || isDryRun ? await this.sourceOf(path) : undefined;
+    if (source?.mode === undefined) return above;
+    if (!isDirectory) return await this.watch({ path, mode: source.mode, isNew: true }, above);
     const mode = modeMerged(
       { mode: source.mode, rights: rightsOf(source.rights) },
       { mode: live.mode, rights: source.rights && (await volume.rights(path)) },
     );
-    if (mode === live.mode) return above;
+    if (mode === live.mode) return await this.watch({ path, mode: mode | source.mode }, above);
     const idle: RestoreStep = { ...blank, path, type: "directory", action: "UNCHANGED", seen: "directory" };
-    const change = { kind: "MAKE_DIRECTORY", keepsDirectory: true, mode } as const;
+    const change = { kind: "MAKE_DIRECTORY", keepsDirectory: true, closing: "done", mode } as const;
     const noteOf = (text: string) =>
       `It ${source === UNKNOWN_PARENT ? text.replace(MORE_OPEN, UNKNOWN_SOURCE) : text}.`;
     if (path === this.target) {
@@ -109,5 +123,12 @@ export class OpenDirectories {
     if (!isOwn || !intents.allows(step)) return { ...above, obstacle: path };
     await this.closings.set(path, step);
     return { closed: [...above.closed, { path, mode }] };
+  }
+
+  /** For a directory that needs no closing now: makes a plan check that it still needs none. */
+  private async watch(directory: ClosedDirectory, above: Way): Promise<Way> {
+    const mode = directory.mode | ((await this.modes.get(directory.path)) ?? 0);
+    if (!this.parts.isDryRun || directory.path === this.target || !(~mode & SHOWING_BITS)) return above;
+    return { closed: [...above.closed, { ...directory, mode }] };
   }
 }

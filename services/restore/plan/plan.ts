@@ -287,9 +287,9 @@ export class Planner {
     sourceOf: (directory: FilePath) => Promise<Parent | undefined>,
   ): Promise<Items<RestoreStep>> {
     const { dependencies, spill, intents, directories } = this;
-    const { archive, path, target = archive && path } = this.job.request;
+    const { archive, dryRun, path, target = archive && path } = this.job.request;
     let steps = await this.hardLinks.applyTo(wanted);
-    const parts = { volume: dependencies.volume, directories, intents, spill };
+    const parts = { volume: dependencies.volume, directories, intents, spill, isDryRun: dryRun };
     if (target !== undefined) steps = await new OpenDirectories(parts, target, sourceOf).applyTo(steps, this.stop);
     return await new TreeLayout(dependencies, spill, intents, rules, directories).arrange(steps, this.stop);
   }

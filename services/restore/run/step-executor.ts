@@ -24,6 +24,7 @@ import { isTouchedSince } from "../space/listed-drops.js";
 import { failed, isFileState, left, type RestoreStep, type StepChange, stateOf } from "../step.js";
 import { inTransaction } from "../transactions.js";
 import { DROPPED, UNDO_TO } from "../undo/undo-history.js";
+import { exposureBy } from "./exposure.js";
 
 /** How long changes are retried while all of them fail with transient errors, such as an unresponsive Redis. */
 const AGAIN_MS_MAX = 60_000;
@@ -135,7 +136,7 @@ export class StepExecutor {
       const made = await intents.sourcesOf(batch).catch(() => []);
       const prepare = async (step: RestoreStep, at: number) =>
         (await this.awaitedBy(step)) ??
-        (await this.openAbove(step)) ??
+        (await exposureBy(this.dependencies, this.job, step)) ??
         add(step, await intents.joined(step, step.change as StepChange, made[at]));
       await eachOf(batch, BATCH, (step, at) => prepare(step, at).catch(() => undefined));
     }
@@ -157,13 +158,6 @@ export class StepExecutor {
     for (const origin of follows ? [follows] : after)
       if (!(await dependencies.revisions.head(origin))?.record.requestId.startsWith(requestPrefixOf(job.id)))
         return origin;
-    return undefined;
-  }
-
-  /** A directory above the step's path that the job had to close, and that is still too open. */
-  private async openAbove({ closedAbove = [] }: RestoreStep): Promise<FilePath | undefined> {
-    for (const { path, mode } of closedAbove)
-      if (((await this.dependencies.volume.peek(path))?.mode ?? 0o077) & ~mode & 0o077) return path;
     return undefined;
   }
 
@@ -232,9 +226,8 @@ export class StepExecutor {
     const origin = await this.awaitedBy(step);
     const relation = step.follows ? "is the log of" : "was moved here from";
     if (origin) return left(step, `it ${relation} ${origin}, which did not come back`);
-    const open = await this.openAbove(step);
-    if (open)
-      return left(step, `the job could not close ${open}, which would show it to more users than its source does`);
+    const exposure = await exposureBy(dependencies, job, step);
+    if (exposure) return left(step, exposure);
     const intent = await this.intents.of(step, change);
     const submit = async (only: Intent, standing: Lease | undefined) => {
       const requestId = requestIdOf(job, position);

@@ -37,6 +37,9 @@ import { UndoScope } from "./undo-scope.js";
  */
 const PASSES_MAX = 4;
 
+/** Later than the rounds of moves. */
+const LAST_ROUND = 1_000_000;
+
 const UNPROVEN = "no complete capture had it before, so it may have been there already";
 
 const idle = (path: FilePath): RestoreStep => ({ ...blank, path, type: "file", action: "UNCHANGED" });
@@ -80,11 +83,14 @@ export class Undo {
     using wanted = spill.list<RestoreStep>();
     using kept = spill.list<FilePath>();
     const spared = new Spared(this.job.request);
+    using closed = await spill.setOf(earlier?.steps ?? [], ({ path, change }) =>
+      change?.closing === "done" ? [path] : [],
+    );
     for await (const { steps } of chained(found, others))
       for (const step of steps) {
         const isSpared = await spared.isDeletedBy(step);
         if (isSpared) await kept.push(step.path);
-        await wanted.push(isSpared ? left(step, SPARED) : step);
+        await wanted.push(isSpared ? left(step, SPARED) : (await closed.has(step.path)) ? asReopening(step) : step);
       }
     await paired.keepWith(kept);
     await this.hardLinks.addSurvivors(dependencies, this.job, this.stop);
@@ -358,6 +364,10 @@ export class Undo {
  */
 const withoutParents = (steps: Items<RestoreStep>): Items<RestoreStep> =>
   mapped(steps, (step) => (step.type === "directory" && step.note === NOT_EMPTY ? undefined : step));
+
+/** A directory that the undone job has closed is opened last, when it is known which files stay in it. */
+const asReopening = (step: RestoreStep): RestoreStep =>
+  step.change?.keepsDirectory ? { ...step, round: LAST_ROUND, change: { ...step.change, closing: "undone" } } : step;
 
 const typeOf = (held: PastContent): RestoreStep["type"] | "" => (held.is === "content" ? held.source.type : "");
 
