@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import { open, readdir, readFile } from "node:fs/promises";
 import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/paths/path.js";
+import type { VolumeKind } from "../../services/volume/kind.js";
 import { setXattr } from "../../services/volume/native.js";
 import { isStale } from "../../services/volume/network/stale-names.js";
 import type { Handle, Name } from "../../services/volume/volume.js";
@@ -33,7 +34,11 @@ export interface Pair {
   rival(): Promise<Core>;
 }
 
-export async function runCase<T>(volume: Pick<SharedVolume, "mounts">, run: (pair: Pair) => Promise<T>): Promise<T> {
+export async function runCase<T>(
+  volume: Pick<SharedVolume, "mounts">,
+  run: (pair: Pair) => Promise<T>,
+  otherKind: VolumeKind = "network",
+): Promise<T> {
   const cleanup = new Cleanup();
   try {
     const roots = await newDirectory(volume);
@@ -41,7 +46,7 @@ export async function runCase<T>(volume: Pick<SharedVolume, "mounts">, run: (pai
     const config = { volumeKind: "network", batonKeepMs: 10_000 } as const;
     const world = await World.within(cleanup);
     const one = await world.on(roots[0]).core({ config, tamper });
-    const other = await world.on(roots[1]).core({ config });
+    const other = await world.on(roots[1]).core({ config: { ...config, volumeKind: otherKind } });
     const rival = async () => world.on(roots[1]).core({ config, lockUrl: (await startRedis({ cleanup })).url });
     return await run({ one, other, roots, tamper, rival });
   } finally {

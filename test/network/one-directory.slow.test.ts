@@ -11,3 +11,9 @@ for (const [title, run] of Object.entries({ ...BUDGET_CASES, ...LATE_LINK_CASES 
     const directory = await tempVolume(Cleanup.of(t));
     await runCase({ mounts: [directory, directory] }, run);
   });
+
+for (const [title, run] of Object.entries(LATE_LINK_CASES))
+  test(`${title}, if the other replica runs on the file server`, async (t) => {
+    const directory = await tempVolume(Cleanup.of(t));
+    await runCase({ mounts: [directory, directory] }, run, "local");
+  });

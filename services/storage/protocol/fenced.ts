@@ -15,7 +15,7 @@ import { type OperationId, partsOf } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
 import { isSameWrite } from "../../volume/unchanged.js";
 import { ignoreNotPlain, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
-import { closedName, fencedName, revokedName, verdictName } from "./names.js";
+import { closedName, fencedName, revokedName, spreadDirectoryOf, verdictName } from "./names.js";
 
 /** Undefined if the operation has no name in `fenced/`. */
 export type FencedState = "STOPPED" | "COMMITTED" | undefined;
@@ -29,7 +29,11 @@ const stateByVerdict = (stat: Stat | undefined): NonNullable<FencedState> =>
 const statOf = (volume: Volume, name: string) => volume.stat(volume.control(name));
 
 const isRevoked = async (volume: Volume, operation: OperationId): Promise<boolean> =>
-  volume.kind === "network" && (await statOf(volume, revokedName(operation))) !== undefined;
+  (await statOf(volume, revokedName(operation))) !== undefined;
+
+/** A replica on the file server's own host sees a local volume, but may fence one that has mounted it. */
+const mayLinkLate = async (volume: Volume, operation: OperationId): Promise<boolean> =>
+  volume.kind === "network" || (await statOf(volume, spreadDirectoryOf(operation))) !== undefined;
 
 /** Changes nothing. `STOPPED` may still turn into `COMMITTED`, unless `settleFenced` has returned it. */
 export async function fencedStateOf(volume: Volume, operation: OperationId): Promise<FencedState> {
@@ -53,10 +57,10 @@ export async function settleFenced(
   const fenced = await statOf(volume, fencedName(operation));
   if (!fenced) return (await isRevoked(volume, operation)) ? await revoke(volume, operation, findRecord) : undefined;
   const state = stateBy(fenced);
-  if (fenced.type !== "file" || (state === "STOPPED" && (isAtRest || volume.kind === "local"))) return state;
-  if (volume.kind === "network") return await revoke(volume, operation, findRecord, state === "COMMITTED");
+  if (fenced.type !== "file" || (state === "STOPPED" && isAtRest)) return state;
+  if (await mayLinkLate(volume, operation)) return await revoke(volume, operation, findRecord, state === "COMMITTED");
   // Once the new file is replaced, this name would pass for the proof of an abort.
-  await unlinkFenced(volume, operation);
+  if (state === "COMMITTED") await unlinkFenced(volume, operation);
   return state;
 }
 

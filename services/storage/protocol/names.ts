@@ -40,6 +40,12 @@ export const stagingOf = (incarnation: IncarnationId): string => `staging/${inca
  * Other operations may use subdirectories instead (staging.ts).
  */
 export const stagedName = (operation: OperationId): string => `staging/${partsOf(operation).incarnation}/${operation}`;
+/** The number of subdirectories in the layout "spread". It is part of the storage format, and must not change. */
+export const SPREAD = 16;
+export function spreadDirectoryOf(operation: OperationId): string {
+  const { incarnation, sequence } = partsOf(operation);
+  return `${stagingOf(incarnation)}/${sequence % SPREAD}`;
+}
 export const fencedName = (operation: OperationId): string => `fenced/${operation}`;
 /** On a network volume, the trace of a fenced file that is being unlinked, and the outcome of its operation (fenced.ts). */
 export const revokedName = (operation: OperationId): string => `${fencedName(operation)}.revoked`;

@@ -11,21 +11,17 @@ import { type IncarnationId, isRedo, type OperationId, partsOf } from "../../mod
 import type { OperationRecord } from "../../model/record.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { settleFenced } from "./fenced.js";
-import { fencedName, stagedName, stagingOf } from "./names.js";
+import { fencedName, SPREAD, spreadDirectoryOf, stagedName, stagingOf } from "./names.js";
 import { fencePayloads } from "./payloads.js";
 
 export type StagingLayout = "flat" | "spread";
 
 export const layoutOf = ({ kind }: Volume): StagingLayout => (kind === "network" ? "spread" : "flat");
 
-/** The number of subdirectories in the layout "spread". It is part of the storage format, and must not change. */
-const SPREAD = 16;
 const LAYOUTS: readonly StagingLayout[] = ["flat", "spread"];
 
 export function stagedNameIn(layout: StagingLayout, operation: OperationId): string {
-  if (layout === "flat") return stagedName(operation);
-  const { incarnation, sequence } = partsOf(operation);
-  return `${stagingOf(incarnation)}/${sequence % SPREAD}/${operation}`;
+  return layout === "flat" ? stagedName(operation) : `${spreadDirectoryOf(operation)}/${operation}`;
 }
 
 /** The directories that a layout has inside the staging directory of an incarnation. */
