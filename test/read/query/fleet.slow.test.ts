@@ -6,6 +6,7 @@ import { Redis } from "ioredis";
 import { Cleanup } from "../../support/cleanup.js";
 import { eventually, until } from "../../support/eventually.js";
 import { Guarded } from "../../system/guarded.js";
+import { deltasComputedBy } from "../deltas.js";
 import { readState } from "../states.js";
 
 const permit = (name: string, path: string) =>
@@ -28,10 +29,7 @@ const callers = Object.fromEntries(["amy", "bob", "eve"].map((name) => [name, gu
 type Request = Parameters<typeof readState>[1];
 const read = (name: string, request: Request) => readState(callers[name] ?? assert.fail(name), request);
 
-const counter = async (section: string, pattern: RegExp) => Number(pattern.exec(await redis.info(section))?.[1] ?? 0);
-/** Each delta that a replica computes reads the watermarks once. */
-const deltasComputed = () => counter("commandstats", /cmdstat_hgetall:calls=(\d+)/);
-const bytesFromRedis = () => counter("stats", /total_net_output_bytes:(\d+)/);
+const bytesFromRedis = async () => Number(/total_net_output_bytes:(\d+)/.exec(await redis.info("stats"))?.[1]);
 
 /** Lets the requests arrive together, however slow this process is. */
 async function together<T>(send: () => Promise<T>[]): Promise<T[]> {
@@ -50,13 +48,11 @@ test("the deltas of 50 followers take a few reads, and not 50", async () => {
   const costOf = async (followers: number) => {
     const { resumeToken: changedSince } = await read("amy", { tree: "conf" });
     await ops.write("conf/app", `${followers}`);
-    const before = await deltasComputed();
     const names = Array.from({ length: followers }, (_, at) => (at % 2 ? "amy" : "bob"));
-    for (const { delta, texts } of await together(() =>
-      names.map((name) => read(name, { tree: "conf", changedSince })),
-    ))
-      assert.deepEqual([delta, texts["conf/app"]], [true, `${followers}`]);
-    return (await deltasComputed()) - before;
+    return await deltasComputedBy(redis, async () => {
+      const answers = await together(() => names.map((name) => read(name, { tree: "conf", changedSince })));
+      for (const { delta, texts } of answers) assert.deepEqual([delta, texts["conf/app"]], [true, `${followers}`]);
+    });
   };
   const [one, fifty] = [await costOf(1), await costOf(50)];
   assert(one >= 1 && fifty <= one + 10, `${one} reads for one, and ${fifty} for fifty`);
@@ -98,8 +94,7 @@ test("callers with different rules share one delta, but not the failure of a fil
   const deltasAfter = async (change: () => Promise<unknown>) => {
     const tokens = await Promise.all(names.map(async (name) => (await read(name, { tree: "conf" })).resumeToken));
     await change();
-    const before = await deltasComputed();
-    const outcomes = await together(() =>
+    return await together(() =>
       names.map((name, at) =>
         read(name, { tree: "conf", changedSince: tokens[at] ?? "" }).then(
           ({ delta }) => delta,
@@ -107,13 +102,13 @@ test("callers with different rules share one delta, but not the failure of a fil
         ),
       ),
     );
-    return { outcomes, cost: (await deltasComputed()) - before };
   };
-  // The upkeep of the index reads the watermarks, too, and a request may come late. The least of five leaves that out.
+  // The replica may stop in the middle of a turn, and then take the two requests apart. The least of five leaves that out.
   const costs: number[] = [];
-  for (const text of "12345") costs.push((await deltasAfter(() => ops.write("conf/app", text))).cost);
+  for (const text of "12345")
+    costs.push(await deltasComputedBy(redis, () => deltasAfter(() => ops.write("conf/app", text))));
   assert.equal(Math.min(...costs), 1);
-  const { outcomes } = await deltasAfter(() => ops.upload("conf/db/secret/large", Buffer.alloc(65 << 20)));
+  const outcomes = await deltasAfter(() => ops.upload("conf/db/secret/large", Buffer.alloc(65 << 20)));
   await ops.remove("conf/db/secret/large");
   assert.deepEqual(outcomes, ["LIMIT_EXCEEDED", true]);
 });

@@ -9,6 +9,7 @@ import { eventually, until } from "../../support/eventually.js";
 import { ask } from "../../support/raw.js";
 import { redisClient } from "../../support/redis.js";
 import { Guarded } from "../../system/guarded.js";
+import { deltasComputedBy } from "../deltas.js";
 
 const OPS = 'permit (principal == Safefile::Identity::"token:ops", action, resource);';
 const AMY = 'permit (principal == Safefile::Identity::"token:amy", action, resource);';
@@ -61,20 +62,18 @@ test("a heartbeat comes first, then the state, and a delta after each operation"
 });
 
 test("a change costs Redis as many reads for 50 followers as for one", async () => {
-  /** Each delta that a replica computes reads the watermarks once. */
-  const deltasComputed = async () => Number(/cmdstat_hgetall:calls=(\d+)/.exec(await redis.info("commandstats"))?.[1]);
   const costOf = async (count: number) => {
     const followers = await Promise.all(
       Array.from({ length: count }, (_, at) => follow(at % 2 ? "amy" : "ops", "conf")),
     );
-    const before = await deltasComputed();
-    await ops.write("conf/app", `for ${count}`);
-    await until(() => followers.every(({ textOf }) => textOf("conf/app") === `for ${count}`));
-    const cost = (await deltasComputed()) - before;
+    const cost = await deltasComputedBy(redis, async () => {
+      await ops.write("conf/app", `for ${count}`);
+      await until(() => followers.every(({ textOf }) => textOf("conf/app") === `for ${count}`));
+    });
     await Promise.all(followers.map(({ end }) => end()));
     return cost;
   };
-  // The upkeep of the index reads the watermarks, too. The least of three trials leaves that out.
+  // Followers that wake in different turns take a further read. The least of three trials leaves that out.
   const leastOf = async (count: number) =>
     Math.min(await costOf(count), await costOf(count + 1), await costOf(count + 2));
   const [one, fifty] = [await leastOf(1), await leastOf(50)];
