@@ -87,6 +87,11 @@ for (const [name, change, words] of [
   ["excluded", "true", "--exclude /excluded/to/private/key"],
   ["edited", "echo more >>private/key", ""],
   ["added", "echo secret >private/inner/new", ""],
+  [
+    "unlistable",
+    `cd private; for i in {1..9}; do mkdir ${"d".repeat(250)}; cd ${"d".repeat(250)}; done; echo secret >new`,
+    "",
+  ],
 ] as const)
   test(`an undo leaves a directory closed in which an ${name} file stays`, async () => {
     await prepare(name);

@@ -93,7 +93,7 @@ export class TransactionExecutor {
     const isLarge = steps.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) >= restoreGroupMin * STEP_BYTES;
     const stepsMin = isTight || isLarge ? 1 : restoreGroupMin;
     if (steps.length < stepsMin || (!isTight && (isBulk ? this.rests.left : this.rests.left--) > 0)) return new Map();
-    const intents = await this.intentsOf(steps);
+    const intents = await this.intentsOf(steps, signal);
     dropEarlyLinks(intents, steps);
     const counted = steps.filter(({ path, serves }) => !serves && intents.has(path));
     const bytes = counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
@@ -134,14 +134,17 @@ export class TransactionExecutor {
     return new Map();
   }
 
-  private async intentsOf(steps: readonly RestoreStep[]): Promise<Map<FilePath, TreeIntent>> {
+  private async intentsOf(steps: readonly RestoreStep[], signal: AbortSignal): Promise<Map<FilePath, TreeIntent>> {
     const { dependencies, executor } = this;
     // On a network volume, a step that creates a file only if none exists must run individually. A transaction would
     // create it by link(2) from a temporary name. Other replicas stop a stalled transaction by removing that name, but
     // a file server may still carry out a delayed link afterwards (I3).
     const isSingle = ({ seen, type }: RestoreStep) =>
       executor.isGuarded && dependencies.volume.kind === "network" && type !== "directory" && !isFileState(seen);
-    return await executor.readyIntents(steps.filter((step) => !isSingle(step)));
+    return await executor.readyIntents(
+      steps.filter((step) => !isSingle(step)),
+      signal,
+    );
   }
 
   private async submit(
