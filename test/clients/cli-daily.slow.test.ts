@@ -140,6 +140,7 @@ test("an error says that the path is a directory, a link or a file without histo
     ["rm old --if-revision 1", 4, /old has no history.*\n.*--etag/],
     ["rm touched --if-revision 1", 4, /another program has changed it/],
     ["restore nothing", 3, /Nothing is at nothing, and it has no history/],
+    ["restore found --snapshot absent --to x", 3, /There is no snapshot absent/],
     ["rollback known 9", 3, /known has no revision 9/],
     ["rollback touched 9", 3, /touched has no revision 9/],
   ] as const) {

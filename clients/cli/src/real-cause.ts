@@ -96,6 +96,8 @@ async function causeOf(error: SafefileError, context: CommandContext, command: C
   const { reason, metadata } = error;
   // The service has named the deleted link of a deployed path.
   if (reason === "PATH_NOT_FOUND" && metadata.link) return undefined;
+  // The snapshot is missing, whatever is at the path.
+  if (metadata.snapshot) return undefined;
   const operand = (...names: string[]): string | undefined => {
     const typed = command.args[command.registeredArguments.findIndex((each) => names.includes(each.name()))];
     return typed && volumePath(typed);
