@@ -35,6 +35,20 @@ test("a directory that it cannot close gets no private file", { skip: !IS_ROOT }
   assert(!existsSync(`${volume}/to/private/key`));
 });
 
+test("a dry run does not promise to close a setgid directory of another group", { skip: !IS_ROOT }, async (t) => {
+  const { volume, run } = await served(t);
+  const { uid, gid } = statSync(`${volume}/.safefile`);
+  for (const each of ["from", "from/private", "to", "to/private"]) {
+    mkdirSync(`${volume}/${each}`, 0o700);
+    chownSync(`${volume}/${each}`, uid, each === "to/private" ? 3000 : gid);
+  }
+  writeFileSync(`${volume}/from/private/key`, "secret", { mode: 0o644 });
+  chmodSync(`${volume}/to/private`, 0o2775);
+  assert.equal((await run("snapshot", "create", "from", "good")).code, 0);
+  const { stdout, stderr } = await run("restore", "from", "--snapshot", "good", "--to", "to", "--dry-run");
+  assert.match(stdout + stderr, /to\/private\/key: .*the job may not close it/);
+});
+
 for (const count of [1, 300])
   test(`a directory whose closing fails gets none of its ${count} private files`, { skip: !IS_ROOT }, async (t) => {
     const { volume, run } = await served(t);

@@ -10,7 +10,7 @@ import {
 import { type FilePath, parentOf } from "../../model/paths/path.js";
 import type { FoundDirectories } from "../../past/found-directories.js";
 import { rightsOf } from "../../past/stored-rights.js";
-import { hasCapability } from "../../volume/capabilities.js";
+import { hasCapability, keepsSetgid } from "../../volume/capabilities.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import { volumeUser } from "../../volume/user.js";
 import type { Volume } from "../../volume/volume.js";
@@ -120,7 +120,9 @@ export class OpenDirectories {
     // The round puts it before the files, whatever the mode leaves to the owner.
     const step: RestoreStep = { ...idle, action: "RESTORED", change, round: -1, note: noteOf(NARROWED) };
     const isOwn = live.owner?.uid === volumeUser().uid || hasCapability("FOWNER");
-    if (!isOwn || !intents.allows(step)) return { ...above, obstacle: path };
+    const rights = await volume.rights(path);
+    const losesSetgid = rights?.setgid && !keepsSetgid({ mode: 0o2000, gid: rights.owner.gid });
+    if (!isOwn || losesSetgid || !intents.allows(step)) return { ...above, obstacle: path };
     await this.closings.set(path, step);
     return { closed: [...above.closed, { path, mode }] };
   }
