@@ -1,14 +1,15 @@
 /** Files that only their directory's mode keeps private stay private when they come into an existing directory. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync, watch, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
 import { exitsWith, jsonLines, tempDir } from "../support/cli.js";
+import { until } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 import { shell } from "./samples.js";
 
 const cleanup = Cleanup.of({ after });
-const { volume, replica } = await startWorld(cleanup);
+const { volume, replica, client } = await startWorld(cleanup);
 const options = { address: replica.address, cwd: await tempDir(cleanup) };
 
 /** For each directory: its mode in the source, at the target before, and at the target afterwards. */
@@ -52,6 +53,28 @@ for (const [name, words, canUndo] of [
     if (!canUndo) return;
     await exitsWith(0, `undo --restore ${jsonLines(stdout).at(-1)?.restoreId}`, options);
     assert.deepEqual(modesAt(`${name}/to`), column(1));
+  });
+
+for (const [name, fill] of Object.entries({
+  merge: () => exitsWith(0, "cp -r first-merge/from first-merge/to --in-batches --merge", options),
+  transaction: () =>
+    client.changeTree([
+      { action: "write", path: "first-transaction/to/private/key", data: Buffer.from("secret") },
+      { action: "directory", path: "first-transaction/to/private", mode: 0o700 },
+    ]),
+}))
+  test(`a ${name} closes a directory before its files appear`, async (t) => {
+    await prepare(`first-${name}`);
+    const directory = `${volume}/first-${name}/to/private`;
+    const names: unknown[] = [];
+    const watcher = watch(directory, (_, changed) => names.push(changed));
+    t.after(() => watcher.close());
+    await fill();
+    writeFileSync(`${directory}/end`, "");
+    await until(() => names.includes("end"));
+    // A chmod of the watched directory is reported under its own name.
+    assert(names.includes("private") && names.lastIndexOf("private") < names.indexOf("key"), names.join());
+    assert.equal(statSync(directory).mode & 0o777, 0o700);
   });
 
 test("a restore closes only the directories that get files, also if it does not select them", async () => {

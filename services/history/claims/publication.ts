@@ -7,6 +7,7 @@
 
 import { ulid } from "ulid";
 import { eachOf } from "../../model/async/each.js";
+import { onlyCloses } from "../../model/attributes/directory-access.js";
 import { hasContent } from "../../model/link.js";
 import type { OperationId } from "../../model/operation.js";
 import { baseNameOf, type FilePath, pathHash } from "../../model/paths/path.js";
@@ -37,6 +38,7 @@ import {
   type PlanPhase,
   type PlanSteps,
   type Rename,
+  type RightsStep,
   readPlanPage,
   seenOf,
   wasOf,
@@ -49,6 +51,7 @@ const ATTEMPTS_MAX = 16;
 const FAILURES_MAX = 100;
 /** Error codes for an entry that no longer exists. ESTALE occurs when another host has removed an open directory. */
 const GONE = ["ENOENT", "ESTALE"];
+const UNREACHABLE = [...GONE, "ENOTDIR", "EACCES"];
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
 
 /** The file system has rejected the change of these live paths. `cause` is the error for the first one. */
@@ -102,6 +105,7 @@ export class TreePublication {
       if (pages.clear > 0) await volume.syncDirectory(volume.control(this.home));
     }
     if (await this.has("put")) {
+      const closed = await this.closeDirectories();
       await this.eachStep("put", PARALLEL, (step) => this.put(step));
       // Deletions come second, so that a moved file is always at one of its paths (I2).
       if (await this.has("gone")) await this.removeAll("gone");
@@ -109,16 +113,46 @@ export class TreePublication {
         if ((await this.has("put")) && !(await dateMoved(volume, path, BigInt(mtimeNs))))
           this.listener.onUndated?.(path);
       });
-      await this.eachStep("rights", 1, async ([path, mode, rights]) => {
-        if (!(await this.has("put"))) return;
-        await unless(GONE, volume.giveRights(path, mode, rights)).catch(ignoreNotPlain);
-        if (!(await this.has("put"))) await this.listener.onLate(path, mode);
+      await this.eachStep("rights", 1, async (step) => {
+        // A staged directory may have replaced an empty one that another program had made.
+        const inode = closed.get(step[0]);
+        if (inode === undefined || inode !== (await this.directoryInodeAt(step[0]))) await this.giveRights(step);
       });
     }
     await this.sync();
     await this.close("gone");
     await this.close("put");
     await this.keepAside();
+  }
+
+  /**
+   * Runs the `rights` steps that only shut other users out of a live directory, and returns the inodes of those. They come
+   * before `put`, or private files would be open until the last phase, and after a crash until recovery.
+   */
+  private async closeDirectories(): Promise<Map<FilePath, bigint>> {
+    const closed = new Map<FilePath, bigint>();
+    const close = async (step: RightsStep): Promise<void> => {
+      const [path, mode, rights] = step;
+      const inode = await this.directoryInodeAt(path);
+      if (inode === undefined) return;
+      const live = await unless(UNREACHABLE, this.volume.accessOf(path)).catch(ignoreNotPlain);
+      if (!live || !onlyCloses(live, { mode, rights })) return;
+      await this.giveRights(step);
+      closed.set(path, inode);
+    };
+    await this.eachStep("rights", PARALLEL, close, { isProgress: false });
+    return closed;
+  }
+
+  private async directoryInodeAt(path: FilePath): Promise<bigint | undefined> {
+    const stat = await unless(UNREACHABLE, this.volume.peek(path)).catch(ignoreNotPlain);
+    return stat?.type === "directory" ? stat.inode : undefined;
+  }
+
+  private async giveRights([path, mode, rights]: RightsStep): Promise<void> {
+    if (!(await this.has("put"))) return;
+    await unless(GONE, this.volume.giveRights(path, mode, rights)).catch(ignoreNotPlain);
+    if (!(await this.has("put"))) await this.listener.onLate(path, mode);
   }
 
   private has(directory: string): Promise<boolean> {
@@ -144,8 +178,8 @@ export class TreePublication {
     phase: Each,
     parallel: number,
     take: (step: PlanSteps[Each]) => Promise<void>,
-    /** Runs as many of the steps as possible in bulk, and returns the remaining steps for `take`. */
-    rest = async (steps: PlanSteps[Each][]) => steps,
+    /** `rest` runs as many of the steps as possible in bulk, and returns the remaining steps for `take`. */
+    { rest = async (steps: PlanSteps[Each][]) => steps, isProgress = true } = {},
   ) {
     for (let page = 0; page < this.pages[phase]; page++) {
       const steps = await readPlanPage(this.volume, this.operation, phase, page);
@@ -158,7 +192,7 @@ export class TreePublication {
       );
       if (this.failures.size === 0)
         await eachOf(await rest(last), 1, (step) => take(step).catch((error) => this.note(step[0], error)));
-      this.listener.onSteps?.(steps.length);
+      if (isProgress) this.listener.onSteps?.(steps.length);
     }
     const [first, ...others] = this.failures.keys();
     if (first) throw new ObstacleError([first, ...others], this.failures.get(first));
@@ -186,7 +220,7 @@ export class TreePublication {
       if (left.has(String(step[1]))) await this.dispose(phase, step);
       await this.remove(phase, step);
     };
-    await this.eachStep(phase, PARALLEL, take, rest);
+    await this.eachStep(phase, PARALLEL, take, { rest });
   }
 
   /**

@@ -1,5 +1,6 @@
 import { sameBytes } from "../content.js";
 import { commonRights, type DirectoryRights, hasEntries, withMode, withNarrowGroup } from "./acl.js";
+import { sameDirectoryRights } from "./file-metadata.js";
 
 /** All that decides who may use a directory. */
 export interface DirectoryAccess {
@@ -16,6 +17,13 @@ export const UNKNOWN_RIGHTS =
 
 /** Whether `mode` allows nothing that `other` denies. */
 export const isNoWider = (mode: number, other: number): boolean => (mode & ~other) === 0;
+
+/** Whether `wanted` differs from `live` only in that it takes rights from the group or from others. */
+export const onlyCloses = (live: DirectoryAccess, wanted: DirectoryAccess): boolean =>
+  wanted.mode !== live.mode &&
+  isNoWider(wanted.mode, live.mode) &&
+  isNoWider(live.mode & 0o700, wanted.mode) &&
+  sameDirectoryRights({ ...live.rights, acl: withMode(live.rights.acl, wanted.mode) }, wanted.rights);
 
 /** The bits that let the group and others list or enter a directory. */
 export const SHOWING_BITS = 0o055;
