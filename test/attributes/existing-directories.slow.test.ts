@@ -125,6 +125,22 @@ for (const [name, change, words] of [
     assert.deepEqual([modeOf(`${name}/to/private`), modeOf(`${name}/to/unlisted`)], [0o700, 0o755]);
   });
 
+for (const [name, change, words] of [
+  ["untouched", "true", ""],
+  ["excluded", "true", "--exclude key"],
+  ["added", "echo secret >private/new", ""],
+] as const)
+  test(`the undo of a merge ${name === "untouched" ? "opens" : "does not open"} a directory with ${name} files`, async () => {
+    const top = `merge-${name}`;
+    await prepare(top);
+    const { stdout, stderr } = await exitsWith(0, `cp -r ${top}/from ${top}/to --in-batches --merge`, options);
+    shell(`${volume}/${top}/to`, change);
+    const [label] = /tree-job=\w+/.exec(stdout + stderr) ?? assert.fail(stdout + stderr);
+    const [code, mode] = name === "untouched" ? [0, 0o755] : [7, 0o700];
+    await exitsWith(code, `undo ${top} --label ${label} ${words}`.trim(), options);
+    assert.equal(modeOf(`${top}/to/private`), mode);
+  });
+
 for (const [name, before, between, isWithheld] of [
   ["made", "rm -r to", "mkdir -pm 755 to/private", true],
   ["opened", "chmod 700 to/private", "chmod 755 to/private", true],

@@ -2,6 +2,7 @@ import { AccessDeniedError } from "../../errors/index.js";
 import { inBatches } from "../../model/async/batches.js";
 import { byText, yieldIfDue } from "../../model/async/event-loop.js";
 import { chained, flattened, type Items, mapped } from "../../model/async/sequences.js";
+import { SHOWING_BITS } from "../../model/attributes/directory-access.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { hasContent } from "../../model/link.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
@@ -83,14 +84,11 @@ export class Undo {
     using wanted = spill.list<RestoreStep>();
     using kept = spill.list<FilePath>();
     const spared = new Spared(this.job.request);
-    using closed = await spill.setOf(earlier?.steps ?? [], ({ path, change }) =>
-      change?.closing === "done" ? [path] : [],
-    );
     for await (const { steps } of chained(found, others))
       for (const step of steps) {
         const isSpared = await spared.isDeletedBy(step);
         if (isSpared) await kept.push(step.path);
-        await wanted.push(isSpared ? left(step, SPARED) : (await closed.has(step.path)) ? asReopening(step) : step);
+        await wanted.push(isSpared ? left(step, SPARED) : step);
       }
     await paired.keepWith(kept);
     await this.hardLinks.addSurvivors(dependencies, this.job, this.stop);
@@ -333,7 +331,10 @@ export class Undo {
     if (!change.rights || (await hasRights(volume, live, change))) return undefined;
     if (head.kind === "MAKE_DIRECTORY" && !(await hasRights(volume, live, head)))
       return left({ ...idle(path), type }, "another program changed it afterwards");
-    return { ...step, change: { ...change, keepsDirectory: true } };
+    const inPlace = { ...change, keepsDirectory: true };
+    if (oldest.isCaptured || !reopens(live.mode, mode ?? live.mode)) return { ...step, change: inPlace };
+    // A directory that was closed is opened last, when it is known which files stay in it.
+    return { ...step, round: LAST_ROUND, change: { ...inPlace, closing: "undone" } };
   }
 
   /** The step that removes a parent directory which the undone restore had created implicitly, without a revision. */
@@ -365,9 +366,9 @@ export class Undo {
 const withoutParents = (steps: Items<RestoreStep>): Items<RestoreStep> =>
   mapped(steps, (step) => (step.type === "directory" && step.note === NOT_EMPTY ? undefined : step));
 
-/** A directory that the undone job has closed is opened last, when it is known which files stay in it. */
-const asReopening = (step: RestoreStep): RestoreStep =>
-  step.change?.keepsDirectory ? { ...step, round: LAST_ROUND, change: { ...step.change, closing: "undone" } } : step;
+/** Whether `mode` lets more users list or enter a directory, and leaves the rights of its owner as they are. */
+const reopens = (live: number, mode: number): boolean =>
+  (mode & ~live & SHOWING_BITS) !== 0 && (mode & 0o700) === (live & 0o700);
 
 const typeOf = (held: PastContent): RestoreStep["type"] | "" => (held.is === "content" ? held.source.type : "");
 
