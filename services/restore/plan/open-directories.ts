@@ -110,7 +110,7 @@ export class OpenDirectories {
     );
     if (mode === live.mode) return await this.watch({ path, mode: mode | source.mode }, above);
     const idle: RestoreStep = { ...blank, path, type: "directory", action: "UNCHANGED", seen: "directory" };
-    const change = { kind: "MAKE_DIRECTORY", keepsDirectory: true, closing: "done", mode } as const;
+    const change = { kind: "MAKE_DIRECTORY", keepsDirectory: true, mode } as const;
     const noteOf = (text: string) =>
       `It ${source === UNKNOWN_PARENT ? text.replace(MORE_OPEN, UNKNOWN_SOURCE) : text}.`;
     if (path === this.target) {
