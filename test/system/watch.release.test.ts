@@ -73,6 +73,12 @@ class Seen {
     }
   }
 
+  /** A heartbeat comes only after all changes that the watch has learned of. */
+  async untilHeartbeat(): Promise<void> {
+    const heard = this.events.length;
+    await this.until(() => this.events.slice(heard).some(({ event }) => event.case === "heartbeat"));
+  }
+
   async end(): Promise<void> {
     this.stop.abort();
     await this.ended;
@@ -141,11 +147,7 @@ test("a watch reports each change of a tree once and in order, whichever replica
   await direct.until(() => direct.changes.length >= 3);
   await absent.until(() => absent.changes.length >= 1);
   await root.until(() => root.changes.length >= 4);
-  // A heartbeat comes only after all changes that were committed before it.
-  for (const each of [direct, root, single, absent]) {
-    const heard = each.events.length;
-    await each.until(() => each.events.slice(heard).some(({ event }) => event.case === "heartbeat"));
-  }
+  for (const each of [direct, root, single, absent]) await each.untilHeartbeat();
   assert.deepEqual(direct.changes, ["tree/a.txt@1", "tree/a.txt@2", "tree/a.txt@3"]);
   assert.deepEqual(single.changes, direct.changes);
   assert.deepEqual([...root.changes].sort(), ["top.txt@1", "top.txt@2", "top.txt@3", "treeless.txt@1"]);
@@ -233,14 +235,17 @@ test("a watch continues from its token, on another replica and after a restart",
   for (let n = 0; n < 700; n++) await (n % 2 ? one : two).write(`d/file-${n % 50}`, bytes(`${n}`));
   const resumed = await Seen.start(cleanup, two, "d", { recursive: true, resumeToken: token });
   await two.write("d/last", bytes("1"));
-  await resumed.until(() => resumed.changes.includes("d/last@1"));
+  // Each replica logs its changes in batches, so the last change need not be the last to arrive.
+  await resumed.until(() => resumed.changes.length >= 701);
+  await resumed.untilHeartbeat();
   assert.equal(resumed.gaps, 0);
   assert.equal(resumed.changes.length, 701);
   assertInOrder(resumed.changes);
   await cluster.running[0]?.replica.kill();
   const { client } = await cluster.add(0);
   const again = await Seen.start(cleanup, client, "d", { recursive: true, resumeToken: token });
-  await again.until(() => again.changes.includes("d/last@1"));
+  await again.until(() => again.changes.length >= 701);
+  await again.untilHeartbeat();
   assert.deepEqual([...again.changes].sort(), [...resumed.changes].sort());
   assert.equal(again.gaps, 0);
 });

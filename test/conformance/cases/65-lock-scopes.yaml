@@ -168,9 +168,11 @@
 - name: scope-expires
   shows: a lock that could not be renewed is LOCK_LOST
   steps:
-    - { fault: { on: RenewLock, refuse: { code: UNAVAILABLE } } }
+    # The first renewal passes, because it is part of the acquisition if the lock's answer is late. Otherwise it is sent
+    # within the first term, so the lock ends after 4 s at the latest.
+    - { fault: { on: RenewLock, skip: 1, refuse: { code: UNAVAILABLE } } }
     - do: within
-      with: { targets: [{ path: a }], ttlMs: 2000, steps: [{ verb: sleep, args: { ms: 3000 } }] }
+      with: { targets: [{ path: a }], ttlMs: 2000, steps: [{ verb: sleep, args: { ms: 4500 } }] }
       error: { code: ABORTED, reason: LOCK_LOST }
   plants:
     - { on: AcquireLock, refuse: { code: INTERNAL } }

@@ -31,7 +31,9 @@ test("I9: a file that is damaged in the received archive fails alone", async () 
   const { lockId } = await client.locks.acquire({ path: "damaged", subtree: true });
   const job = await client.importTree("damaged", await archiveOf(files));
   const spool = `${spools}/${readdirSync(spools)[0]}`;
-  writeFileSync(spool, readFileSync(spool, "latin1").replace("<content 700>", "<content ???>"), "latin1");
+  const damaged = readFileSync(spool, "latin1").replace("<content 700>", "<content ???>");
+  // The job is already reading the other entries, so the file must not be truncated.
+  writeFileSync(spool, damaged, { encoding: "latin1", flag: "r+" });
   await client.locks.release(lockId);
   const { failures } = await ended(client, job);
   assert.deepEqual(
