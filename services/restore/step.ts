@@ -98,8 +98,8 @@ export interface StepChange {
   readonly keepsDirectory?: boolean;
   /** With `keepsDirectory`: the service cannot list or enter the directory before this change. */
   readonly reopens?: true;
-  /** With `keepsDirectory`: the change opens a directory that the undone change had closed. */
-  readonly closing?: "undone";
+  /** With `keepsDirectory`: the change opens a directory that an undone change has closed at this time. */
+  readonly closedMs?: number;
   /** The path of the source revision, if it differs from the step's path. */
   readonly from?: FilePath | undefined;
   /** The operation whose record holds the source revision. */

@@ -80,6 +80,22 @@ export function commonRights(mode: number, acl: Uint8Array = NO_ACL): number {
     .reduce((bits, at) => bits & bytes.readUInt16LE(at + 2), (mode >> 3) & mode & 0o7);
 }
 
+/** What a mode and its ACL give to all but the owner, as three bits each, by uid and gid. The mask is applied. */
+export function grantsOf(mode: number, acl: Uint8Array, gid: number) {
+  const mask = (mode >> 3) & 0o7;
+  // Linux ignores an ACL whose mask is empty (`acl_permission_check` in fs/namei.c).
+  const bytes = Buffer.from(mask === 0 ? NO_ACL : acl);
+  const users = new Map<number, number>();
+  const groups = new Map<number, number>(hasEntries(bytes) ? [] : [[gid, mask]]);
+  for (const at of entriesOf(bytes)) {
+    const tag = bytes.readUInt16LE(at);
+    const id = tag === GROUP_OBJ ? gid : bytes.readUInt32LE(at + 4);
+    const granted = tag === USER ? users : tag === GROUP_OBJ || tag === GROUP ? groups : undefined;
+    granted?.set(id, (granted.get(id) ?? 0) | (bytes.readUInt16LE(at + 2) & mask));
+  }
+  return { users, groups, others: mode & 0o7 };
+}
+
 /** Permission bits and the access ACL that agrees with them. */
 export interface Permissions {
   readonly mode: number;

@@ -1,5 +1,5 @@
 import { sameBytes } from "../content.js";
-import { commonRights, type DirectoryRights, hasEntries, withMode, withNarrowGroup } from "./acl.js";
+import { commonRights, type DirectoryRights, grantsOf, hasEntries, withMode, withNarrowGroup } from "./acl.js";
 import { sameDirectoryRights } from "./file-metadata.js";
 
 /** All that decides who may use a directory. */
@@ -27,6 +27,30 @@ export const onlyCloses = (live: DirectoryAccess, wanted: DirectoryAccess): bool
 
 /** The bits that let the group and others list or enter a directory. */
 export const SHOWING_BITS = 0o055;
+
+const LIST_OR_ENTER = 0o5;
+
+/**
+ * Whether `wanted` may let a user list or enter a directory who cannot do so under `live`. The service does not know the
+ * groups of users, so it assumes any.
+ */
+export function admitsMore(live: DirectoryAccess, wanted: DirectoryAccess): boolean {
+  const now = grantsOf(live.mode, live.rights.acl, live.rights.owner.gid);
+  const then = grantsOf(wanted.mode, wanted.rights.acl, wanted.rights.owner.gid);
+  const least = [...now.groups.values()].reduce((all, bits) => all & bits, now.others);
+  const most = [...then.groups.values()].reduce((all, bits) => all | bits, then.others);
+  // The owner could change the mode, and so has all rights.
+  now.users.set(live.rights.owner.uid, LIST_OR_ENTER);
+  then.users.set(wanted.rights.owner.uid, LIST_OR_ENTER);
+  const gains = (before: number, after: number) => (after & ~before & LIST_OR_ENTER) !== 0;
+  const anyGains = (before: Map<number, number>, after: Map<number, number>, unnamed: number) =>
+    [...before.keys(), ...after.keys()].some((id) => gains(before.get(id) ?? least, after.get(id) ?? unnamed));
+  return (
+    gains(now.others, then.others) ||
+    anyGains(now.groups, then.groups, then.others) ||
+    anyGains(now.users, then.users, most)
+  );
+}
 
 type KnownAccess = Pick<DirectoryAccess, "mode"> & { readonly rights?: DirectoryRights | undefined };
 

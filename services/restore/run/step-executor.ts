@@ -136,7 +136,7 @@ export class StepExecutor {
       const made = await intents.sourcesOf(batch).catch(() => []);
       const prepare = async (step: RestoreStep, at: number) =>
         (await this.awaitedBy(step)) ??
-        (await exposureBy(this.dependencies, this.job, step, signal)) ??
+        (await exposureBy(this.dependencies, step, signal)) ??
         add(step, await intents.joined(step, step.change as StepChange, made[at]));
       await eachOf(batch, BATCH, (step, at) => prepare(step, at).catch(() => undefined));
     }
@@ -226,7 +226,7 @@ export class StepExecutor {
     const origin = await this.awaitedBy(step);
     const relation = step.follows ? "is the log of" : "was moved here from";
     if (origin) return left(step, `it ${relation} ${origin}, which did not come back`);
-    const exposure = await exposureBy(dependencies, job, step, signal);
+    const exposure = await exposureBy(dependencies, step, signal);
     if (exposure) return left(step, exposure);
     const intent = await this.intents.of(step, change);
     const submit = async (only: Intent, standing: Lease | undefined) => {

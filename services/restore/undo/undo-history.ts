@@ -93,7 +93,8 @@ const addsOnlyHardLink = ({ kind, isCaptured, content }: RevisionInfo, { content
   sameBytes(content.sha256, older.sha256) &&
   sameMetadata(content, older);
 
-function undoToOf(info: RevisionInfo): number | undefined {
+/** The revision to which an undo has gone back with this one; undefined for any other revision. */
+export function undoToOf(info: RevisionInfo): number | undefined {
   const label = info.record.labels[UNDO_TO] ?? "";
   if (isOutside(info) || !/^\d+$/.test(label)) return undefined;
   const target = Number(label);

@@ -2,7 +2,6 @@ import { AccessDeniedError } from "../../errors/index.js";
 import { inBatches } from "../../model/async/batches.js";
 import { byText, yieldIfDue } from "../../model/async/event-loop.js";
 import { chained, flattened, type Items, mapped } from "../../model/async/sequences.js";
-import { SHOWING_BITS } from "../../model/attributes/directory-access.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { hasContent } from "../../model/link.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
@@ -24,6 +23,7 @@ import { SPARED, Spared } from "../plan/spared.js";
 import { RecordedParents } from "../recorded-parents.js";
 import type { Cause } from "../request.js";
 import { blank, failed, left, marked, type RestorePlan, type RestoreStep, seenOf } from "../step.js";
+import { openingSteps, withClosedLeft } from "./closed-directories.js";
 import { endsOf } from "./ends-of.js";
 import { OtherEnds } from "./other-ends.js";
 import { UndoCapture } from "./undo-capture.js";
@@ -37,9 +37,6 @@ import { UndoScope } from "./undo-scope.js";
  * file is removed from its new name only if its old name was restored.
  */
 const PASSES_MAX = 4;
-
-/** Later than the rounds of moves. */
-const LAST_ROUND = 1_000_000;
 
 const UNPROVEN = "no complete capture had it before, so it may have been there already";
 
@@ -92,7 +89,8 @@ export class Undo {
       }
     await paired.keepWith(kept);
     await this.hardLinks.addSurvivors(dependencies, this.job, this.stop);
-    const arranged = await this.arrange(await this.hardLinks.applyTo(wanted), paired);
+    let arranged = await this.arrange(await this.hardLinks.applyTo(wanted), paired);
+    if (this.job.request.dryRun) arranged = await withClosedLeft(dependencies, spill, arranged, this.stop);
     const steps = chained(await this.hiddenSteps(), this.capture ? withoutParents(arranged) : arranged);
     if (!earlier) return { steps, after: await this.timesAfter(steps) };
     const touched = await spill.setOf(steps, directoriesOf);
@@ -283,7 +281,8 @@ export class Undo {
     const mayBeRemoved = onTop === 0 && cause.by !== "labels" && other?.kind !== "REMOVED";
     const isBuried =
       other && changes.slice(onTop).some(({ isSelected, kind }) => isSelected || (mayBeRemoved && kind === "REMOVED"));
-    const own = { steps: step ? [step] : [], fromRevision: oldest?.revision };
+    const steps = step ? await openingSteps(this.dependencies, step, oldest, history) : [];
+    const own = { steps, fromRevision: oldest?.revision };
     if (!isBuried || step?.action === "LEFT" || (step && isLastOnly)) return own;
     const why = `${other.author} changed it afterwards, in revision ${other.revision}`;
     return { ...own, steps: [...own.steps, left(idle(path), step ? `older changes stay: ${why}` : why)] };
@@ -331,10 +330,7 @@ export class Undo {
     if (!change.rights || (await hasRights(volume, live, change))) return undefined;
     if (head.kind === "MAKE_DIRECTORY" && !(await hasRights(volume, live, head)))
       return left({ ...idle(path), type }, "another program changed it afterwards");
-    const inPlace = { ...change, keepsDirectory: true };
-    if (oldest.isCaptured || !reopens(live.mode, mode ?? live.mode)) return { ...step, change: inPlace };
-    // A directory that was closed is opened last, when it is known which files stay in it.
-    return { ...step, round: LAST_ROUND, change: { ...inPlace, closing: "undone" } };
+    return { ...step, change: { ...change, keepsDirectory: true } };
   }
 
   /** The step that removes a parent directory which the undone restore had created implicitly, without a revision. */
@@ -365,10 +361,6 @@ export class Undo {
  */
 const withoutParents = (steps: Items<RestoreStep>): Items<RestoreStep> =>
   mapped(steps, (step) => (step.type === "directory" && step.note === NOT_EMPTY ? undefined : step));
-
-/** Whether `mode` lets more users list or enter a directory, and leaves the rights of its owner as they are. */
-const reopens = (live: number, mode: number): boolean =>
-  (mode & ~live & SHOWING_BITS) !== 0 && (mode & 0o700) === (live & 0o700);
 
 const typeOf = (held: PastContent): RestoreStep["type"] | "" => (held.is === "content" ? held.source.type : "");
 

@@ -1,0 +1,153 @@
+/** An undo does not open a directory in which files stay that came while it was closed. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, statSync, watch, writeFileSync } from "node:fs";
+import { after, test } from "node:test";
+import { Cleanup } from "../support/cleanup.js";
+import { exitsWith, jsonLines, tempDir } from "../support/cli.js";
+import { until } from "../support/eventually.js";
+import { startWorld } from "../support/world.js";
+import { shell } from "./samples.js";
+
+const cleanup = Cleanup.of({ after });
+const { volume, replica, client } = await startWorld(cleanup);
+const options = { address: replica.address, cwd: await tempDir(cleanup) };
+
+const modeOf = (path: string) => statSync(`${volume}/${path}`).mode & 0o777;
+const write = (path: string, text: string, labels = {}) => client.write(path, Buffer.from(text), { labels });
+const undo = (name: string, code: number, more = "") =>
+  exitsWith(code, `undo ${name} --label by=${name} ${more}`.trim(), options);
+
+/** Makes `name/d` with a file of another program, and changes its mode from `before` to `mode`. */
+async function close(name: string, mode = 0o700, before = 0o755): Promise<void> {
+  shell(volume, `mkdir -p ${name}/d; echo old >${name}/d/old; chmod ${before.toString(8)} ${name}/d`);
+  // The closing must fall into a later millisecond than the file.
+  const { ctimeMs } = statSync(`${volume}/${name}/d/old`);
+  await until(() => Date.now() > ctimeMs + 1);
+  await client.changeTree([{ action: "directory", path: `${name}/d`, mode }], { labels: { by: name } });
+}
+
+/** The clock that dates files can be a tick of the kernel behind that of the replica. */
+async function afterTick(): Promise<void> {
+  const nowMs = Date.now();
+  await until(() => {
+    writeFileSync(`${volume}/tick`, "x");
+    return statSync(`${volume}/tick`).ctimeMs > nowMs + 1;
+  });
+}
+
+test("a directory stays closed after a capture has recorded it and its newer file", async () => {
+  await close("captured");
+  await exitsWith(0, "capture captured", options);
+  shell(volume, "echo secret >captured/d/new");
+  await exitsWith(0, "capture captured", options);
+  shell(volume, "touch captured/d");
+  await exitsWith(0, "capture captured", options);
+  await undo("captured", 7);
+  assert.equal(modeOf("captured/d"), 0o700);
+});
+
+for (const [name, change] of Object.entries({
+  replaced: (path: string) => write(path, "other", { by: "replaced" }),
+  deleted: (path: string) => client.remove(path, { labels: { by: "deleted" } }),
+}))
+  test(`a directory stays closed if the undo brings back a newer file that was ${name}`, async () => {
+    await close(name);
+    await write(`${name}/d/new`, "secret");
+    await change(`${name}/d/new`);
+    assert.match(JSON.stringify(await undo(name, 7, "--dry-run")), /It stays closed/);
+    await undo(name, 7);
+    assert.equal(readFileSync(`${volume}/${name}/d/new`, "utf8"), "secret");
+    assert.equal(modeOf(`${name}/d`), 0o700);
+  });
+
+test("a directory opens if the undo brings back only older files, also at its second attempt", async () => {
+  await close("again");
+  await write("again/d/old", "other", { by: "again" });
+  await write("again/d/own", "secret", { by: "again" });
+  await undo("again", 0, "--dry-run");
+  await write("again/d/new", "secret");
+  assert.match(JSON.stringify(await undo("again", 7, "--dry-run")), /It stays closed/);
+  await undo("again", 7);
+  assert.equal(modeOf("again/d"), 0o700);
+  await client.remove("again/d/new");
+  await undo("again", 0);
+  assert.deepEqual([modeOf("again/d"), readFileSync(`${volume}/again/d/old`, "utf8")], [0o755, "old\n"]);
+});
+
+test("a plan leaves a directory closed that got a file after the dry run", async () => {
+  await close("planned");
+  const { stderr } = await undo("planned", 0, "--dry-run");
+  await write("planned/d/new", "secret");
+  await exitsWith(7, `apply-plan ${/apply-plan (\w+)/.exec(stderr)?.[1]}`, options);
+  assert.equal(modeOf("planned/d"), 0o700);
+});
+
+for (const [before, closed, withNewer] of [
+  [0o755, 0o500, 0o700],
+  [0o555, 0o700, 0o700],
+  [0o755, 0o000, 0o700],
+] as const) {
+  const [from, to] = [before, closed].map((mode) => mode.toString(8));
+  test(`the undo of a change from ${from} to ${to} opens the directory`, async () => {
+    const name = `plain-${to}`;
+    await close(name, closed, before);
+    await undo(name, 0, "--dry-run");
+    const { stdout } = await undo(name, 0, "--json");
+    assert.equal(modeOf(`${name}/d`), before);
+    await exitsWith(0, `undo --restore ${jsonLines(stdout).at(-1)?.restoreId}`, options);
+    assert.equal(modeOf(`${name}/d`), closed);
+    shell(volume, `chmod 700 ${name}/d`);
+  });
+
+  test(`the undo of a change from ${from} to ${to} gives rights only to the owner if a file is newer`, async () => {
+    const name = `newer-${to}`;
+    await close(name, closed, before);
+    await afterTick();
+    shell(volume, `chmod 700 ${name}/d; echo secret >>${name}/d/old; chmod ${to} ${name}/d`);
+    await undo(name, 7);
+    assert.equal(modeOf(`${name}/d`), withNewer);
+  });
+}
+
+test("an undo removes the files of a read-only directory before others can enter it", async (t) => {
+  shell(volume, "mkdir -pm 755 order/d");
+  const labels = { by: "order" };
+  await client.changeTree(
+    [
+      { action: "write", path: "order/d/key", data: Buffer.from("secret") },
+      { action: "directory", path: "order/d", mode: 0o500 },
+    ],
+    { labels },
+  );
+  const names: unknown[] = [];
+  const watcher = watch(`${volume}/order/d`, (_, changed) => names.push(changed));
+  t.after(() => watcher.close());
+  await undo("order", 0);
+  writeFileSync(`${volume}/order/d/end`, "");
+  await until(() => names.includes("end"));
+  assert(names.includes("key") && names.lastIndexOf("key") < names.lastIndexOf("d"), names.join());
+  assert.deepEqual([modeOf("order/d"), existsSync(`${volume}/order/d/key`)], [0o755, false]);
+});
+
+for (const [name, saved, since, code] of [
+  ["granted", "true", "setfacl -m u:3000:rx d", 7],
+  ["revoked", "setfacl -m u:3000:rx d", "setfacl -b d", 0],
+] as const)
+  test(`the undo of a restore ${code ? "does not give" : "takes"} back an ACL entry if a file is newer`, async () => {
+    shell(volume, `mkdir -pm 750 ${name}/d; cd ${name}; ${saved}`);
+    await exitsWith(0, `snapshot create ${name} ${name}`, options);
+    shell(`${volume}/${name}`, since);
+    const { stdout } = await exitsWith(0, `restore ${name} --snapshot ${name} --json`, options);
+    await write(`${name}/d/new`, "secret");
+    await exitsWith(code, `undo --restore ${jsonLines(stdout).at(-1)?.restoreId}`, options);
+    shell(`${volume}/${name}`, "! getfacl -n d | grep 3000");
+  });
+
+test("the undo of a caller leaves a directory closed in which a newer file stays", async () => {
+  const since = new Date();
+  await close("caller");
+  await afterTick();
+  shell(volume, "echo secret >caller/d/new");
+  await exitsWith(7, `undo caller --identity anonymous --since ${since.toISOString()}`, options);
+  assert.equal(modeOf("caller/d"), 0o700);
+});
