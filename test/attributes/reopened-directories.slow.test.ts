@@ -151,3 +151,51 @@ test("the undo of a caller leaves a directory closed in which a newer file stays
   await exitsWith(7, `undo caller --identity anonymous --since ${since.toISOString()}`, options);
   assert.equal(modeOf("caller/d"), 0o700);
 });
+
+for (const [name, words] of [
+  ["removed", "rm -r removed/d"],
+  ["moved", "mv moved/d moved/e"],
+] as const)
+  test(`a directory that was closed and then ${name} comes back closed while it has a newer file`, async () => {
+    await close(name);
+    await write(`${name}/d/new`, "secret");
+    await exitsWith(0, `${words} --label by=${name}`, options);
+    assert.match(JSON.stringify(await undo(name, 7, "--dry-run")), /It stays closed/);
+    await undo(name, 7);
+    assert.deepEqual([modeOf(`${name}/d`), readFileSync(`${volume}/${name}/d/new`, "utf8")], [0o700, "secret"]);
+    await client.remove(`${name}/d/new`);
+    await undo(name, 0);
+    assert.equal(modeOf(`${name}/d`), 0o755);
+  });
+
+test("a directory that was closed and then removed comes back open without a newer file", async () => {
+  await close("gone");
+  await exitsWith(0, "rm -r gone/d --label by=gone", options);
+  await undo("gone", 0, "--dry-run");
+  await undo("gone", 0);
+  assert.deepEqual([modeOf("gone/d"), readFileSync(`${volume}/gone/d/old`, "utf8")], [0o755, "old\n"]);
+});
+
+test("a file is not newer because a capture came later, or because its other hard link was replaced", async () => {
+  shell(volume, "mkdir -p linked/d; echo old >linked/d/one; ln linked/d/one linked/d/two");
+  await exitsWith(0, "capture linked", options);
+  await close("linked");
+  await exitsWith(0, "capture linked", options);
+  await write("linked/d/one", "secret", { by: "linked" });
+  await undo("linked", 0);
+  assert.equal(modeOf("linked/d"), 0o755);
+});
+
+test("a captured file is newer after a write that keeps its size and mtime", async () => {
+  await close("hidden");
+  await exitsWith(0, "capture hidden", options);
+  shell(`${volume}/hidden`, "touch -r d/old time; echo key >d/old; touch -r time d/old");
+  await undo("hidden", 7);
+  assert.equal(modeOf("hidden/d"), 0o700);
+});
+
+test("a dry run says if it cannot look into a directory", async () => {
+  await close("blind", 0o300);
+  assert.match(JSON.stringify(await undo("blind", 0, "--dry-run")), /The dry run cannot look into all of it/);
+  await undo("blind", 0);
+});

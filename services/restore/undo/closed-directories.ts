@@ -4,9 +4,9 @@
  */
 import { asHint } from "../../model/async/hint.js";
 import type { Items } from "../../model/async/sequences.js";
-import { admitsMore } from "../../model/attributes/directory-access.js";
+import { admitsMore, type DirectoryAccess } from "../../model/attributes/directory-access.js";
 import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
-import { rightsOf } from "../../past/stored-rights.js";
+import { rightsOf, storedRights } from "../../past/stored-rights.js";
 import { isLeftOut } from "../../read/query/listing.js";
 import { revisionsOf } from "../../read/query/revisions.js";
 import type { Spill } from "../../volume/spill/spill.js";
@@ -24,32 +24,56 @@ const OWNER_LISTS = 0o500;
 
 export const STAYS_CLOSED =
   "It stays closed, since files in it may have come or changed while it was closed. If others may read them, open it by chmod, chgrp or setfacl.";
+const UNREADABLE =
+  "The dry run cannot look into all of it. It stays closed if it has files that are newer than its closing.";
 
 /**
  * The steps that carry out `step`, which takes back `oldest` and the changes after it. If it opens a directory, an
- * auxiliary step first gives the owner its rights, which the service needs for the files there.
+ * auxiliary step first gives the owner its rights, which the service needs for the files there. That step also brings
+ * back a directory that is gone, as closed as it was last.
  *
  * The undo of a capture opens at once. It repairs accidents such as `chmod -R 700`, after which services go on writing.
  */
 export async function openingSteps(
-  { volume }: Dependencies,
+  on: Dependencies,
   step: RestoreStep,
   oldest: UndoRevision,
-  { head = oldest }: UndoHistory,
+  history: UndoHistory,
 ): Promise<RestoreStep[]> {
   const { path, change } = step;
-  if (!change?.keepsDirectory || oldest.isCaptured) return [step];
-  const [live, liveRights] = await Promise.all([volume.peek(path), volume.rights(path)]);
-  const rights = rightsOf(change.rights);
-  if (!live || !liveRights || !rights) return [step];
-  const { mode = live.mode } = change;
-  if (!admitsMore({ mode: live.mode, rights: liveRights }, { mode, rights })) return [step];
-  const last = { ...step, round: LAST_ROUND, change: { ...change, closedMs: oldest.recordedMs ?? 0 } };
-  const forOwner = live.mode | (mode & OWNER_BITS);
-  if (forOwner === live.mode) return [last];
-  // This step reverts no revision, so that a later undo can still open the directory.
-  const first = { kind: change.kind, keepsDirectory: true, mode: forOwner, undoTo: head.revision };
+  const rights = rightsOf(change?.rights);
+  if (change?.mode === undefined || !rights || oldest.isCaptured) return [step];
+  const closed = change.keepsDirectory ? await liveStateOf(on, path, history) : lastStateOf(history, oldest);
+  if (!closed || !admitsMore(closed, { mode: change.mode, rights })) return [step];
+  const opening = { ...change, keepsDirectory: true, closedMs: oldest.recordedMs ?? 0 };
+  const last = { ...step, round: LAST_ROUND, change: opening };
+  const mode = closed.mode | (change.mode & OWNER_BITS);
+  if (change.keepsDirectory && mode === closed.mode) return [last];
+  const first = { ...change, mode, rights: storedRights(closed.rights), undoTo: closed.revision };
   return [{ ...step, serves: path, change: first }, last];
+}
+
+/** The rights of a directory at a revision. A step back to it leaves the closing in effect, for a later undo. */
+type DirectoryState = DirectoryAccess & { readonly revision: number };
+
+async function liveStateOf(
+  { volume }: Dependencies,
+  path: FilePath,
+  { head }: UndoHistory,
+): Promise<DirectoryState | undefined> {
+  const [stat, rights] = await Promise.all([volume.peek(path), volume.rights(path)]);
+  return stat && rights && head && { mode: stat.mode, rights, revision: head.revision };
+}
+
+/** The state of a directory before the newest change that has removed or replaced it. */
+function lastStateOf(history: UndoHistory, oldest: UndoRevision): DirectoryState | undefined {
+  for (const change of history.inEffect()) {
+    if (change.revision <= oldest.revision) break;
+    const last = change.before ?? (change.kind === "REMOVE_DIRECTORY" ? change : undefined);
+    const rights = rightsOf(last?.rights);
+    if (last?.mode !== undefined && rights) return { mode: last.mode, rights, revision: change.revision - 1 };
+  }
+  return undefined;
 }
 
 /**
@@ -97,9 +121,9 @@ export async function withClosedLeft(
     if (change?.keepsDirectory && serves && ~((await on.volume.peek(path))?.mode ?? 0) & OWNER_LISTS)
       for (const each of [path, ...ancestorsOf(path)]) await unreadable.add(each);
     if (change?.closedMs === undefined) return step;
-    const isClosed =
-      (await getsNewerFile.has(path)) ||
-      (!(await unreadable.has(path)) && (await staysClosed(on, step, signal, (each) => changed.has(each))));
+    if (await getsNewerFile.has(path)) return left(step, STAYS_CLOSED);
+    if (await unreadable.has(path)) return { ...step, note: UNREADABLE };
+    const isClosed = step.seen === "directory" && (await staysClosed(on, step, signal, (each) => changed.has(each)));
     return isClosed ? left(step, STAYS_CLOSED) : step;
   };
   const predicted = spill.list<RestoreStep>();
@@ -114,9 +138,11 @@ export async function withClosedLeft(
 async function liveTimeOf(on: Dependencies, path: FilePath): Promise<number> {
   const head = await on.revisions.head(path);
   const newest = head && revisionsOf(path, head).at(-1);
-  const undoTo = newest && undoToOf(newest);
-  if (undoTo && (await on.files.peek(path))?.revision === newest?.revision)
-    return await revisionTimeOf(on, path, undoTo);
+  // The ctime of a file that still has its revision tells nothing: a change of another hard link sets it, too.
+  if (newest && (await on.files.peek(path))?.revision === newest.revision) {
+    const undoTo = undoToOf(newest);
+    return undoTo ? await revisionTimeOf(on, path, undoTo) : newest.timeMs;
+  }
   // A capture is later than the change that it records.
   const changedMs = head && !head.change.captured ? head.record.timeMs : 0;
   const ctimeNs = (await unless(["ENOENT"], on.volume.peek(path)))?.ctimeNs ?? 0n;

@@ -58,9 +58,9 @@ export class Report {
       throw new CliError("Nothing to take back: no such change was made, or each is undone already.", EXIT.notFound);
     }
     const hasChanged = !this.isDryRun && restored + deleted > 0;
-    const then = hasChanged
-      ? `${this.output.proposal`undo --restore ${undoId}`} takes this back`
-      : "nothing was changed";
+    // A directory that stays closed may have got the rights of its owner back.
+    const unchanged = `${this.isDryRun || left === 0 ? "nothing" : "no file"} was changed`;
+    const then = hasChanged ? `${this.output.proposal`undo --restore ${undoId}`} takes this back` : unchanged;
     await this.output.item(
       {
         event: "end",
