@@ -6,7 +6,8 @@ launch() {
   package=$1 main=$1/$2 major_min=$3 flags=$4
   shift 4
   if [ ! -f "$main" ]; then
-    echo "${0##*/}: this package was packed without its build. Install it again, and let npm run its prepare script." >&2
+    echo "${0##*/}: this package was packed without its build. Install it again, and let npm run its prepare script." \
+      "In a clone, use \`make run\` and node_modules/.bin/safefile instead." >&2
     exit 78
   fi
   # npm puts a dependency into the node_modules of the package, or of a directory above it.
