@@ -9,8 +9,8 @@ import type { Volume } from "../volume/volume.js";
 import type { StepChange } from "./step.js";
 
 /**
- * Whether a live directory has the wanted mode and rights (owner, ACLs and attributes). The owner is compared only if
- * the service runs as root, since it could not restore the owner otherwise.
+ * Whether a live directory has the wanted mode and rights (owner, ACLs and attributes). The owner and the group are
+ * compared only as far as the service could restore them.
  */
 export async function hasRights(
   volume: Pick<Volume, "rights">,
@@ -26,5 +26,7 @@ export async function hasRights(
     const allowed = withoutGroup({ ...then, mode, owner: now.owner, setgid: false });
     if (allowed.mode === live.mode && hasDirectoryRights(now, allowed)) return true;
   }
-  return mode === live.mode && hasDirectoryRights(now, volumeUser().uid === 0 ? then : { ...then, owner: now.owner });
+  const { uid } = volumeUser();
+  const gid = now.owner.uid === uid && !isGroupLost(then.owner, now.owner) ? then.owner.gid : now.owner.gid;
+  return mode === live.mode && hasDirectoryRights(now, uid === 0 ? then : { ...then, owner: { ...now.owner, gid } });
 }

@@ -69,3 +69,18 @@ for (const count of [1, 300])
     assert.deepEqual([readdirSync(`${volume}/to/stuck`).length, readdirSync(`${volume}/to/fine`).length], [0, count]);
     assert.match(stdout + stderr, /to\/stuck is not as closed as its source/);
   });
+
+test("a directory gets back a group of the replica, if only its group differs", { skip: !IS_ROOT }, async (t) => {
+  const { volume, run } = await served(t);
+  const { uid, gid } = statSync(`${volume}/.safefile`);
+  mkdirSync(`${volume}/team`, 0o750);
+  chownSync(`${volume}/team`, uid, gid);
+  assert.equal((await run("snapshot", "create", "team", "good")).code, 0);
+  chownSync(`${volume}/team`, uid, 3000);
+  const { code, stderr } = await run("restore", "team", "--tree", "--snapshot", "good");
+  assert.deepEqual([code, statSync(`${volume}/team`).gid], [0, gid], stderr);
+  assert.doesNotMatch(stderr, /did not keep/);
+  chownSync(`${volume}/team`, 3000, gid);
+  assert.match((await run("restore", "team", "--tree", "--snapshot", "good")).stderr, /did not keep its owner/);
+  assert.doesNotMatch((await run("jobs")).stderr, /did not keep/, "a list repeats no warning of an old job");
+});

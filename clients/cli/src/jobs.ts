@@ -95,7 +95,8 @@ export async function jobs(context: CommandContext, jobId: string | undefined, f
         .sort()
         .at(-1),
     );
-    await output.item(heads[at]!.document, lineOf(heads[at]!));
+    // `item` would repeat the warnings of every old job.
+    await output.items([heads[at]!], ({ document }) => document, lineOf);
     heads[at] = await next(lists[at]!);
   }
 }
