@@ -1,9 +1,9 @@
 /** An undo does not open a directory in which files stay that came while it was closed. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, statSync, watch, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync, watch, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { exitsWith, jsonLines, tempDir } from "../support/cli.js";
+import { exitsWith, jsonLines, safefile, tempDir } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 import { shell } from "./samples.js";
@@ -198,4 +198,46 @@ test("a dry run says if it cannot look into a directory", async () => {
   await close("blind", 0o300);
   assert.match(JSON.stringify(await undo("blind", 0, "--dry-run")), /The dry run cannot look into all of it/);
   await undo("blind", 0);
+});
+
+const setMode = (path: string, mode: number, by: string) =>
+  client.changeTree([{ action: "directory", path, mode }], { labels: { by } });
+
+for (const [name, words, mode, holder] of [
+  ["reopened", "rm reopened/d/new", 0o755, undefined],
+  ["remade", "rm -r remade/d", 0o755, undefined],
+  ["narrower", "rm -r narrower/d", 0o750, undefined],
+  ["swapped", "mv swapped/d swapped/e", 0o755, "swapped/e/new"],
+] as const)
+  test(`a file from a closed directory does not come back into one that is open now: ${name}`, async () => {
+    await close(name);
+    await write(`${name}/d/new`, "secret");
+    await exitsWith(0, `${words} --label by=${name}`, options);
+    await setMode(`${name}/d`, mode, name);
+    assert.match(JSON.stringify(await undo(name, 7, "--dry-run")), /d\/new: .*was more closed/);
+    await undo(name, 7);
+    await undo(name, 7);
+    assert.deepEqual([modeOf(`${name}/d`), readdirSync(`${volume}/${name}/d`)], [0o755, ["old"]]);
+    if (holder) assert.deepEqual([modeOf(`${name}/e`), readFileSync(`${volume}/${holder}`, "utf8")], [0o700, "secret"]);
+    shell(volume, `chmod 700 ${name}/d`);
+    await safefile(`undo ${name} --label by=${name}`.split(" "), options);
+    assert.deepEqual([modeOf(`${name}/d`), readFileSync(`${volume}/${name}/d/new`, "utf8")], [0o700, "secret"]);
+  });
+
+test("a file that came after its directory was opened again comes back", async () => {
+  await close("public");
+  await setMode("public/d", 0o755, "public");
+  await afterTick();
+  await write("public/d/new", "public");
+  await exitsWith(0, "rm -r public/d --label by=public", options);
+  await undo("public", 0);
+  assert.deepEqual([modeOf("public/d"), readdirSync(`${volume}/public/d`).sort()], [0o755, ["new", "old"]]);
+});
+
+test("a directory that was closed and then removed gets its time back", async () => {
+  await close("dated");
+  shell(volume, "touch -d @1600000000 dated/d");
+  await client.changeTree([{ action: "remove", path: "dated/d", recursive: true }], { labels: { by: "dated" } });
+  await undo("dated", 0, "--keep-times");
+  assert.equal(statSync(`${volume}/dated/d`).mtimeMs, 1_600_000_000_000);
 });

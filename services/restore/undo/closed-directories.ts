@@ -15,7 +15,7 @@ import type { RestoreDependencies } from "../dependencies.js";
 import { failed, left, type RestoreStep } from "../step.js";
 import { type UndoHistory, type UndoRevision, undoToOf } from "./undo-history.js";
 
-type Dependencies = Pick<RestoreDependencies, "volume" | "files" | "listing" | "revisions">;
+export type Dependencies = Pick<RestoreDependencies, "volume" | "files" | "listing" | "revisions">;
 
 /** Later than the rounds of moves. */
 const LAST_ROUND = 1_000_000;
@@ -43,7 +43,7 @@ export async function openingSteps(
   const { path, change } = step;
   const rights = rightsOf(change?.rights);
   if (change?.mode === undefined || !rights || oldest.isCaptured) return [step];
-  const closed = change.keepsDirectory ? await liveStateOf(on, path, history) : lastStateOf(history, oldest);
+  const closed = change.keepsDirectory ? await liveStateOf(on, path, history) : lastStateOf(history, oldest.revision);
   if (!closed || !admitsMore(closed, { mode: change.mode, rights })) return [step];
   const opening = { ...change, keepsDirectory: true, closedMs: oldest.recordedMs ?? 0 };
   const last = { ...step, round: LAST_ROUND, change: opening };
@@ -56,19 +56,21 @@ export async function openingSteps(
 /** The rights of a directory at a revision. A step back to it leaves the closing in effect, for a later undo. */
 type DirectoryState = DirectoryAccess & { readonly revision: number };
 
-async function liveStateOf(
-  { volume }: Dependencies,
+export async function liveStateOf(
+  { files, volume }: Dependencies,
   path: FilePath,
   { head }: UndoHistory,
 ): Promise<DirectoryState | undefined> {
-  const [stat, rights] = await Promise.all([volume.peek(path), volume.rights(path)]);
-  return stat && rights && head && { mode: stat.mode, rights, revision: head.revision };
+  const live = await files.peek(path);
+  if (live?.type !== "directory" || !head) return undefined;
+  const rights = await volume.rights(path);
+  return rights && { mode: live.mode, rights, revision: head.revision };
 }
 
 /** The state of a directory before the newest change that has removed or replaced it. */
-function lastStateOf(history: UndoHistory, oldest: UndoRevision): DirectoryState | undefined {
+export function lastStateOf(history: UndoHistory, afterRevision = 0): DirectoryState | undefined {
   for (const change of history.inEffect()) {
-    if (change.revision <= oldest.revision) break;
+    if (change.revision <= afterRevision) break;
     const last = change.before ?? (change.kind === "REMOVE_DIRECTORY" ? change : undefined);
     const rights = rightsOf(last?.rights);
     if (last?.mode !== undefined && rights) return { mode: last.mode, rights, revision: change.revision - 1 };
@@ -150,5 +152,5 @@ async function liveTimeOf(on: Dependencies, path: FilePath): Promise<number> {
 }
 
 /** A revision that cannot be read counts as new. */
-const revisionTimeOf = async ({ revisions }: Dependencies, path: FilePath, revision: number): Promise<number> =>
+export const revisionTimeOf = async ({ revisions }: Dependencies, path: FilePath, revision: number): Promise<number> =>
   (await asHint(revisions.find(path, revision)))?.timeMs ?? Number.POSITIVE_INFINITY;

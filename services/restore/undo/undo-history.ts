@@ -187,7 +187,9 @@ export class UndoHistory {
 
   /** A directory's mtime before the selected changes. Undefined if it is unknown, or if other changes have followed. */
   get directoryTimeBefore(): bigint | undefined {
-    const oldest = this.head?.isSelected && [...this.revisions.values()].findLast(({ isSelected }) => isSelected);
+    // A call that only sets the rights of a directory leaves its time.
+    const mayDate = ({ kind, before, isCaptured }: UndoRevision) => kind !== "MAKE_DIRECTORY" || !before || isCaptured;
+    const oldest = this.head?.isSelected && this.selected.findLast(mayDate);
     if (!oldest) return undefined;
     if (oldest.isCaptured) return this.before(oldest)?.mtimeNs;
     return oldest.kind === "REMOVE_DIRECTORY" ? oldest.mtimeNs : undefined;
@@ -196,6 +198,15 @@ export class UndoHistory {
   /** Undefined for the first revision of the path. */
   before({ revision }: UndoRevision): UndoRevision | undefined {
     return this.revisions.get(revision - 1);
+  }
+
+  /** The first revision after `change` that is not minor. */
+  after({ revision }: UndoRevision): UndoRevision | undefined {
+    for (let next = revision + 1; next <= (this.head?.revision ?? 0); next++) {
+      const found = this.revisions.get(next);
+      if (found && !found.isMinor) return found;
+    }
+    return undefined;
   }
 
   /** What the path held right before a change. */

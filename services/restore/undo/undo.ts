@@ -26,6 +26,7 @@ import { blank, failed, left, marked, type RestorePlan, type RestoreStep, seenOf
 import { openingSteps, withClosedLeft } from "./closed-directories.js";
 import { endsOf } from "./ends-of.js";
 import { OtherEnds } from "./other-ends.js";
+import { PRIVATE, PrivateFiles } from "./private-files.js";
 import { UndoCapture } from "./undo-capture.js";
 import { UndoHistory, type UndoRevision } from "./undo-history.js";
 import { movesOf, type UndoMove, UndoMoves, type UndoPath } from "./undo-moves.js";
@@ -54,6 +55,7 @@ export class Undo {
   /** The mtimes that directories had before the changes that are undone. */
   private readonly times: SpillMap<FilePath, bigint>;
   private readonly oldNames: OldNames;
+  private readonly privateFiles: PrivateFiles;
   private capture: UndoCapture | undefined;
 
   constructor(
@@ -69,6 +71,7 @@ export class Undo {
     this.hardLinks = new HardLinks(spill);
     this.times = spill.map();
     this.scope = new UndoScope(job.request, undone?.request, this.mayRead);
+    this.privateFiles = new PrivateFiles(dependencies, spill);
     this.oldNames = new OldNames(dependencies.volume);
   }
 
@@ -83,9 +86,9 @@ export class Undo {
     const spared = new Spared(this.job.request);
     for await (const { steps } of chained(found, others))
       for (const step of steps) {
-        const isSpared = await spared.isDeletedBy(step);
-        if (isSpared) await kept.push(step.path);
-        await wanted.push(isSpared ? left(step, SPARED) : step);
+        const why = (await spared.isDeletedBy(step)) ? SPARED : (await this.privateFiles.isExposedBy(step)) && PRIVATE;
+        if (why) await kept.push(step.path);
+        await wanted.push(why ? left(step, why) : step);
       }
     await paired.keepWith(kept);
     await this.hardLinks.addSurvivors(dependencies, this.job, this.stop);
@@ -252,6 +255,7 @@ export class Undo {
       const { cause } = this;
       const visits = cause.by === "labels" && !cause.isLastOnly ? history.visits() : new Map<UndoRevision, number>();
       const { steps, fromRevision } = await this.stepsOf(path, history, visits);
+      await this.privateFiles.note(path, history, steps[0]);
       const mtimeNs = isSelected ? history.directoryTimeBefore : undefined;
       if (mtimeNs !== undefined) await this.times.set(path, mtimeNs);
       const ends = endsOf(path, history, visits, steps[0]?.action === "LEFT" ? undefined : fromRevision);
