@@ -37,6 +37,7 @@ async function afterTick(): Promise<void> {
 
 test("a directory stays closed after a capture has recorded it and its newer file", async () => {
   await close("captured");
+  await afterTick();
   await exitsWith(0, "capture captured", options);
   shell(volume, "echo secret >captured/d/new");
   await exitsWith(0, "capture captured", options);
@@ -188,6 +189,7 @@ test("a file is not newer because a capture came later, or because its other har
 
 test("a captured file is newer after a write that keeps its size and mtime", async () => {
   await close("hidden");
+  await afterTick();
   await exitsWith(0, "capture hidden", options);
   shell(`${volume}/hidden`, "touch -r d/old time; echo key >d/old; touch -r time d/old");
   await undo("hidden", 7);
@@ -240,4 +242,14 @@ test("a directory that was closed and then removed gets its time back", async ()
   await client.changeTree([{ action: "remove", path: "dated/d", recursive: true }], { labels: { by: "dated" } });
   await undo("dated", 0, "--keep-times");
   assert.equal(statSync(`${volume}/dated/d`).mtimeMs, 1_600_000_000_000);
+});
+
+test("the first capture of an old file in a subdirectory does not make it newer", async () => {
+  shell(volume, "mkdir -p first/d/inner; echo old >first/d/inner/old");
+  await close("first");
+  await afterTick();
+  await write("first/d/inner/own", "secret", { by: "first" });
+  await exitsWith(0, "capture first", options);
+  await undo("first", 0);
+  assert.equal(modeOf("first/d"), 0o755);
 });

@@ -140,15 +140,15 @@ export async function withClosedLeft(
 async function liveTimeOf(on: Dependencies, path: FilePath): Promise<number> {
   const head = await on.revisions.head(path);
   const newest = head && revisionsOf(path, head).at(-1);
-  // The ctime of a file that still has its revision tells nothing: a change of another hard link sets it, too.
-  if (newest && (await on.files.peek(path))?.revision === newest.revision) {
-    const undoTo = undoToOf(newest);
-    return undoTo ? await revisionTimeOf(on, path, undoTo) : newest.timeMs;
-  }
-  // A capture is later than the change that it records.
-  const changedMs = head && !head.change.captured ? head.record.timeMs : 0;
-  const ctimeNs = (await unless(["ENOENT"], on.volume.peek(path)))?.ctimeNs ?? 0n;
-  return Math.max(changedMs, Number(ctimeNs / 1_000_000n));
+  const ctimeMs = Number(((await unless(["ENOENT"], on.volume.peek(path)))?.ctimeNs ?? 0n) / 1_000_000n);
+  if (!newest) return ctimeMs;
+  if ((await on.files.peek(path))?.revision !== newest.revision)
+    return newest.isCaptured ? ctimeMs : Math.max(newest.timeMs, ctimeMs);
+  // Both times of a captured file can be too late: a change of another hard link sets the ctime, and a first capture
+  // assumes that a changed directory was just moved in.
+  if (newest.isCaptured) return Math.min(newest.timeMs, ctimeMs);
+  const undoTo = undoToOf(newest);
+  return undoTo ? await revisionTimeOf(on, path, undoTo) : newest.timeMs;
 }
 
 /** A revision that cannot be read counts as new. */
