@@ -2,12 +2,13 @@
  * An undo may take back the change that has closed a directory to some users. Files that came since then may rely on
  * that closing. So the undo opens the directory last, and only if no such file stays in it.
  */
+import { inBatches } from "../../model/async/batches.js";
 import { asHint } from "../../model/async/hint.js";
 import type { Items } from "../../model/async/sequences.js";
 import { admitsMore, type DirectoryAccess } from "../../model/attributes/directory-access.js";
 import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
 import { rightsOf, storedRights } from "../../past/stored-rights.js";
-import { isLeftOut } from "../../read/query/listing.js";
+import { isLeftOut, type ListedPath } from "../../read/query/listing.js";
 import { revisionsOf } from "../../read/query/revisions.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import { unless } from "../../volume/volume.js";
@@ -88,12 +89,14 @@ export async function staysClosed(
   signal: AbortSignal,
   isChanged = async (_: FilePath) => false,
 ): Promise<boolean> {
-  if (change?.closedMs === undefined) return false;
-  for await (const entry of on.listing.entriesBelow(path, true, new Uint8Array())) {
+  const closedMs = change?.closedMs;
+  if (closedMs === undefined) return false;
+  const isNewer = async (entry: ListedPath): Promise<boolean> =>
+    isLeftOut(entry) ||
+    (entry.type !== "directory" && !(await isChanged(entry.path)) && (await liveTimeOf(on, entry.path)) >= closedMs);
+  for await (const batch of inBatches(on.listing.entriesBelow(path, true, new Uint8Array()), isNewer)) {
     signal.throwIfAborted();
-    if (isLeftOut(entry)) return true;
-    if (entry.type === "directory" || (await isChanged(entry.path))) continue;
-    if ((await liveTimeOf(on, entry.path)) >= change.closedMs) return true;
+    if (batch.includes(true)) return true;
   }
   return false;
 }
