@@ -112,7 +112,7 @@ check-version: build ## every package, lock file, deployment file and page has t
 ##@ Test
 
 # The name of a test file says its tier. TESTS=test/locks/leases runs the files of every tier there.
-# With test-slow and test-release, TESTS selects within that tier.
+# With the target of another tier, TESTS selects within that tier.
 test: build ## the fast tier: every RPC and every promise, without root or other toolchains; or the files whose path holds $TESTS
 	@$(redis) && node scripts/test.mjs $(or $(TESTS),--tier fast)
 
@@ -120,16 +120,24 @@ quick = $(addprefix test/,locks config errors index/feed storage/journal write/p
 test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and of the most used calls
 	@$(redis) && node scripts/test.mjs --tier fast $(quick)
 
-# WITHIN_SECONDS leaves out the files of test/rotation.txt that would end later.
-test-slow: build ## what CI runs beside `make test`: power cuts, network volumes, kills, all clients
-	@$(redis) && node scripts/test.mjs --tier slow $(if $(WITHIN_SECONDS),--seconds $(WITHIN_SECONDS)) $(TESTS)
+test-slow: build ## what CI runs beside `make test`: the tests that guard stored data, and the main job in each library
+	@$(redis) && node scripts/test.mjs --tier slow $(TESTS)
 
-# PART=plants runs one of the parts in scripts/test/tiers.ts. Each should end within 30 minutes.
 long = SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-360}
-test-release: build ## the rest: old versions, planted bugs, installs, NFS, high counts; goes on after an interruption
+
+.PHONY: test-changed test-nightly
+# LIST=1 only prints the files.
+test-changed: build ## the fast tier, and the slow and nightly files that the changes since $BASE can touch
+	@$(redis) && $(long) node scripts/test.mjs --since "$(or $(BASE),HEAD)" --resume $(if $(LIST),--list) $(TESTS)
+
+test-nightly: build ## the nightly tier and all seeded tests of CI, with a new seed; goes on after an interruption
+	@$(redis) && $(long) node scripts/test.mjs --tier nightly --new-seed --resume $(TESTS)
+
+# PART=installs runs one of the parts in scripts/test/tiers.ts. Each should end within 30 minutes.
+test-release: build ## the rest: old versions, installs, NFS, high counts; goes on after an interruption
 	@$(redis) && $(long) SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs --tier release --resume $(if $(PART),--part "$(PART)") $(TESTS)
 
-test-all: build ## all three tiers
+test-all: build ## all four tiers, and the planted bugs
 	@$(redis) && $(long) node scripts/test.mjs
 
 .PHONY: test-times
@@ -149,8 +157,9 @@ repeated = crash/kill.test contended.slow power-cut.root.slow power-cut-links.ro
 crash: build ## kill it, stop it, cut its power, fail each of its calls: make crash KILLS=200 CUTS=50 POINTS=all
 	@$(redis) && $(crash_counts) SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-240} node scripts/test.mjs $(addprefix --without ,$(repeated)) test/crash test/faults
 
+# IN=services/storage plants only the bugs whose file matches that pattern.
 plants: build ## plant bugs, one at a time, that the tests must find
-	@$(redis) && node scripts/test.mjs test/plants
+	@$(redis) && $(if $(IN),SAFEFILE_TEST_PLANTED_IN='$(IN)') node scripts/test.mjs test/plants
 
 # Needs root. MINUTES (2) is its length; where this kernel has no NFS, it runs in an emulated machine and takes longer.
 # TOUR=1 runs the tour there instead.

@@ -1,12 +1,24 @@
-# What the tests need beside `make setup`, for .ci/run and .ci/release. Installing needs root.
+# What the tests need beside `make setup`, for the other scripts of this directory. Installing needs root.
 
-# The programs, and Debian's package of each.
-declare -A package_of=([mkfs.xfs]=xfsprogs [mkfs.btrfs]=btrfs-progs [strace]=strace [ip]=iproute2
-  [glusterd]=glusterfs-server [glusterfs]=glusterfs-client [gluster]=glusterfs-cli
-  [ceph-mon]=ceph-mon [ceph-osd]=ceph-osd [ceph-mds]=ceph-mds [ceph-fuse]=ceph-fuse [ceph]=ceph-common
-  [zsh]=zsh [fish]=fish [fusermount]=fuse3 [sqlite3]=sqlite3
-  [chromium]=chromium [promtool]=prometheus [nginx]=nginx [setfacl]=acl [setfattr]=attr [rsync]=rsync [nft]=nftables
-  [logrotate]=logrotate)
+# The programs that the fast and the slow tier need, and Debian's package of each.
+declare -A package_of=([mkfs.xfs]=xfsprogs [mkfs.btrfs]=btrfs-progs [strace]=strace [ip]=iproute2 [sqlite3]=sqlite3
+  [setfacl]=acl [setfattr]=attr [rsync]=rsync)
+
+# Adds those of the nightly tier, which the release tier needs, too.
+want_all_tools() {
+  package_of+=([glusterd]=glusterfs-server [glusterfs]=glusterfs-client [gluster]=glusterfs-cli
+    [zsh]=zsh [fish]=fish [fusermount]=fuse3 [chromium]=chromium [promtool]=prometheus [nginx]=nginx [nft]=nftables
+    [logrotate]=logrotate)
+  # The tests of the mirror need a server of S3, which Debian lacks.
+  if ! command -v "${SAFEFILE_TEST_WEED:-weed}" >/dev/null && command -v micromamba >/dev/null; then
+    export SAFEFILE_TEST_WEED=$PWD/.tools/seaweedfs/bin/weed
+  fi
+}
+
+# The tests of the command then run it with the lowest Node that it supports. All other tests run it with Node 24.
+use_lowest_node() {
+  SAFEFILE_TEST_LOWEST_NODE=$(scripts/lowest-node.sh install) && export SAFEFILE_TEST_LOWEST_NODE
+}
 
 install_packages() {
   local tool missing=()
@@ -16,10 +28,6 @@ install_packages() {
   apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io "${missing[@]}"
 }
 
-# The tests of the mirror need a server of S3, which Debian lacks.
-if ! command -v "${SAFEFILE_TEST_WEED:-weed}" >/dev/null && command -v micromamba >/dev/null; then
-  export SAFEFILE_TEST_WEED=$PWD/.tools/seaweedfs/bin/weed
-fi
 install_weed() {
   [ -n "${SAFEFILE_TEST_WEED:-}" ] && [ ! -x "$SAFEFILE_TEST_WEED" ] || return 0
   micromamba create -y -q -p "$PWD/.tools/seaweedfs" -c conda-forge seaweedfs

@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { ROOT, testFiles } from "../scripts/test/files.js";
-import { CHEAP, mayStart, ROTATION, rotationAt } from "../scripts/test/rotation.js";
+import { pinnedSeeds } from "../scripts/test/seeds.js";
 import { ALONE, PARTS, partOf, tierOf } from "../scripts/test/tiers.js";
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
@@ -15,7 +15,7 @@ const fast = sources.filter((source) => tierOf(source) === "fast");
 const namesIn = (source: string): string[] => read(source).match(/(?<=^test\(\s*["`]).*?(?=["`],)/gm) ?? [];
 
 test("the name of a test file has its suffixes in order", () => {
-  const isRight = (source: string) => /^[^.]+(\.root)?(\.slow|\.release)?\.test\.ts$/.test(source);
+  const isRight = (source: string) => /^[^.]+(\.root)?(\.slow|\.nightly|\.release)?\.test\.ts$/.test(source);
   assert.deepEqual(
     sources.filter((source) => !isRight(source)),
     [],
@@ -32,24 +32,24 @@ test("the fast tier has a test of each promise", () => {
   );
 });
 
-test("the nightly workflow runs each part of the release tier, and each part has a file", () => {
-  assert.deepEqual(parse(read(".github/workflows/nightly.yml")).jobs.release.strategy.matrix.part, Object.keys(PARTS));
+test("the release workflow runs each part of its tier, and each part has a file", () => {
+  assert.deepEqual(parse(read(".github/workflows/release.yml")).jobs.release.strategy.matrix.part, Object.keys(PARTS));
   const used = sources.filter((source) => tierOf(source) === "release").map(partOf);
   assert.deepEqual(new Set(used), new Set(Object.keys(PARTS)));
 });
 
-test("the files that CI rotates, and those that run alone, are release files", () => {
-  for (const source of [...ROTATION, ...ALONE])
-    assert(sources.includes(source) && tierOf(source) === "release", source);
+test("the files that run alone are release files", () => {
+  for (const source of ALONE) assert(sources.includes(source) && tierOf(source) === "release", source);
 });
 
-test("lack of time leaves out only files of the rotation, whose cheap files lead for each seed", () => {
-  assert.deepEqual(new Set(sources.filter((source) => !mayStart(source, 1, 0))), new Set(ROTATION));
-  assert(sources.every((source) => mayStart(source, 1, 60)));
-  const longer = ROTATION.slice(CHEAP.length);
-  assert(longer.length > 0);
-  const orders = Array.from({ length: 100 }, (_, seed) => rotationAt(seed));
-  for (const order of orders) assert.deepEqual(order.slice(0, CHEAP.length), CHEAP);
-  const early = orders.flatMap((order) => order.slice(CHEAP.length, CHEAP.length + Math.ceil(longer.length / 4)));
-  assert.deepEqual(new Set(early), new Set(longer));
+test("each pinned seed names a test file", () => {
+  for (const { source } of pinnedSeeds()) assert(sources.includes(source), source);
+});
+
+test("no property test draws a seed of its own", () => {
+  const isUnseeded = (text: string) => text.includes('from "fast-check"') && !/seed: [A-Z\d]/.test(text);
+  assert.deepEqual(
+    sources.filter((source) => source !== "test/tiers.test.ts" && isUnseeded(read(source))),
+    [],
+  );
 });

@@ -17,7 +17,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 70
+    timeout-minutes: 40
     steps:
       - uses: actions/checkout@v5
         with:
@@ -29,8 +29,6 @@ jobs:
         with:
           go-version-file: clients/go/go.mod
           cache: false
-      # It installs the server of S3.
-      - uses: mamba-org/setup-micromamba@v2
       # Root mounts disk images and installs the tools of the tests. Git refuses root a clone that another user owns.
       - name: Check and test
         run: |

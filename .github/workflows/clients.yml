@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # CI itself runs only a sample of the cases with these.
+        # The nightly tier runs only a sample of the cases with these.
         include:
           - { folder: typescript, language: typescript }
           - { folder: python, language: python-aio }

@@ -1,4 +1,4 @@
-# The release tier, one job for each part of scripts/test/tiers.ts.
+# The nightly tier, with a new seed.
 name: Nightly
 
 on:
@@ -10,42 +10,9 @@ permissions:
   contents: read
 
 jobs:
-  release:
+  nightly:
     runs-on: ubuntu-24.04
-    # A part should end within 30 minutes, after the installation of its tools.
-    timeout-minutes: ${{ matrix.part == 'sweep' && 180 || 45 }}
-    strategy:
-      fail-fast: false
-      matrix:
-        part:
-          [
-            containers,
-            client-installs,
-            installs,
-            client-hosts,
-            nginx,
-            clients,
-            availability,
-            plants,
-            versions,
-            nfs,
-            nfs-tour,
-            cephfs-tour,
-            glusterfs-tour,
-            tours,
-            network,
-            sweep,
-            logs,
-            faults,
-            history,
-            crowd,
-            system,
-            command,
-            captures,
-            restores,
-            mirror,
-            rest,
-          ]
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v5
         with:
@@ -63,4 +30,4 @@ jobs:
       - name: Test
         run: |
           sudo git config --system --add safe.directory '*'
-          sudo --preserve-env env "PATH=$PATH" .ci/release ${{ matrix.part }}
+          sudo --preserve-env env "PATH=$PATH" .ci/nightly

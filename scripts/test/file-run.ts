@@ -3,6 +3,7 @@ import path from "node:path";
 import { Readable } from "node:stream";
 import { run } from "node:test";
 import { spec, type TestEvent } from "node:test/reporters";
+import { assertionOf, endOf, type Failure } from "./failures.js";
 import { ROOT } from "./files.js";
 import { forbidden, isAllowed, type Skip } from "./skips.js";
 
@@ -10,6 +11,10 @@ import { forbidden, isAllowed, type Skip } from "./skips.js";
 const TEST_MS_MAX = 360_000;
 /** The unit of times in /proc. */
 const TICKS_PER_SECOND = 100;
+const OUTPUT_CHARS_MAX = 64 * 1024;
+/** A suite that fails with one of its tests, and a test that ends with its suite. */
+const FOLLOW_FROM_OTHERS: readonly unknown[] = ["subtestsFailed", "cancelledByParent"];
+export const OUTSIDE_TESTS = "(the file as a whole)";
 
 export interface Counts {
   passed: number;
@@ -20,6 +25,8 @@ export interface Counts {
 export interface FileRun extends Counts {
   /** False if a test was skipped that a better set-up could run. */
   readonly isWhole: boolean;
+  /** Not empty if anything has failed. */
+  readonly failures: readonly Failure[];
   readonly seconds: number;
   /** Of the file's process and of all that it has waited for. */
   readonly processorSeconds: number;
@@ -33,7 +40,7 @@ export async function runFile(
   signal: AbortSignal,
   write: (text: string) => void,
 ): Promise<FileRun> {
-  const file = path.join(ROOT, compiled);
+  const file = path.resolve(ROOT, compiled);
   const beginMs = performance.now();
   const events = run({
     files: [file],
@@ -46,8 +53,22 @@ export async function runFile(
   let counts: Counts = { passed: 0, failed: 1, skipped: 0 };
   let isEmpty = false;
   const skips: Skip[] = [];
+  const failures: Failure[] = [];
+  /** The names of the test that is being reported, and of its suites. */
+  const names: string[] = [];
+  let output = "";
   async function* counted(): AsyncGenerator<TestEvent> {
     for await (const event of events as AsyncIterable<TestEvent>) {
+      if (event.type === "test:start") names.splice(event.data.nesting, Infinity, event.data.name);
+      if (event.type === "test:stderr" || event.type === "test:diagnostic")
+        output = `${output}${event.data.message.trimEnd()}\n`.slice(-OUTPUT_CHARS_MAX);
+      if (event.type === "test:fail" && !event.data.todo) {
+        const { name, nesting, details } = event.data;
+        const assertion = assertionOf(details.error);
+        if (name === file) failures.push({ test: OUTSIDE_TESTS, assertion: `${assertion}\n${endOf(output)}` });
+        else if (!FOLLOW_FROM_OTHERS.includes((details.error as { failureType?: string }).failureType))
+          failures.push({ test: [...names.slice(0, nesting), name].join(" > "), assertion });
+      }
       // A file without a test is reported as one passing test with the file's name.
       if (event.type === "test:pass" && event.data.name === file) isEmpty = true;
       if (event.type === "test:pass" && (event.data.skip || event.data.todo))
@@ -64,16 +85,21 @@ export async function runFile(
   }
   for await (const text of Readable.from(counted()).compose(new spec())) write(String(text));
   if (isEmpty) {
-    write(`No test ran in ${compiled}.\n`);
+    failures.push({ test: OUTSIDE_TESTS, assertion: "No test ran." });
     counts = { passed: 0, failed: 1, skipped: 0 };
   }
   for (const { name, reason } of forbidden(skips)) {
-    write(`"${name}" was skipped for a reason that scripts/test/skips.ts does not list: ${reason}\n`);
+    failures.push({
+      test: name,
+      assertion: `Skipped for a reason that scripts/test/skips.ts does not list: ${reason}`,
+    });
     // A skipped suite is not among the skipped tests.
     counts = { ...counts, failed: counts.failed + 1, skipped: Math.max(0, counts.skipped - 1) };
   }
+  if (counts.failed > 0 && failures.length === 0) failures.push({ test: OUTSIDE_TESTS, assertion: endOf(output) });
   return {
     ...counts,
+    failures,
     isWhole: skips.every(isAllowed),
     seconds: Math.round((performance.now() - beginMs) / 100) / 10,
     processorSeconds: sinceLastFile(),

@@ -7,7 +7,12 @@ export const ROOT = path.resolve(import.meta.dirname, "../../..");
 export interface TestFile {
   readonly source: string;
   readonly compiled: string;
+  /** Set for the additional run of a file with a seed of test/pinned-seeds.txt. */
+  readonly pinnedSeed?: string;
 }
+
+export const titleOf = ({ source, pinnedSeed }: TestFile): string =>
+  pinnedSeed === undefined ? source : `${source}@${pinnedSeed}`;
 
 const PROJECTS = [
   { from: "", into: "dist", patterns: ["test/**/*.test.ts", "services/**/*.test.ts"] },

@@ -1,32 +1,36 @@
 /**
  * Runs the compiled tests. The last line of the output is `N passed, N failed, N skipped`.
  *
- *   node scripts/test.mjs [--tier fast|slow|release] [--part NAME] [--resume] [--seconds N] [--without WORD]... [WORD]...
+ *   node scripts/test.mjs [--tier TIER] [--part NAME] [--since COMMIT] [--new-seed] [--resume] [--list]
+ *                         [--without WORD]... [WORD]...
  *
- * Words choose the files whose path contains one of them. `--resume` leaves out the files that have passed in an
- * earlier such run on the same sources. `--seconds` leaves out the files of the rotation that would end later; each is
- * named, and counts as skipped.
+ * Words choose the files whose path contains one of them, and `--since` those that the changes since a commit can touch.
+ * `--new-seed` draws a seed, and adds the files of the tiers before `--tier` that take one. `--resume` leaves out the
+ * files that have passed in an earlier such run on the same sources. `--list` prints the files, and runs none.
  *
  * Fails if a test fails, if no test ran, or if a test's source is not compiled. Otherwise a test could silently stop
  * running.
  */
 import { once, setMaxListeners } from "node:events";
-import { existsSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { parseArgs } from "node:util";
 import { IS_ROOT } from "../../test/support/ordinary-user.js";
 import { redisServer } from "../../test/support/redis.js";
-import { seedOf } from "./commit.js";
+import { FIXED_SEED } from "../../test/support/seed.js";
+import { changedSince } from "./commit.js";
 import { fillCompileCache, shareCompileCache } from "./compile-cache.js";
-import { type Counts, runFile } from "./file-run.js";
-import { ROOT, type TestFile, testFiles } from "./files.js";
+import { endOf, type FailedFile, summaryOf } from "./failures.js";
+import { type Counts, OUTSIDE_TESTS, runFile } from "./file-run.js";
+import { ROOT, type TestFile, testFiles, titleOf } from "./files.js";
 import { Progress } from "./progress.js";
-import { mayStart, rotationAt } from "./rotation.js";
 import { rightsOf, scratchIn, scratchInMemory } from "./scratch.js";
+import { NewSeed, PINNED_SEEDS, takesSeed, withPinnedSeeds } from "./seeds.js";
 import { inSlots } from "./slots.js";
-import { keepsRoot, PARTS, partOf, runsAlone, TIERS, tierOf } from "./tiers.js";
+import { isOnDemand, keepsRoot, PARTS, partOf, runsAlone, TIERS, type Tier, tierOf } from "./tiers.js";
 import { recordedTimes, reportTimes, type Time } from "./times.js";
+import { touchedBy } from "./touched.js";
 import { DROP_ROOT, openTheWay, ordinaryEnvironment } from "./without-root.js";
 
 /** The limit for the whole run, in case a test file does not exit. */
@@ -51,6 +55,8 @@ const IN_MEMORY = /^test\/(install\/(clients|npm|packages)|integrity\/repair\/)/
 interface Choice {
   readonly tier?: string;
   readonly part?: string;
+  readonly since?: string;
+  readonly "new-seed"?: boolean;
   readonly without?: readonly string[];
 }
 
@@ -59,21 +65,32 @@ const secondsOf = ({ source }: TestFile): number => recorded.get(source)?.second
 const isHeavy = ({ source }: TestFile): boolean =>
   tierOf(source) === "release" && (recorded.get(source)?.processorSeconds ?? Infinity) >= HEAVY_PROCESSOR_SECONDS;
 
-/** The files to run: the longest first, so that no long file runs alone in the end, and then the rotation. */
-function plan({ tier, part, without = [] }: Choice, words: readonly string[]): TestFile[] {
-  const rotated = tier === "slow" ? rotationAt(Number(process.env.SAFEFILE_TEST_SAMPLE)) : [];
-  return testFiles()
-    .filter(({ source }) => words.length === 0 || words.some((word) => source.includes(word)))
-    .filter(({ source }) => !without.some((word) => source.includes(word)))
-    .filter(({ source }) => tier === undefined || tierOf(source) === tier || rotated.includes(source))
-    .filter(({ source }) => part === undefined || partOf(source) === part)
-    .sort(
-      (left, right) =>
-        rotated.indexOf(left.source) - rotated.indexOf(right.source) || secondsOf(right) - secondsOf(left),
-    );
+function changesOrRefusal(base: string): string[] {
+  try {
+    return changedSince(ROOT, base);
+  } catch (error) {
+    refuse(`Git cannot tell what has changed since "${base}": ${(error as Error).message}`);
+  }
 }
 
-async function runAll(files: readonly TestFile[], secondsMax: number, progress?: Progress): Promise<Counts> {
+/** The files to run: the longest first, so that no long file runs alone in the end. */
+function plan(
+  { tier, part, since, without = [], "new-seed": isNewSeed }: Choice,
+  words: readonly string[],
+): TestFile[] {
+  const earlier = TIERS.filter((_, at) => isNewSeed && at < TIERS.indexOf(tier as Tier));
+  const isInTier = (file: TestFile): boolean =>
+    tierOf(file.source) === tier || (earlier.includes(tierOf(file.source)) && takesSeed(file));
+  const files = testFiles()
+    .filter(({ source }) => words.length === 0 || words.some((word) => source.includes(word)))
+    .filter(({ source }) => !without.some((word) => source.includes(word)))
+    .filter((file) => tier === undefined || (isInTier(file) && (words.length > 0 || !isOnDemand(file.source))))
+    .filter(({ source }) => part === undefined || partOf(source) === part);
+  const chosen = since === undefined ? files : touchedBy(changesOrRefusal(since), files);
+  return withPinnedSeeds(chosen).sort((left, right) => secondsOf(right) - secondsOf(left));
+}
+
+async function runAll(files: readonly TestFile[], progress?: Progress): Promise<Counts> {
   const ordinary = IS_ROOT ? ordinaryEnvironment() : undefined;
   shareCompileCache();
   if (files.length > FEW_FILES) await fillCompileCache();
@@ -99,38 +116,46 @@ async function runAll(files: readonly TestFile[], secondsMax: number, progress?:
 
   const totals: Counts = { passed: 0, failed: 0, skipped: 0 };
   const times: Time[] = [];
-  const leftOut: string[] = [];
-  const failures = new Map<string, string>();
+  const failedFiles: FailedFile[] = [];
+  let endedCount = 0;
   const rights = new Map([tmpdir(), process.env.SAFEFILE_TEST_DIR || tmpdir()].map((each) => [each, rightsOf(each)]));
   const runOne = async (file: TestFile): Promise<void> => {
-    if (!mayStart(file.source, secondsOf(file), secondsMax - process.uptime())) return void leftOut.push(file.source);
     if (signal.aborted) return;
     const dropsRoot = IS_ROOT && !keepsRoot(file.source);
     const env = {
       ...(dropsRoot && ordinary),
       ...(memory && wantsMemory(file) && { TMPDIR: memory }),
       ...(lowest && file.source.startsWith(OF_COMMAND) && { SAFEFILE_TEST_COMMAND_NODE: lowest }),
+      ...(file.pinnedSeed && { SAFEFILE_TEST_SAMPLE: file.pinnedSeed }),
+    };
+    const failedFile = {
+      source: file.source,
+      env: { ...process.env, SAFEFILE_TEST_SAMPLE: file.pinnedSeed ?? process.env.SAFEFILE_TEST_SAMPLE },
     };
     // Reports of several files would mix, so each is printed when its file has ended.
     let report = "";
     const write = (text: string): void => {
       if (files.length === 1) process.stdout.write(text);
-      else report += text;
+      report += text;
     };
     const options = dropsRoot ? [...DROP_ROOT, ...execArgv] : execArgv;
     const run = await Promise.race([runFile(file.compiled, env, options, signal, write), aborted]);
-    if (!run) return void console.log(`\n== ${file.source} did not end\n${report}`);
-    progress?.add(file.source, run);
-    const { passed, failed, skipped, isWhole: _, ...time } = run;
+    if (!run) {
+      const assertion = `It had not ended when ${signal.reason.message} ended the run.\n${endOf(report)}`;
+      return void failedFiles.push({ ...failedFile, failures: [{ test: OUTSIDE_TESTS, assertion }] });
+    }
+    progress?.add(titleOf(file), run);
+    const { passed, failed, skipped, failures, isWhole: _, ...time } = run;
     if (files.length > 1)
       process.stdout.write(
-        `\n== ${file.source}, ${time.seconds} s, ${time.processorSeconds} s of a processor\n${report}`,
+        `\n== ${titleOf(file)}, ${time.seconds} s, ${time.processorSeconds} s of a processor\n${report}`,
       );
     totals.passed += passed;
     totals.failed += failed;
     totals.skipped += skipped;
-    times.push({ file: file.source, ...time });
-    if (failed > 0) failures.set(file.source, report.split("failing tests:").at(-1) ?? "");
+    endedCount += 1;
+    if (!file.pinnedSeed) times.push({ file: file.source, ...time });
+    if (failed > 0) failedFiles.push({ ...failedFile, failures });
   };
   await inSlots(
     files.filter(({ source }) => !runsAlone(source)),
@@ -139,20 +164,10 @@ async function runAll(files: readonly TestFile[], secondsMax: number, progress?:
   );
   for (const file of files) if (runsAlone(file.source)) await runOne(file);
 
-  if (leftOut.length > 0)
-    console.log(
-      `\nNo time was left for these files of the rotation. Each counts as skipped:\n${leftOut.sort().join("\n")}`,
-    );
-  totals.skipped += leftOut.length;
   reportTimes(times);
-  for (const [source, report] of failures) {
-    console.log(`\n== ${source} failed\n${report.trim()}`);
-    const variables = [`SAFEFILE_TEST_SAMPLE=${process.env.SAFEFILE_TEST_SAMPLE}`];
-    if (lowest && source.startsWith(OF_COMMAND)) variables.push(`SAFEFILE_TEST_LOWEST_NODE=${lowest}`);
-    console.log(`To repeat it: ${variables.join(" ")} make test TESTS=${source}`);
-  }
+  if (failedFiles.length > 0) console.log(summaryOf(failedFiles));
   if (signal.aborted) {
-    const unfinished = files.length - times.length - leftOut.length;
+    const unfinished = files.length - endedCount;
     console.log(`${signal.reason.message} ended the run. Files that are left, and count as failed: ${unfinished}.`);
     if (progress) console.log("The same command goes on with them.");
     totals.failed += unfinished;
@@ -171,15 +186,15 @@ async function resume(files: readonly TestFile[]): Promise<Counts> {
   const progress = Progress.of(ROOT, process.env);
   if (!progress) {
     console.log("This is no git clone, so the run cannot remember what has passed.");
-    return await runAll(files, Infinity);
+    return await runAll(files);
   }
   const earlier = progress.read();
-  const left = files.filter(({ source }) => !earlier.has(source));
+  const left = files.filter((file) => !earlier.has(titleOf(file)));
   console.log(
     `${files.length - left.length} of ${files.length} files have passed before, as ${progress.file} records.`,
   );
-  const totals = left.length > 0 ? await runAll(left, Infinity, progress) : { passed: 0, failed: 0, skipped: 0 };
-  for (const { passed, skipped } of files.flatMap(({ source }) => earlier.get(source) ?? [])) {
+  const totals = left.length > 0 ? await runAll(left, progress) : { passed: 0, failed: 0, skipped: 0 };
+  for (const { passed, skipped } of files.flatMap((file) => earlier.get(titleOf(file)) ?? [])) {
     totals.passed += passed;
     totals.skipped += skipped;
   }
@@ -196,7 +211,9 @@ async function main(): Promise<Counts> {
     tier: { type: "string" },
     part: { type: "string" },
     resume: { type: "boolean" },
-    seconds: { type: "string" },
+    since: { type: "string" },
+    "new-seed": { type: "boolean" },
+    list: { type: "boolean" },
     without: { type: "string", multiple: true },
   } as const;
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
@@ -204,19 +221,27 @@ async function main(): Promise<Counts> {
   if (tier !== undefined && !TIERS.some((each) => each === tier)) refuse(`There is no tier "${tier}".`);
   if (part !== undefined && !(part in PARTS))
     refuse(`There is no part "${part}". The parts are ${Object.keys(PARTS).join(", ")}.`);
-  if (!/^\d+$/.test(values.seconds ?? "0")) refuse("--seconds must be a whole number.");
-  process.env.SAFEFILE_TEST_SAMPLE ||= String(seedOf(ROOT));
-  if (!/^\d{1,10}$/.test(process.env.SAFEFILE_TEST_SAMPLE))
+  if (!/^\d{0,10}$/.test(process.env.SAFEFILE_TEST_SAMPLE ?? ""))
     refuse("SAFEFILE_TEST_SAMPLE must be a decimal number of up to ten digits.");
   const files = plan(values, positionals);
+  if (values.list) {
+    writeFileSync(process.stdout.fd, files.map((file) => `${titleOf(file)}\n`).join(""));
+    process.exit(0);
+  }
   const unmatched = positionals.filter((word) => !files.some(({ source }) => source.includes(word)));
   for (const word of unmatched) console.error(`No file of this run has "${word}" in its path.`);
   const missing = files.filter(({ compiled }) => !existsSync(path.join(ROOT, compiled)));
   if (files.length > 0 && missing.length === 0) {
     process.env.REDIS_SERVER_BIN = redisServer();
     if (IS_ROOT) openTheWay();
+    const isNew = values["new-seed"] && !process.env.SAFEFILE_TEST_SAMPLE;
+    const newSeed = isNew ? new NewSeed(ROOT, process.argv.slice(2)) : undefined;
+    process.env.SAFEFILE_TEST_SAMPLE ||= newSeed?.value ?? String(FIXED_SEED);
     console.log(`The seed of this run: SAFEFILE_TEST_SAMPLE=${process.env.SAFEFILE_TEST_SAMPLE}`);
-    return await (values.resume ? resume(files) : runAll(files, Number(values.seconds ?? Infinity)));
+    const counts = await (values.resume ? resume(files) : runAll(files));
+    if (counts.failed === 0) newSeed?.forget();
+    else if (newSeed) console.log(`If a file fails only with this seed, add both to ${PINNED_SEEDS} with the fix.`);
+    return counts;
   }
   for (const { source } of missing) console.error(`Not compiled: ${source}. Run \`make build\`.`);
   if (files.length === 0) console.error("No test was found.");

@@ -1,10 +1,14 @@
-/** The name of a test file says when it runs, and as whom: `NAME[.root][.slow|.release].test.ts`. */
-export const TIERS = ["fast", "slow", "release"] as const;
+/** The name of a test file says when it runs, and as whom: `NAME[.root][.slow|.nightly|.release].test.ts`. */
+export const TIERS = ["fast", "slow", "nightly", "release"] as const;
 export type Tier = (typeof TIERS)[number];
 
 export const tierOf = (source: string): Tier => TIERS.find((tier) => source.endsWith(`.${tier}.test.ts`)) ?? "fast";
 
-export const keepsRoot = (file: string): boolean => /\.root(\.slow|\.release)?\.test\.[jt]s$/.test(file);
+export const keepsRoot = (file: string): boolean => /\.root(\.slow|\.nightly|\.release)?\.test\.[jt]s$/.test(file);
+
+/** The planted bugs test other tests, so a tier runs them only if a word names them. */
+export const isOnDemand = (source: string): boolean =>
+  source.startsWith("test/plants/") && tierOf(source) === "release";
 
 /** These judge pauses by the clock, or run an emulated machine whose deadlines other load would break. */
 export const ALONE: readonly string[] = [
@@ -27,7 +31,6 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   nginx: ["test/conformance/nginx"],
   clients: ["test/conformance/", "test/transport/"],
   availability: ["test/availability/"],
-  plants: ["test/plants/"],
   versions: ["test/migration/", "test/clients/previous"],
   nfs: ["test/network/nfs"],
   "nfs-tour": ["test/tour/nfs"],
@@ -44,7 +47,6 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   crowd: ["test/system/crowd"],
   system: ["test/system/"],
   command: ["test/clients/", "test/sync/"],
-  captures: ["test/capture/", "test/past/"],
   restores: ["test/restore/"],
   mirror: ["test/mirror/"],
   rest: [""],

@@ -1,4 +1,4 @@
-/** Goes over the table of quotas. crowding.release.test.ts fills some of them in real replicas. */
+/** Goes over the table of quotas. crowding.nightly.test.ts fills some of them in real replicas. */
 
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";

@@ -5,8 +5,7 @@ import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { Cleanup } from "../support/cleanup.js";
 import { EnvironmentProxy } from "../support/environment-proxy.js";
-import { sampleOf } from "../support/seed.js";
-import { readCases } from "./case.js";
+import { type Case, readCases } from "./case.js";
 import { CommandFailure } from "./command-failure.js";
 import { CROWD_MS_MAX, runCrowd } from "./crowd.js";
 import { Driver } from "./driver.js";
@@ -32,13 +31,15 @@ restore: 3 of 3 files, SUCCEEDED
 
 export interface Extent {
   readonly crowdTasks?: number;
-  /** Makes it a short run: one in so many cases, and the example. */
-  readonly sample?: number;
+  /** Makes it a short run: these cases, and the example. */
+  readonly only?: readonly Case[];
+  /** The clients whose style and types a short run checks, too. */
+  readonly checked?: readonly string[];
 }
 
-export function testConformance(clients: readonly Language[], { crowdTasks, sample }: Extent = {}): void {
+export function testConformance(clients: readonly Language[], { crowdTasks, only, checked }: Extent = {}): void {
   const cleanup = new Cleanup();
-  const cases = sampleOf(readCases(), sample ?? 1);
+  const cases = only ?? readCases();
   const table = new Table(cases);
   const service = startService(cleanup);
   service.catch(() => undefined);
@@ -102,7 +103,11 @@ export function testConformance(clients: readonly Language[], { crowdTasks, samp
           assert.equal(stdout.replace("began again", "went on"), EXAMPLE_SAYS);
         });
       }
-      if (sample !== undefined) return;
+      if (check !== undefined && (!only || checked?.includes(name)))
+        test("style and types are clean", { timeout: BUILD_MS_MAX }, async () => {
+          await run(check);
+        });
+      if (only) return;
 
       test(
         "a crowd shares one client while a replica restarts, and leaves nothing behind",
@@ -115,10 +120,6 @@ export function testConformance(clients: readonly Language[], { crowdTasks, samp
           const { a, volume } = await startService(Cleanup.of(t));
           assert.notEqual(statSync(`${volume}/.safefile`).uid, 0, "the replicas run as root");
           await run(own, { SAFEFILE_TEST_ADDRESS: a, SAFEFILE_TEST_VOLUME: volume });
-        });
-      if (check !== undefined)
-        test("style and types are clean", { timeout: BUILD_MS_MAX }, async () => {
-          await run(check);
         });
     });
   }

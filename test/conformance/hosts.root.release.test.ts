@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { endWithParent } from "../support/cleanup.js";
 import { redisServer } from "../support/redis.js";
-import { ALL_REQUIRED, languages } from "./languages.js";
+import { ALL_REQUIRED, transportLanguages } from "./languages.js";
 
 /** The first build of the clients downloads and compiles everything that it needs. */
 const TEST_MS_MAX = 30 * 60_000;
@@ -21,12 +21,12 @@ function whyNot(): string | false {
   return stderr.includes("tls-port") && "this redis-server was built without TLS";
 }
 
-test("I13: all clients work with two replicas and three Redis servers on hosts of their own, encrypted", {
+test("I13: clients work with two replicas and three Redis servers on hosts of their own, encrypted", {
   skip: whyNot(),
   timeout: TEST_MS_MAX,
 }, async ({ signal }) => {
   // Here, because the suite reaches no registry.
-  for (const { missing, build, cwd } of languages()) {
+  for (const { missing, build, cwd } of transportLanguages()) {
     if (ALL_REQUIRED) assert.equal(missing, undefined);
     if (build && !missing) await promisify(execFile)(build[0]!, build.slice(1), { cwd, maxBuffer: OUTPUT_BYTES_MAX });
   }

@@ -76,8 +76,8 @@ function typescriptLowest(): Language {
 export const ALL = ["typescript", "typescript-lowest", "go", "python", "python-aio", "java", "rust"] as const;
 
 /** The languages named in $SAFEFILE_TEST_LANGUAGES. Default: all. */
-export function languages(): readonly Language[] {
-  const wanted = process.env.SAFEFILE_TEST_LANGUAGES?.split(",");
+export function languages(names = process.env.SAFEFILE_TEST_LANGUAGES): readonly Language[] {
+  const wanted = names?.split(",");
   return ALL.filter((name) => wanted === undefined || wanted.includes(name)).map((name) => {
     if (name === "typescript") return typescript();
     if (name === "typescript-lowest") return typescriptLowest();
@@ -85,19 +85,23 @@ export function languages(): readonly Language[] {
   });
 }
 
+/** For the long suites in which only a client's transport makes a difference. Default: the TypeScript client. */
+export const transportLanguages = (): readonly Language[] =>
+  languages(process.env.SAFEFILE_TEST_LANGUAGES ?? "typescript");
+
 /** Set in CI, where a missing toolchain is a failure. */
 export const ALL_REQUIRED = process.env.SAFEFILE_TEST_LANGUAGES_REQUIRED === "1";
 
-/** The clients whose whole suite CI runs. The others get a short run there. */
+/** The clients whose whole suite the nightly tier runs. The others get a short run there. */
 export const QUICK: readonly string[] = ["typescript-lowest", "python"];
 
 /** Declares the tests of a suite for the clients of one tier. */
 export function withClientsOf(
-  tier: "slow" | "release",
+  tier: "nightly" | "release",
   declare: (clients: readonly Language[]) => void,
   except?: string,
 ): void {
-  const clients = languages().filter(({ name }) => name !== except && QUICK.includes(name) === (tier === "slow"));
+  const clients = languages().filter(({ name }) => name !== except && QUICK.includes(name) === (tier === "nightly"));
   if (clients.length > 0) declare(clients);
   else test("the clients", { skip: "SAFEFILE_TEST_LANGUAGES names none of this tier" });
 }

@@ -10,7 +10,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { readCases } from "./case.js";
 import { CROWD_MS_MAX, runCrowd } from "./crowd.js";
 import { Driver } from "./driver.js";
-import { ALL_REQUIRED, languages } from "./languages.js";
+import { ALL_REQUIRED, languages, transportLanguages } from "./languages.js";
 import { differences } from "./match.js";
 import {
   DEFAULT_SETTINGS,
@@ -67,7 +67,7 @@ describe("behind nginx", { skip: !ALL_REQUIRED && whyNoNginx }, () => {
   }
 
   // Each gRPC library has its own words for the errors of nginx.
-  for (const { name, missing, cwd, build, driver: command } of languages()) {
+  for (const { name, missing, cwd, build, driver: command } of transportLanguages()) {
     describe(`the ${name} client`, { skip: !ALL_REQUIRED && (missing ?? false), timeout: SUITE_MS_MAX }, () => {
       let driver: Driver;
       before(

@@ -8,14 +8,18 @@ import { Caller, Ledger } from "../crash/ledger.js";
 import { RETIRING, Resting } from "../crash/resting.js";
 import { pretendReboot } from "../storage/recovery/copy.js";
 import { Cleanup } from "../support/cleanup.js";
+import { RUN_SEED } from "../support/seed.js";
 import { Disk, type FileSystem, whyNoDisk } from "./disk.js";
 
-const CUTS = Number(process.env.SAFEFILE_TEST_CUTS ?? 2);
+const CUTS = Number(process.env.SAFEFILE_TEST_CUTS ?? 4);
 const FILE_SYSTEMS = (process.env.SAFEFILE_TEST_FILE_SYSTEMS ?? "ext4").split(",") as FileSystem[];
 const WRITERS = 6;
 const SIZES = [150, 4_096, 20_000, 90_000];
-/** How often the replica writes checkpoints: hardly ever, or so often that some cuts happen during one. */
-const CHECKPOINTS_MS = (process.env.SAFEFILE_TEST_CHECKPOINTS_MS ?? "3600000,500,50").split(",").map(Number);
+/**
+ * How often the replica writes checkpoints: so often that some cuts happen during one, or hardly ever. A checkpoint
+ * makes everything durable, and so hides a missing flush.
+ */
+const CHECKPOINTS_MS = [3_600_000, 50, 500];
 /** Where checkpoints are more frequent than this, batons are retired too. A compaction would write a checkpoint. */
 const RARE_MS = 60_000;
 const RESTART_EVERY = 3;
@@ -56,7 +60,7 @@ async function cutPower(t: TestContext, cleanup: Cleanup, fileSystem: FileSystem
     // The replica is killed and restarted, so that some cuts find several journals, and some find one that a survivor
     // ended.
     if (round % RESTART_EVERY === 0) {
-      const checkpointMs = CHECKPOINTS_MS[Math.floor(Math.random() * CHECKPOINTS_MS.length)] as number;
+      const checkpointMs = CHECKPOINTS_MS[(RUN_SEED + round / RESTART_EVERY) % CHECKPOINTS_MS.length] as number;
       intervals.push(checkpointMs);
       await cluster.running[0]?.replica.kill();
       const retires = checkpointMs < RARE_MS;

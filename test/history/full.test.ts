@@ -1,5 +1,5 @@
 /**
- * A volume whose quota is used up, without root. test/faults/full-of-history.root.release.test.ts has real file
+ * A volume whose quota is used up, without root. test/faults/full-of-history.root.nightly.test.ts has real file
  * systems.
  */
 

@@ -1,3 +1,3 @@
 /** The same tests with all their cases. */
 process.env.SAFEFILE_TEST_CASES ??= "all";
-await import("./each-call.slow.test.js");
+await import("./each-call.nightly.test.js");

@@ -13,11 +13,11 @@ import { uploadName } from "../../services/storage/protocol/names.js";
 import { ANYTHING } from "../../services/trees/expansion.js";
 import type { Name, Volume } from "../../services/volume/volume.js";
 import { type Core, ioError, type Tamper, toLink, toRemove, toWrite, World } from "../support/core.js";
+import { FIRST_SEED } from "../support/seed.js";
 import { submit, writing } from "../trees/scenario.js";
 import { toAppend } from "../write/pipeline/queued.js";
 import { PROGRAMS, revisionsOf, textsAt, toChmod, watchKept } from "./programs.js";
 
-const SEED = process.env.SAFEFILE_TEST_SEED ?? "1";
 const OLD = "the old content of the file, which is longer than a mark\n";
 const CALLS = [
   ...["locate", "find", "peek", "refresh", "stat", "isThere", "list", "create", "createWith", "hold", "openRead"],
@@ -116,7 +116,7 @@ export async function runAtEachCall(t: TestContext, kind: Kind, name: string): P
   const isLarge = name.includes("large");
   const places: Record<string, number> = {};
   for (let step = 0; ; step++) {
-    const [draw = 0, second = 0, third = 0] = hash("md5", `${SEED} ${name} ${step}`, "buffer");
+    const [draw = 0, second = 0, third = 0] = hash("md5", `${FIRST_SEED} ${name} ${step}`, "buffer");
     const [verb, program] = Object.entries(PROGRAMS)[draw % 3]!;
     const [path, other] = ["file", "other"].map((leaf) => `${step}/${leaf}` as FilePath) as [FilePath, FilePath];
     const file = `${world.root}/${path}`;
@@ -156,7 +156,7 @@ export async function runAtEachCall(t: TestContext, kind: Kind, name: string): P
     if (calls <= step) return places;
     if (!at) continue;
 
-    const what = `${name} on a ${kind} volume, seed ${SEED}: the program ${verb} before call ${step}, ${at}`;
+    const what = `${name} on a ${kind} volume, seed ${FIRST_SEED}: the program ${verb} before call ${step}, ${at}`;
     const isRefused =
       isConditional && failure instanceof SafeOperationError && failure.reason === "PRECONDITION_FAILED";
     assert.ok(failure === undefined || isRefused, `${what}: ${failure}`);

@@ -15,6 +15,8 @@ const OUTPUT_CHARS_MAX = 4 * 1024 * 1024;
  * a fault may meet the call beside the one that it was aimed at. A suite within one process gets a single try.
  */
 const TRIES_MAX = 3;
+/** Chooses the bugs by the file that they change. */
+const PLANTED_IN = new RegExp(process.env.SAFEFILE_TEST_PLANTED_IN ?? "");
 const UNTRACKED_PROMISES = "scripts/test/untracked-promises.js";
 
 /** Runs a suite against the copy. */
@@ -52,7 +54,8 @@ export function testPlants(isWanted: (suite: Suite) => boolean): void {
   after(() => cleanup.end());
 
   for (const [name, suite] of Object.entries(SUITES) as [keyof typeof SUITES, Suite][]) {
-    if (!isWanted(suite)) continue;
+    const plants = PLANTS.filter((plant) => plant.suite === name && PLANTED_IN.test(plant.file));
+    if (!isWanted(suite) || plants.length === 0) continue;
     const skip = suite.needsDisk ? (whyNoDisk("ext4") ?? false) : false;
     describe(`bugs that ${suite.file} must find`, { skip, timeout: 3_600_000 }, () => {
       test("it passes without a planted bug", { timeout: SUITE_MS_MAX + 10_000 }, async () => {
@@ -61,7 +64,7 @@ export function testPlants(isWanted: (suite: Suite) => boolean): void {
         assert.match(output, /^# pass [1-9]/m, `no test ran:\n${excerpt(output)}`);
         assert.match(output, /^# skipped 0/m, `a test was skipped:\n${excerpt(output)}`);
       });
-      for (const each of PLANTS.filter((plant) => plant.suite === name)) {
+      for (const each of plants) {
         test(each.name, { timeout: TRIES_MAX * SUITE_MS_MAX + 10_000 }, async (t) => {
           const undo = await copy.plant(each, !suite.isInProcess);
           try {

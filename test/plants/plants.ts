@@ -42,12 +42,7 @@ const IN_PLACE = `const published = this.volume.openWrite(live).then(async (into
         }, () => this.publishOnFastPath({ by, live }, keepsBaton));`;
 const LOST =
   /acknowledged \S+ is not there|is not its newest revision|a revision of \S+ is missing|There is no file at|no journal holds the record|is lost: its record is damaged or missing/;
-/** The run ends at the first seed that fails. Without the bug, the tiers run all of these seeds. */
-const BY_INTERLEAVINGS = {
-  suite: "interleavings",
-  says: /seed \d+/,
-  by: { env: { SAFEFILE_TEST_INTERLEAVINGS: "300" } },
-} as const;
+const BY_INTERLEAVINGS = { suite: "interleavings", says: /seed \d+/ } as const;
 
 /**
  * Allocates the space of new contents and leaves it to the kernel when to write the bytes, which takes up to half a
@@ -64,6 +59,9 @@ export const LEFT_TO_THE_KERNEL: Edit = {
     export function beginWriteBackSync(fd) {
     return;`,
 };
+
+/** The code whose bugs the gate must find with its own counts and seed: commit protocol, journal and compaction. */
+export const GUARDED_BY_GATE = /^services\/(storage|history\/(compaction|coordination))\//;
 
 export const PLANTS: readonly Plant[] = [
   ...COLD_PATH_PLANTS,
@@ -93,8 +91,6 @@ export const PLANTS: readonly Plant[] = [
     planted: "undefined",
     suite: "simulation",
     says: /I2: after a power cut \S+ holds a part of a file/,
-    // The run ends at the first violation. Without the bug, the tiers run all of these seeds.
-    by: { env: { SAFEFILE_TEST_SEEDS: "400" } },
   },
   {
     name: "a replica keeps its index when another one has moved it",

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../support/replica.js";
 
 runReplicasAsRoot();
-await import("./random-trees.release.test.js");
+await import("./random-trees.nightly.test.js");

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../support/replica.js";
 
 runReplicasAsRoot();
-await import("./runner.release.test.js");
+await import("./runner.nightly.test.js");

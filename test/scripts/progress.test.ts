@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { appendFileSync, rmSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { seedOf } from "../../scripts/test/commit.js";
+import { changedSince } from "../../scripts/test/commit.js";
 import { Progress } from "../../scripts/test/progress.js";
+import { NewSeed, pinnedSeeds, takesSeed, withPinnedSeeds } from "../../scripts/test/seeds.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { sampleOf } from "../support/seed.js";
@@ -55,9 +56,39 @@ test("what has passed counts only for the same commit, uncommitted changes and v
   assert.equal(Progress.of(root, {}), undefined);
 });
 
-test("the seed is the beginning of the commit's hash, and the samples of all seeds cover every item", async (t) => {
+test("a new seed stays until its run has passed, or the sources have changed", async (t) => {
   const { root, shell } = await clone(t);
-  assert.equal(seedOf(root).toString(16).padStart(6, "0"), shell("git rev-parse HEAD").slice(0, 6));
+  const draw = () => new NewSeed(root, ["--tier", "nightly"]);
+  const first = draw();
+  new NewSeed(root, ["--tier", "nightly", "test/locks"]).forget();
+  assert.equal(draw().value, first.value);
+  first.forget();
+  const second = draw();
+  shell("echo 2 > source");
+  // Two of three may be equal by chance.
+  assert.notEqual(new Set([first.value, second.value, draw().value]).size, 1);
+});
+
+test("a pinned seed adds a run of its file, and a line that is none is refused", () => {
+  const [a, b] = ["a", "b"].map((name) => ({ source: `${name}.test.ts`, compiled: `${name}.test.js` }));
+  const pinned = pinnedSeeds("# comment\n\n17 b.test.ts a lost write\n18 c.test.ts another\n");
+  assert.deepEqual(withPinnedSeeds([a!, b!], pinned), [a, b, { ...b, pinnedSeed: "17" }]);
+  assert.throws(() => pinnedSeeds("b.test.ts 17"), /is not a seed/);
+});
+
+test("a file takes a seed if it imports one, also through other modules", () => {
+  assert(takesSeed({ source: "test/sim/sim.slow.test.ts", compiled: "" }));
+  assert(!takesSeed({ source: "test/scripts/slots.test.ts", compiled: "" }));
+});
+
+test("the changes since a base are those of this branch, committed or not", async (t) => {
+  const { root, shell } = await clone(t);
+  shell("git checkout -qb base; echo 1 > theirs; git add .; git commit -qm theirs; git checkout -q -");
+  shell("git mv source moved; git commit -qm moved; echo 1 > new");
+  assert.deepEqual(changedSince(root, "base").sort(), ["moved", "new", "source"]);
+});
+
+test("the samples of all seeds cover every item", () => {
   for (const items of ["ab", "abcdefg"]) {
     const samples = [7, 8, 9].map((seed) => sampleOf([...items], 3, 0, seed));
     assert(samples.every(({ length }) => length > 0 && length < items.length));

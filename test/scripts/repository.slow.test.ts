@@ -19,7 +19,7 @@ test("each generated file is marked", () => {
 });
 
 test("each target that runs a tier selects within it by TESTS", () => {
-  for (const tier of ["slow", "release"]) {
+  for (const tier of ["slow", "nightly", "release"]) {
     const words = ["--dry-run", "--assume-old=build", `test-${tier}`, "TESTS=some/files"];
     const commands = execFileSync("make", words, { cwd: ROOT, encoding: "utf8", env: { PATH: process.env.PATH } });
     assert.match(commands, new RegExp(`--tier ${tier} .*some/files$`, "m"));

@@ -1,3 +1,3 @@
 /** More seeds of appends in place. */
 process.env.SAFEFILE_TEST_SEEDS ??= "200";
-await import("./logs.slow.test.js");
+await import("./logs.nightly.test.js");

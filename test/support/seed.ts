@@ -1,5 +1,8 @@
-/** The seed of this run of the tests. The runner takes it from the hash of the commit, and prints it. */
-export const RUN_SEED = Number(process.env.SAFEFILE_TEST_SAMPLE ?? 0);
+/** The seed of each run but the nightly one, so that the same tests run every time. */
+export const FIXED_SEED = 0;
+
+/** The seed of this run of the tests. The runner prints it. */
+export const RUN_SEED = Number(process.env.SAFEFILE_TEST_SAMPLE ?? FIXED_SEED);
 
 /** Where a test that counts through seeds begins. */
 export const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? RUN_SEED + 1);

@@ -113,7 +113,7 @@ const LIVE = [
 /** The RPCs that accept a directory. */
 const FOR_DIRECTORIES = ["StatFile", "ListFiles", "DeleteFile", "DeleteFile of a tree", "MakeDirectory", "MoveFile"];
 /**
- * The paths that are links themselves, and the RPCs that work on a link. test/system/links.slow.test.ts has those
+ * The paths that are links themselves, and the RPCs that work on a link. test/system/links.nightly.test.ts has those
  * cases.
  */
 const LINK = /^(link-[a-z]+|was-file\.txt)$/;

@@ -21,8 +21,6 @@ export interface Cell {
   readonly cacheMs: number;
   /** Whether a small move makes a copy there, and says so. */
   readonly keepsOldNames?: boolean;
-  /** Whether replicas and commands run as root, and not as an ordinary user. */
-  readonly asRoot?: boolean;
   /** Whether the disk is so small that one step fills it. */
   readonly isTight?: boolean;
   /** For CI: the writers make a fifth of their changes, commands share a process, and no step fills the disk. */
@@ -48,7 +46,6 @@ const TIGHT = { sizeMiB: 256, mkfs: ["-b", "4096"] };
 export const CELLS = {
   ext4: (cleanup) => localCell(cleanup, 1),
   "ext4-two": (cleanup) => localCell(cleanup, 2),
-  "ext4-as-root": async (cleanup) => ({ ...(await localCell(cleanup, 2)), asRoot: true }),
   glusterfs: async (cleanup) =>
     sharedCell((await mountOnTwoHosts(cleanup, GlusterFs.start)).volume, {
       keepsOldNames: true,
@@ -69,7 +66,6 @@ export type CellName = keyof typeof CELLS;
 
 /** The programs that a cell needs beside root's rights. Cells that are not listed need neither. */
 const NEEDS: Partial<Record<CellName, readonly string[]>> = {
-  "ext4-as-root": [],
   glusterfs: ["glusterd", "glusterfs", "gluster"],
   cephfs: ["ceph-mon", "ceph-osd", "ceph-mds", "ceph-fuse", "ceph"],
 };

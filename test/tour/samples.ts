@@ -60,5 +60,5 @@ export async function makeSamples({ home, cell }: Stage): Promise<void> {
   const files = entries.filter((each) => each.isFile()).map((each) => path.join(each.parentPath, each.name));
   for (const source of files.sort().slice(0, cell.fileCount ?? FILE_COUNT))
     await copyFile(source, await made(`${large}/lib/${path.relative(PACKAGE, source)}`));
-  if (!cell.asRoot) giveToOrdinaryUser(small, large);
+  giveToOrdinaryUser(small, large);
 }

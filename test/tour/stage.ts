@@ -57,7 +57,7 @@ export class Stage {
   ) {
     this.slowness = cell.slowness ?? 1;
     this.stepMsMax = STEP_MS_MAX * this.slowness;
-    this.uid = cell.asRoot ? 0 : ORDINARY_USER.uid;
+    this.uid = ORDINARY_USER.uid;
     this.commands = new CommandPool(cleanup, this.uid);
   }
 

@@ -1,4 +1,4 @@
-/** One tour of the whole product, as a user works with it. docs/internals/testing.md says how to add to it. */
+/** One tour of the whole product, as a user works with it. README.md says how to add to it. */
 
 import type { TestContext } from "node:test";
 import { inspect } from "node:util";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../test/support/properties.js";
 import { oldSnapshotsMayLack, problemOfPath } from "./path.js";
 import { bytesOfRawText, bytesOfSpelling, comparable, rawTextOf, spelled } from "./spelling.js";
 

@@ -13,7 +13,7 @@ import { tempDir } from "../../support/cli.js";
 import { until } from "../../support/eventually.js";
 import { readCases } from "../case.js";
 import { Driver } from "../driver.js";
-import { languages } from "../languages.js";
+import { transportLanguages } from "../languages.js";
 import { runCase } from "../run.js";
 import { Capture } from "./capture.js";
 import { Credentials, Generation, SERVER_NAME, WORKLOAD } from "./credentials.js";
@@ -45,7 +45,7 @@ const replicas = [await start(hosts[0]), await start(hosts[1])];
 const a = `${hosts[0].ip}:${PORT}`;
 const b = `${hosts[1].ip}:${PORT}`;
 const tls = { ca: credentials.file("ca.pem"), serverName: SERVER_NAME };
-const clients = languages()
+const clients = transportLanguages()
   .filter(({ missing }) => missing === undefined)
   .map(({ name, driver, cwd }) => ({ name, driver: new Driver(driver, cwd, cleanup) }));
 after(() => cleanup.end());

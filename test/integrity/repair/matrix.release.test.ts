@@ -1,3 +1,3 @@
 /** The whole matrix. */
 process.env.SAFEFILE_TEST_DAMAGES ??= ".";
-await import("./matrix.slow.test.js");
+await import("./matrix.nightly.test.js");

@@ -13,7 +13,7 @@ interface Line extends Listed {
 
 /**
  * The conflict rule of the lock table in plain code: who holds what and who waits, in the memory of one process. A lock
- * server does the same in Lua (script.ts). lock-table.slow.test.ts compares the two, and simulations use this one.
+ * server does the same in Lua (script.ts). lock-table.nightly.test.ts compares the two, and simulations use this one.
  */
 export class LockTable {
   private readonly lines = new Map<LeaseId, Line>();

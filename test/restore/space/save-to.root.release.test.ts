@@ -1,3 +1,3 @@
 /** The same tests with all their cases. */
 process.env.SAFEFILE_TEST_CASES ??= "all";
-await import("./save-to.root.slow.test.js");
+await import("./save-to.root.nightly.test.js");

@@ -1,2 +1,2 @@
 process.env.SAFEFILE_TEST_STORIES ??= "50";
-await import("./stories.root.slow.test.js");
+await import("./stories.root.nightly.test.js");

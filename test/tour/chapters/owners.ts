@@ -11,15 +11,13 @@ export const UNREADABLE = "homes/closed";
 const OWNERS = { "bob.txt": 4001, "carol.txt": 4002 };
 
 export const owners: Chapter = {
-  "read-only directories are changed, moved, deleted and restored": async ({ stage, run, outside, shows }) => {
+  "read-only directories are changed, moved, deleted and restored": async ({ run, outside, shows }) => {
     const tree = await outside("vault/a", "cp -a $SAMPLES/small/. .");
     await run("snapshot create vault sealed");
     await run("restore vault/a --tree --snapshot sealed --to vault-copy");
     await shows("vault-copy", tree);
-    if (!stage.cell.asRoot) {
-      const { stderr } = await run("put - vault/a/sealed/new.txt", { stdin: "refused\n", code: 1 });
-      assert.match(stderr, /vault\/a\/sealed/);
-    }
+    const { stderr } = await run("put - vault/a/sealed/new.txt", { stdin: "refused\n", code: 1 });
+    assert.match(stderr, /vault\/a\/sealed/);
     await run("mv vault/a/sealed/record.txt vault/a/sealed/inner/");
     await run("rm vault/a/sealed/inner/deep.txt");
     const { "sealed/inner/deep.txt": _deleted, "sealed/record.txt": moved = "", ...rest } = tree;
@@ -44,7 +42,7 @@ export const owners: Chapter = {
     await shows("modules", await localTree("new"));
   },
 
-  "files of several owners are restored, with their owners where the replica is root": async (context) => {
+  "files of several owners are restored": async (context) => {
     const { stage, run, outside, shows, onMounts, changedByClient } = context;
     const tree = await outside("shared", "echo bob > bob.txt; echo carol > carol.txt");
     const assertOwners = (ownerOf: (uid: number) => number | undefined) =>
@@ -61,9 +59,9 @@ export const owners: Chapter = {
     await run("append shared/bob.txt", { stdin: "more\n" });
     await run("rm shared/carol.txt");
     const { ownersNotKept = 0 } = (await run("restore shared --tree --snapshot owned --json")).last;
-    assert.equal(ownersNotKept, IS_ROOT && !stage.cell.asRoot ? 2 : 0);
+    assert.equal(ownersNotKept, IS_ROOT ? 2 : 0);
     await shows("shared", tree);
-    await assertOwners((uid) => (stage.cell.asRoot ? uid : stage.uid));
+    await assertOwners(() => stage.uid);
   },
 
   "an unreadable directory costs only itself": async ({ stage, run, outside, shows }) => {
@@ -74,8 +72,8 @@ export const owners: Chapter = {
     await chmod(`${stage.root(0)}/${UNREADABLE}`, 0);
     await outside("homes", "true", ignored);
     const inPart = async (words: string) => {
-      const done = await run(words, { code: stage.cell.asRoot ? 0 : 7 });
-      if (!stage.cell.asRoot) assert.match(done.stdout + done.stderr, /closed/);
+      const done = await run(words, { code: 7 });
+      assert.match(done.stdout + done.stderr, /closed/);
       return done;
     };
     assert.match((await inPart("ls -r homes")).stdout, /open\/z\.txt/);

@@ -4,4 +4,4 @@ import { withClientsOf } from "./languages.js";
 /** The release tier has the full crowd. */
 const CROWD_TASKS = 140;
 
-withClientsOf("slow", (clients) => testConformance(clients, { crowdTasks: CROWD_TASKS }));
+withClientsOf("nightly", (clients) => testConformance(clients, { crowdTasks: CROWD_TASKS }));

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../support/replica.js";
 
 runReplicasAsRoot();
-await import("./restore-whole.slow.test.js");
+await import("./links.nightly.test.js");

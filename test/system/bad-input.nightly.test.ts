@@ -94,7 +94,7 @@ async function restored(request: Parameters<typeof restore>[0]) {
   };
 }
 
-// A restore replaces a link, as test/system/links.slow.test.ts shows.
+// A restore replaces a link, as test/system/links.nightly.test.ts shows.
 for (const [what, path] of SWAPPED.filter(([, path]) => path !== "was-file.txt")) {
   test(`I12, I16: a restore leaves ${what} as it is, and reports that`, async () => {
     const { end, items } = await changingNothing(() => restored({ path }));

@@ -1,4 +1,4 @@
 import { withClientsOf } from "./languages.js";
 import { testSecure } from "./secure.js";
 
-withClientsOf("slow", testSecure);
+withClientsOf("nightly", testSecure);

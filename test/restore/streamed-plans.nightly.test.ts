@@ -1,4 +1,4 @@
-/** Plans that spill and have many pages. test/faults/large-restore.root.release.test.ts kills their runners. */
+/** Plans that spill and have many pages. test/faults/large-restore.root.nightly.test.ts kills their runners. */
 
 import assert from "node:assert/strict";
 import fs from "node:fs";

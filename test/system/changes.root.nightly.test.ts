@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../support/replica.js";
 
 runReplicasAsRoot();
-await import("./links.slow.test.js");
+await import("./changes.nightly.test.js");

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../support/replica.js";
 
 runReplicasAsRoot();
-await import("./changes.slow.test.js");
+await import("./restore-whole.nightly.test.js");
