@@ -6,6 +6,7 @@ import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { directoriesOf } from "./directory-states.js";
 import type { RestoreJob } from "./job.js";
+import { kindOf } from "./kinds.js";
 import type { DirectoryState, RestoreStep } from "./step.js";
 
 /**
@@ -22,7 +23,7 @@ export async function timesAfter(
   times: SpillMap<FilePath, bigint>,
   timeOf?: (directory: FilePath) => Promise<bigint | undefined>,
 ): Promise<Items<DirectoryState>> {
-  const { keepTimes, overwrite, archive, path, target } = job.request;
+  const { keepTimes, overwrite, path, target } = job.request;
   if (!keepTimes) return [];
   using touched = spill.set<string>();
   using paths = await spill.setOf(times.keys(), (each) => [each]);
@@ -38,7 +39,7 @@ export async function timesAfter(
     if (await leftOut.has(directory)) return undefined;
     const live = await directories.at(directory).catch(() => undefined);
     const isThere = live?.type === "directory";
-    const action = target !== undefined || archive ? "write" : "restore";
+    const action = kindOf(job.request).rights.change;
     const mayChange = () =>
       overwrite === "always" && isWithin(directory, target ?? path) && rights.allows(job, action, directory);
     if (isThere && !mayChange()) return undefined;

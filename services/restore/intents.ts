@@ -11,6 +11,7 @@ import type { Head } from "../storage/protocol/heads.js";
 import type { ArchiveIntent } from "./archives.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreJob } from "./job.js";
+import { kindOf } from "./kinds.js";
 import { switchIntent } from "./release-switch.js";
 import type { RestoreStep, StepChange } from "./step.js";
 
@@ -36,17 +37,14 @@ export class RestoreIntents {
    */
   permit({ path, change, discards, serves = path }: RestoreStep): void {
     const { dependencies, job } = this;
-    const { target, archive, undo } = job.request;
     if (!change) return;
     if (discards) dependencies.rights.demand(job, "administer", "");
-    if (change.from || undo) dependencies.rights.demand(job, "read", change.from ?? serves);
-    const isWrite =
-      target !== undefined ||
-      archive ||
-      change.switchText ||
-      (undo && change.kind === "MAKE_DIRECTORY" && !change.keepsDirectory);
+    if (change.from || job.request.undo) dependencies.rights.demand(job, "read", change.from ?? serves);
+    const { rights } = kindOf(job.request);
+    const makesDirectory = change.kind === "MAKE_DIRECTORY" && !change.keepsDirectory;
+    const needed = change.switchText ? "write" : rights[makesDirectory ? "makeDirectory" : "change"];
     if (change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY") dependencies.rights.demand(job, "delete", path);
-    else dependencies.rights.demand(job, isWrite ? "write" : "restore", serves);
+    else dependencies.rights.demand(job, needed, serves);
   }
 
   /** Like `permit`, but returns false instead of throwing. */
@@ -134,8 +132,7 @@ export class RestoreIntents {
       kind,
       source,
       isLink,
-      // A rescue may narrow the mode.
-      mode: request.rescue ? mode : content.mode,
+      mode: kindOf(request).plansModes ? mode : content.mode,
       mtimeNs: request.keepTimes ? mtimeNs : undefined,
       precondition,
     };

@@ -2,6 +2,7 @@
 
 import type * as jobs from "../jobs/job.js";
 import { begunBy } from "../jobs/job.js";
+import { kindOf } from "./kinds.js";
 import type { RestoreRequest } from "./request.js";
 import { fits, noSpaceForRestore, type RestoreSpace } from "./space/refusal.js";
 import type { Drop, RestoreItem } from "./step.js";
@@ -124,12 +125,7 @@ function unfinished({ job: { request }, status: { plan, progress } }: RestoreVie
   const rest = filesTotal - filesDone + filesFailed;
   if (rest === 0) return "It had reached every path, and restored files stay restored.";
   const counts = `${rest.toLocaleString("en")} of ${filesTotal.toLocaleString("en")} paths ${rest === 1 ? "was" : "were"}`;
-  const again = request.archive
-    ? "import the archive again"
-    : request.undo
-      ? "undo again"
-      : "restore the same point again";
-  return `${counts} not restored. Restored files stay restored. To finish, ${again}.`;
+  return `${counts} not restored. Restored files stay restored. To finish, ${kindOf(request).says.again}.`;
 }
 
 /**
@@ -172,10 +168,7 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
   }
   if (filesTotal > 0) return undefined;
   if (status.progress.hasLostRecords) return { cause: "nothing_selected", sentence: LOST_RECORDS };
-  const sentence = job.request.undo
-    ? "Nothing to take back: no such change was made, or each is undone already."
-    : "Nothing was selected, so nothing was changed: Safefile knows of no file there that existed at that point.";
-  return { cause: "nothing_selected", sentence };
+  return { cause: "nothing_selected", sentence: kindOf(job.request).says.nothingSelected };
 }
 
 /** The prefix of the request ids of a job's changes. The position of the step or transaction in the plan follows. */

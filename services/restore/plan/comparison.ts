@@ -25,6 +25,7 @@ import type { RestoreDependencies } from "../dependencies.js";
 import { hasRights } from "../directory.js";
 import type { RestoreIntents } from "../intents.js";
 import type { RestoreJob } from "../job.js";
+import { kindOf } from "../kinds.js";
 import { REOPENED, reopens } from "../reopening.js";
 import { failed, left, marked, type RestoreStep, type StepChange, seenOf, unowned } from "../step.js";
 import type { HardLinks } from "./hard-links.js";
@@ -153,8 +154,8 @@ export class RestoreComparison {
     live: FileInfo,
     idle: RestoreStep,
   ): Promise<RestoreStep> {
-    const { overwrite, target, archive } = this.job.request;
-    if (target !== undefined || archive || !rights) return idle;
+    const { overwrite } = this.job.request;
+    if (!kindOf(this.job.request).isInPlace || !rights) return idle;
     if (await hasRights(this.dependencies.volume, live, { mode, rights }))
       return live.owner && isUnowned(rights.owner, live.owner) ? unowned(idle) : idle;
     if (overwrite !== "always") return { ...idle, action: "KEPT" };

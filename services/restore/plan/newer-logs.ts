@@ -9,6 +9,7 @@ import type { Spill, SpillSet } from "../../volume/spill/spill.js";
 import { type DatabaseLog, databaseOf, isDatabaseLog, logsAmong, logsOf } from "../database-logs.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreJob } from "../job.js";
+import { kindOf } from "../kinds.js";
 import { blank, isFileState, left, type RestoreStep } from "../step.js";
 import type { RestoreComparison } from "./comparison.js";
 import type { Selection } from "./selection.js";
@@ -98,7 +99,8 @@ export class NewerLogs {
     const database = databaseOf(log.path);
     const isRestored = ofDatabase === "RESTORED";
     // A rescue keeps newer work, and takes no file back on a guess. So it only names the log.
-    const mayReplace = !request.rescue && (request.overwrite === "always" || request.overwrite === "if-changed");
+    const mayReplace =
+      kindOf(request).replacesLogs && (request.overwrite === "always" || request.overwrite === "if-changed");
     // An unchanged database counts, too: all its newer commits may be in the log.
     if (!isRestored && !(mayReplace && (ofDatabase ? ofDatabase === "UNCHANGED" : await this.isAsThen(database))))
       return undefined;

@@ -13,10 +13,11 @@ import { directoriesOf, isReachable, statesBefore } from "../directory-states.js
 import { timesAfter } from "../directory-times.js";
 import { RestoreIntents } from "../intents.js";
 import type { Remarks, RestoreJob } from "../job.js";
+import { kindOf } from "../kinds.js";
 import { RecordedParents } from "../recorded-parents.js";
 import { switchSteps, withSwitchFirst } from "../release-switch.js";
 import { type Reopening, withoutListingErrors } from "../reopening.js";
-import { isPlannedAnew } from "../request.js";
+import { type Cause, isPlannedAnew } from "../request.js";
 import { RescuedTree } from "../rescue/rescued-tree.js";
 import { alarmAt } from "../rescue/survey.js";
 import { Fitting } from "../space/fitting.js";
@@ -83,7 +84,7 @@ export class Planner {
 
   async run(reopening: Reopening): Promise<RestorePlan> {
     const { spill } = this;
-    const { dryRun, tree, allowWriters, undo } = this.job.request;
+    const { dryRun, tree, allowWriters } = this.job.request;
     this.demandRead();
     const { steps, after, drops: listed } = dryRun ? await this.outline() : await this.reopened(reopening);
     this.demandRead();
@@ -98,9 +99,9 @@ export class Planner {
     const existing = async ({ path }: DirectoryState) =>
       !(await touched.has(path)) && (await isReachable(this.dependencies, path)) ? path : undefined;
     for await (const batch of inBatches(after, existing)) for (const path of batch) await touched.add(path);
-    // Use the largest (bulk) transactions only for a tree on a local volume. An undo would need a lease for each path.
+    // Use the largest (bulk) transactions only under the lease of a tree, and on a local volume.
     // On a network volume, progress would stall for minutes.
-    const isBulk = tree && !undo && volume.kind === "local";
+    const isBulk = tree && kindOf(this.job.request).takesLease && volume.kind === "local";
     const grouped = repeatable(() => withTransactions(spill, steps, limits.restoreGroupMin, isBulk));
     return {
       steps: batches ?? (allowWriters ? steps : grouped),
@@ -144,9 +145,17 @@ export class Planner {
   }
 
   private async outline(): Promise<Outline> {
-    const { undo, archive } = this.job.request;
     if (this.planId) return this.ofDryRun(this.planId);
-    if (!undo) return archive ? this.ofArchive() : this.ofPoint();
+    const { request } = this.job;
+    const planners = {
+      point: () => this.ofPoint(),
+      archive: () => this.ofArchive(),
+      undo: () => this.ofUndo(request.undo as Cause),
+    };
+    return await planners[kindOf(request).planner]();
+  }
+
+  private async ofUndo(undo: Cause): Promise<Outline> {
     const earlier = undo.by === "restore" ? await this.dependencies.jobs.find(undo.id) : undefined;
     const planner = new Undo(this.dependencies, this.job, undo, this.spill, this.stop, earlier);
     const { steps, after } = await planner.plan(this.onPath);
@@ -170,18 +179,18 @@ export class Planner {
   private async ofPoint(): Promise<Outline> {
     const { dependencies, job, spill } = this;
     const { request, createTimeMs } = job;
-    const { target } = request;
+    const { isInPlace, deletesExtra } = kindOf(request);
     const point = await restorePointOf(dependencies, request, createTimeMs);
     const { rescue, alarms = [] } = request;
     const alarm = await alarmAt(dependencies, alarms, this.stop, request, point, rescue !== undefined);
     const past = rescue
       ? new RescuedTree(dependencies, rescue, { spill, stop: this.stop }, point, this.directories)
-      : new PastTree(dependencies, point, target === undefined, this.directories);
+      : new PastTree(dependencies, point, isInPlace, this.directories);
     const logs = new NewerLogs(dependencies, job, spill, past);
     const onVanished = (path: FilePath) => this.stepless.push(path);
     const onExtra = (path: FilePath) => logs.noteExtra(path);
     const isErased = request.snapshot ? undefined : await erasedSince(dependencies.archive, point.timeMs);
-    const selecting = rescue ? { ...request, deleteExtra: true } : request;
+    const selecting = { ...request, deleteExtra: request.deleteExtra || deletesExtra };
     const selection = new Selection(past, selecting, onVanished, onExtra, isErased);
     const compared = this.compare(selection.run(this.onPath));
     using selected = await this.stepsOf(withoutNeeded(withoutCovered(spill, compared)));
@@ -196,7 +205,7 @@ export class Planner {
       globs
         ? !(await globs.selects(directory))
         : isErased?.(directory) || ((await point.captures?.excludes(directory)) ?? false);
-    const mustStay = async (directory: FilePath) => target === undefined && (await isExcluded(directory));
+    const mustStay = async (directory: FilePath) => isInPlace && (await isExcluded(directory));
     const allowed = await leavingMovedIn(dependencies, job, spill, wanted, this.stop);
     const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay }, parentOf);
     const timeOf = (directory: FilePath) => parents.timeOf(directory);

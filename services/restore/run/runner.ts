@@ -18,6 +18,7 @@ import { weightOf } from "../../volume/spill/weight.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { dateDirectories } from "../directory-states.js";
 import { type RestoreLogEntry, type RestoreState, type RestoreView, requestIdOf, transactionIdOf } from "../job.js";
+import { kindOf } from "../kinds.js";
 import { OpenSteps } from "../open-steps.js";
 import { Planner } from "../plan/plan.js";
 import { withheldSwitch } from "../release-switch.js";
@@ -124,9 +125,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       });
     }
     const { filesFailed, filesLeft } = recorder.progress;
-    // `filesLeft` counts files that were deliberately not restored, for example because they changed meanwhile. A
-    // restore with such files still ends as SUCCEEDED, unless it is an undo.
-    return filesFailed > 0 || (job.request.undo && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
+    // `filesLeft` counts files that were deliberately not restored, for example because they changed meanwhile.
+    return filesFailed > 0 || (kindOf(job.request).failsIfLeft && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
   }
 
   protected override async windDown(state: "CANCELLED" | "FAILED", error: unknown): Promise<RestoreState> {
@@ -171,7 +171,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   private async hold(): Promise<void> {
     const { id, request } = this.job;
     const { history, warn } = this.dependencies;
-    if (request.dryRun || request.archive) return;
+    if (request.dryRun || !kindOf(request).readsHistory) return;
     await history.hold(id, request.path, request.snapshot ?? request.asOfMs).catch((error: unknown) => {
       // Do not plan from a deleted snapshot. The histories of its deleted files may have expired, and the plan would
       // silently omit those files.
@@ -186,12 +186,13 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
    * restore. A plan that would change a locked path is not stored: the job waits for that lock, and plans again.
    */
   private async claimAndPlan(): Promise<TreeLease | undefined> {
-    const { tree, dryRun, undo, allowWriters, archive, path, target = path } = this.job.request;
-    if (!tree || dryRun || undo || allowWriters) return void (await this.prepare(undefined));
+    const { tree, dryRun, allowWriters, path, target = path } = this.job.request;
+    const { takesLease, says } = kindOf(this.job.request);
+    if (!tree || dryRun || !takesLease || allowWriters) return void (await this.prepare(undefined));
     return await this.dependencies.claim(this.job, target, this.stop, {
       prepare: (lease) => this.prepare(lease),
       traced: (wait, locked) => nextStage("restore.lock", () => this.waitingFor(locked ?? target, wait)),
-      ...(!archive && { advice: "To restore the other files first, leave this path out with --exclude." }),
+      ...(says.lockAdvice && { advice: says.lockAdvice }),
     });
   }
 

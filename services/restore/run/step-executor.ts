@@ -19,6 +19,7 @@ import { withLosses } from "../attribute-losses.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { RestoreIntents } from "../intents.js";
 import { type RestoreJob, requestIdOf, requestPrefixOf } from "../job.js";
+import { kindOf, SINCE_PLAN } from "../kinds.js";
 import { NOT_EMPTY } from "../plan/layout.js";
 import { isTouchedSince } from "../space/listed-drops.js";
 import { failed, isFileState, left, type RestoreStep, type StepChange, stateOf } from "../step.js";
@@ -31,9 +32,6 @@ const AGAIN_MS_MAX = 60_000;
 /** A bulk transaction takes no further parts once its intents hold this much of extended attributes (I14). */
 const ATTRIBUTE_BYTES_MAX = 8 * 1024 * 1024;
 const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"];
-const SINCE_PLAN =
-  "It was changed after the plan was made, and was left as it is. Restore it again to replace that change.";
-
 const SOURCE_CHANGED = "Its source has no revision, and was changed after the plan was made. It was not copied.";
 
 /** Runs each step as one atomic operation, so each file is either unchanged or fully restored (I16). */
@@ -60,9 +58,11 @@ export class StepExecutor {
     spill: Spill,
   ) {
     this.blocked = spill.map();
-    const { undo, planId, allowWriters, overwrite } = job.request;
+    const { planId, allowWriters, overwrite } = job.request;
     this.intents = new RestoreIntents(dependencies, job);
-    this.isGuarded = Boolean(isResumed || undo || planId || allowWriters || overwrite !== "always");
+    this.isGuarded = Boolean(
+      isResumed || kindOf(job.request).isGuarded || planId || allowWriters || overwrite !== "always",
+    );
   }
 
   /**
@@ -175,11 +175,11 @@ export class StepExecutor {
   }
 
   private async conflict(step: RestoreStep): Promise<RestoreStep> {
-    const { overwrite, planId, undo } = this.job.request;
+    const { overwrite, planId } = this.job.request;
     const now = stateOf(await this.dependencies.files.peekAnyway(step.path));
     if (now === (step.action === "DELETED" ? "" : step.type)) return { ...step, action: "UNCHANGED" };
     if (overwrite === "never" && !planId && !step.change?.switchText) return { ...step, action: "KEPT" };
-    return left(step, undo ? "it was changed after the undo was planned" : SINCE_PLAN);
+    return left(step, kindOf(this.job.request).says.changedSincePlan);
   }
 
   /**

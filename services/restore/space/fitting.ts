@@ -7,6 +7,7 @@ import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { restorePointOf } from "../admission.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreJob } from "../job.js";
+import { kindOf } from "../kinds.js";
 import { type Drop, isFileState, type RestoreStep } from "../step.js";
 import { orderIn, phaseOf } from "../transactions.js";
 import { Candidates } from "./candidates.js";
@@ -50,9 +51,9 @@ export class Fitting {
    */
   async run(steps: Items<RestoreStep>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<FittedPlan> {
     const { dependencies, job, spill, stop } = this;
-    const { archive, makeRoom, dryRun, snapshot, path } = job.request;
+    const { makeRoom, dryRun, snapshot, path } = job.request;
     const disksNow = () => TargetDisk.all(dependencies, spill.fileBytes);
-    const disks = archive ? [] : await disksNow();
+    const disks = kindOf(job.request).readsHistory ? await disksNow() : [];
     if (disks.length === 0) return {};
     const rough = this.inWindows(steps, (some) => this.costsOf(some));
     const first = await Forecast.of(disks, spill, rough);

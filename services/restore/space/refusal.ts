@@ -1,6 +1,7 @@
 import { VolumeFullError } from "../../errors/index.js";
 import { namingFailedRoot } from "../../errors/volume.js";
 import { sizeText } from "../../model/size-text.js";
+import { kindOf } from "../kinds.js";
 import type { RestoreRequest } from "../request.js";
 
 /** The space that a plan needs on the disk with the least headroom. */
@@ -21,17 +22,14 @@ export const fits = ({ neededBytes, freeBytes, inodes }: RestoreSpace): boolean 
 /**
  * The error for a job that does not fit. `space` is undefined if the volume is too full even to store the job's plan.
  */
-export function noSpaceForRestore(
-  { makeRoom, undo, archive, target, rescue }: RestoreRequest,
-  space?: RestoreSpace,
-  cause?: unknown,
-): VolumeFullError {
+export function noSpaceForRestore(request: RestoreRequest, space?: RestoreSpace, cause?: unknown): VolumeFullError {
   if (space?.inodes) {
     const { needed, free } = space.inodes;
     const what = `The job needs ${needed} free inodes, and the volume has ${free}.`;
     return new VolumeFullError(undefined, what, {}, `free ${needed - free} inodes and try again`);
   }
-  const mayMakeRoom = !makeRoom && !undo && !archive && target === undefined;
+  const { makeRoom, rescue } = request;
+  const mayMakeRoom = !makeRoom && kindOf(request).mayMakeRoom;
   const metadata: Record<string, string> = mayMakeRoom ? { remedy: "make_room" } : {};
   const size = space ? ` (about ${sizeText(space.neededBytes - space.freeBytes)} or more)` : "";
   const saving = `restore with --make-room --save-to DIRECTORY, which moves what does not fit${size} to another disk, or `;
