@@ -32,6 +32,8 @@ export interface FileInfo {
   readonly link?: Uint8Array | undefined;
   /** The revision came from a fuzzy read: the file changed while it was read. */
   readonly isUnsteady?: true | undefined;
+  /** A directory with the sticky bit. */
+  readonly isSticky?: true | undefined;
   /** An id that all hard links of one file share (hard-link.ts). */
   readonly hardLinkId?: string | undefined;
   /** The extended attributes, by name without the prefix "user.". Undefined if the request did not ask for them. */

@@ -116,6 +116,10 @@ export interface Intent {
   readonly hasDigest?: boolean;
   /** Permission bits; undefined keeps those of the source or of the present file. */
   readonly mode: number | undefined;
+  /** `mode` is that of a source, and the caller has not named it. `ModeOptions` says the same for a whole operation. */
+  readonly keepRights?: boolean | undefined;
+  /** The sticky bit of a directory; undefined keeps that of an existing one or of the source. */
+  readonly sticky?: boolean | undefined;
   /** The modification time; undefined means the present time, `"keep"` that of the source. */
   readonly mtimeNs?: bigint | "keep" | undefined;
   /** Extended attributes to set and to remove. */

@@ -29,8 +29,10 @@ export interface Receipt {
   readonly unowned?: ReadonlySet<FilePath> | undefined;
   /** The paths where an attribute such as an ACL could not be set. Missing in a replayed receipt. */
   readonly stripped?: ReadonlySet<FilePath> | undefined;
-  /** The number of files whose mode a write made more permissive. Missing in a replayed receipt. */
+  /** The number of files whose mode became more permissive. Missing in a replayed receipt. */
   readonly modesWidened?: number | undefined;
+  /** The number of files that a change of attributes has split from their hard links. Missing likewise. */
+  readonly hardLinksSplit?: number | undefined;
   /** For an append that asked to be made in place: whether it has replaced no file. */
   readonly inPlace?: boolean | undefined;
   /** What the operation could not do as requested. Missing in a replayed receipt. */

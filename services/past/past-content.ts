@@ -1,6 +1,7 @@
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { storedHardLinkId } from "../model/hard-link.js";
 import type { FilePath } from "../model/paths/path.js";
+import { changeOf } from "../model/record.js";
 import type { StoredRights } from "./stored-rights.js";
 
 /**
@@ -21,6 +22,8 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
   readonly stamp?: string;
   /** The owner, ACLs and attributes of a directory, if they were recorded. */
   readonly rights?: StoredRights;
+  /** For a file: `PathChange.parents` in base64, if they were those of the file when it was recorded. */
+  readonly parents?: string | undefined;
   /** The file changed while it was captured (a fuzzy read). */
   readonly isUnsteady?: true | undefined;
   /** The same for all hard links of one file. */
@@ -88,6 +91,9 @@ export const asLink = (link: Uint8Array | undefined) => link && { type: "symlink
 export function fileOf(info: RevisionInfo | undefined): SourceRevision | undefined {
   if (!info?.content) return undefined;
   const { path, revision, timeMs, sizeBytes, mode, sha256, mtimeNs, operation } = info;
+  // A large transaction may have opened a directory, and a file that it has found was never in the open one.
+  const isFound = info.kind === "EXTERNAL" && !info.isCaptured && info.record.large;
+  const parents = isFound ? undefined : changeOf(info.record, path)?.parents;
   // The digest is copied: a view into the record's buffer would keep the whole record in memory.
   return {
     type: "file",
@@ -99,6 +105,7 @@ export function fileOf(info: RevisionInfo | undefined): SourceRevision | undefin
     mtimeNs,
     operation,
     sha256: sha256 && new Uint8Array(sha256),
+    parents: parents && Buffer.from(parents).toString("base64"),
     ...asLink(info.content.link),
     ...(info.content.isUnsteady && { isUnsteady: true }),
     ...(info.content.hardLink !== undefined && { hardLinkId: storedHardLinkId(info.content, mtimeNs) }),

@@ -99,9 +99,10 @@ export class RestoreIntents {
   async of(step: RestoreStep, change: StepChange, made?: Head, isJoined = false): Promise<Intent> {
     if (change.switchText) return switchIntent(step, change.switchText);
     const { archives } = this.dependencies;
-    const intent = await (archives && change.at !== undefined
+    const plain = await (archives && change.at !== undefined
       ? archives.intent(this.job.request, step.path, change.at, isJoined)
       : this.plainOf(step, change, made));
+    const intent = { ...plain, mode: change.narrowedMode ?? plain.mode };
     if (change.kind === "MAKE_DIRECTORY" && change.mtimeNs && this.job.request.keepTimes)
       return { ...intent, directoryTimeNs: BigInt(change.mtimeNs) };
     return change.hardLink ? { ...intent, hardLink: change.hardLink } : intent;
@@ -114,6 +115,7 @@ export class RestoreIntents {
   ): Promise<Intent> {
     const { request } = this.job;
     const { kind, mode, keepsDirectory = false, from = path } = change;
+    if (kind === "ATTRIBUTES") return { path, kind, mode, source: { from: "base" }, mtimeNs: "keep", precondition };
     if (kind !== "RESTORE")
       return { path, kind, mode, rights: rightsOf(change.rights), keepsDirectory, source: undefined, precondition };
     if (change.stamp) return await this.copyOf(from, change.stamp, path);

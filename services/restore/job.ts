@@ -57,6 +57,9 @@ export type RestoreProgress = typeof NO_COUNTS &
     bytesDropped?: number;
     ownersNotKept?: number;
     attributesNotKept?: number;
+    /** The existing files that the job has opened to more users. */
+    modesWidened?: number;
+    entriesNarrowed?: number;
     timesNotKept?: number;
     filesUnsteady?: number;
     /** The restored files with `mayLoseWork`. */

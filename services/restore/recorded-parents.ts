@@ -1,5 +1,5 @@
 /**
- * Recreates missing parent directories for a rollback, an undo or an import. Unlike a restore, these do not refer to a
+ * Recreates missing parent directories for a rollback or an undo. Unlike a restore, these do not refer to a
  * point in time, so each directory gets the mode and rights that were last recorded for it.
  */
 
@@ -13,9 +13,7 @@ import type { PastParts } from "../past/dependencies.js";
 import { lastAccessOf, type OwnAccess } from "../past/last-access.js";
 import { SeenParents, THOROUGH } from "../past/seen-parents.js";
 import { storedRights } from "../past/stored-rights.js";
-import type { Heads } from "../storage/protocol/heads.js";
-import { lastDirectoryIn } from "../write/pipeline/last-rights.js";
-import { FilePermissions } from "../write/pipeline/rights.js";
+import { narrowedRollbacks } from "./privacy/rollbacks.js";
 
 /**
  * The most revisions that are searched for a directory's rights. They are nearly always in one of the newest two,
@@ -53,22 +51,10 @@ export class RecordedParents {
     const last = await this.at(path);
     return last && { mode: last.mode, rights: storedRights(last.rights) };
   }
-
-  /**
-   * As `storedAt`, for a parent of entries that come from elsewhere. It gets what a write would give it, so it is also
-   * private after a private file or a lost record.
-   */
-  async madeAgainAt(path: FilePath, heads: Heads, umask: number | undefined) {
-    const { archive, revisions, volume } = this.parts;
-    const own = await lastDirectoryIn(heads, revisions.head(path), () => ownAccessOf(revisions, path));
-    const last = lastAccessOf(archive.manifests.known.manifest, path, own, await this.seen.at(path));
-    const made = last && (await new FilePermissions(volume).ofDirectory({ path, mode: undefined }, { umask }, last));
-    return made && { mode: made.mode, rights: storedRights(made.rights) };
-  }
 }
 
 /** The mode and rights in the newest revision of a directory that has them. */
-export async function ownAccessOf(revisions: PastParts["revisions"], path: FilePath): Promise<OwnAccess | undefined> {
+async function ownAccessOf(revisions: PastParts["revisions"], path: FilePath): Promise<OwnAccess | undefined> {
   let count = 0;
   for await (const { record } of revisions.back(path, await revisions.head(path))) {
     const change = changeOf(record, path);
@@ -81,7 +67,8 @@ export async function ownAccessOf(revisions: PastParts["revisions"], path: FileP
 
 /**
  * Calls `submit` with `intents`, plus intents that recreate the missing parents of rollbacks with their last recorded
- * rights. `warnings` names the parents whose rights are unknown.
+ * rights. A file gets a narrower mode if its directories admit more users than they did while it was there. `warnings`
+ * names those files, and the parents whose rights are unknown.
  */
 export async function withRecordedParents<Result>(
   parts: PastParts,
@@ -107,8 +94,9 @@ export async function withRecordedParents<Result>(
         parents.push({ ...made, kind: "MAKE_DIRECTORY", mode: last?.mode ?? CLOSED_MODE, rights: last?.rights });
       }
     }
+    const guarded = await narrowedRollbacks(parts, intents, parents, warnings);
     try {
-      return [await submit([...intents, ...parents]), warnings.sentences];
+      return [await submit([...guarded, ...parents]), warnings.sentences];
     } catch (error) {
       const isMade = error instanceof AlreadyExistsError && parents.some(({ path }) => path === error.metadata.path);
       if (!isMade || attempt === ATTEMPTS_MAX) throw error;

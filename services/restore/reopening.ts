@@ -6,7 +6,9 @@ import type { FilePath } from "../model/paths/path.js";
 import { hasCapability } from "../volume/capabilities.js";
 import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import { volumeUser } from "../volume/user.js";
+import { LAST_ROUND } from "./privacy/directory-steps.js";
 import type { StepExecutor } from "./run/step-executor.js";
+import { waveOf } from "./run/waves.js";
 import { itemOf, left, type RestoreStep } from "./step.js";
 
 const LIST_AND_ENTER = 0o500;
@@ -73,23 +75,35 @@ export class Reopening {
   }
 
   /**
-   * Returns the plan `steps` without the work that `run` has already done. If `run` has executed the step for a
-   * directory, that step is replaced by its outcome. The restore then reports the outcome, and does not repeat the
-   * step. The plan of a dry run has no such step for a directory below an inaccessible one, and at most reports it as
-   * LEFT. The outcome is then added, in place of that report.
+   * Returns the plan `steps` without the work that `run` has already done. If that was all that a directory needed, the
+   * restore reports its outcome. The plan of a dry run has no step for a directory below an inaccessible one, and at
+   * most reports it as LEFT. Its step in `newest`, the plan that was made last, is then added in place of that report.
    */
-  async applyTo(steps: Items<RestoreStep>): Promise<Items<RestoreStep>> {
+  async applyTo(steps: Items<RestoreStep>, newest: Items<RestoreStep>): Promise<Items<RestoreStep>> {
     if (this.results.size === 0) return steps;
     const planned = await this.spill.setOf(steps, ({ path, type }) => (type === "directory" ? [path] : []));
-    const added = mapped(this.results, async ([path, result]) =>
-      (await planned.has(path)) ? undefined : itemOf(result),
-    );
-    const updated = mapped(steps, async (step) => {
-      const result = (step.type === "directory" || step.action === "LEFT") && (await this.results.get(step.path));
-      if (!result) return step;
-      if (step.type === "directory") return itemOf(result);
-      return (await planned.has(step.path)) ? step : undefined;
+    const afterwards = async (step: RestoreStep): Promise<RestoreStep | undefined> => {
+      const result = step.type === "directory" && (await this.results.get(step.path));
+      if (!result || (step.change && !step.change.reopens)) return step;
+      return step.serves ? undefined : itemOf(result);
+    };
+    const added = mapped(newest, async (step) => {
+      const isNew = step.type === "directory" && (await this.results.has(step.path)) && !(await planned.has(step.path));
+      return isNew ? await afterwards(step) : undefined;
     });
-    return chained<RestoreStep>(added, updated);
+    const updated = mapped(steps, async (step) => {
+      const isReport = step.action === "LEFT" && (await this.results.has(step.path)) && !(await planned.has(step.path));
+      return isReport ? undefined : await afterwards(step);
+    });
+    const isLast = ({ round }: RestoreStep): boolean => round === LAST_ROUND;
+    const all = chained<RestoreStep>(added, updated);
+    const openings = await this.spill.listOf(
+      mapped(all, (step) => (isLast(step) ? step : undefined)),
+      (one, other) => waveOf(one) - waveOf(other),
+    );
+    return chained<RestoreStep>(
+      mapped(all, (step) => (isLast(step) ? undefined : step)),
+      openings,
+    );
   }
 }

@@ -1,6 +1,7 @@
 import { ignoreDamagedJob } from "../jobs/job-files.js";
 import { JobStore } from "../jobs/job-store.js";
 import { asHint } from "../model/async/hint.js";
+import type { FilePath } from "../model/paths/path.js";
 import { isFull, orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { Volume } from "../volume/volume.js";
 import {
@@ -92,6 +93,15 @@ export class RestoreStore extends JobStore<RestoreRequest, RestoreLogEntry> {
   /** Stores a plan. It takes effect only when a log entry references it. */
   writePlan(job: RestoreJob, plan: RestorePlan, stop: AbortSignal): Promise<StoredPlan> {
     return beforeChanges(job, () => StoredPlan.write(this.files, job.id, plan, stop));
+  }
+
+  /** The entries whose mode a job has narrowed. Only its log has those that it has not brought. */
+  async *narrowedBy(id: string): AsyncGenerator<FilePath> {
+    const { entry: last, progress } = await this.statusOf(id);
+    if (!progress.entriesNarrowed) return;
+    const job = await this.files.read<RestoreJob>(`jobs/${id}/job`);
+    for (let number = 1; number <= last; number++)
+      for (const { path, isNarrowed } of (await this.entry(job, number)).items) if (isNarrowed) yield path;
   }
 
   async statusOf(id: string): Promise<RestoreStatus> {

@@ -2,6 +2,7 @@
 
 import { errorOf, type StoredError, storedError } from "../jobs/stored-error.js";
 import type { Items } from "../model/async/sequences.js";
+import type { Audience } from "../model/attributes/audience.js";
 import { UNSTEADY } from "../model/content.js";
 import type { RevisionId } from "../model/delta.js";
 import type { FileInfo } from "../model/file-info.js";
@@ -31,6 +32,10 @@ export interface RestoreItem {
   readonly isUnlinked?: true;
   /** A rescue takes back a change that may be work. */
   readonly mayLoseWork?: true;
+  /** The entry gets a narrower mode, because its directory is more open than the one that kept it private. */
+  readonly isNarrowed?: true | undefined;
+  /** The entry existed, and gets permissions that admit more users. */
+  readonly isOpened?: boolean | undefined;
 }
 
 /** One entry of a plan: the expected result for a path, and the change that produces this result. */
@@ -77,20 +82,17 @@ export interface RestoreStep extends RestoreItem {
   readonly after?: readonly FilePath[] | undefined;
   /** For the log of a database: that database. The step runs only if the job has restored it. */
   readonly follows?: FilePath;
-  /** The directories above the path that keep it private. The step runs only while they are closed. */
-  readonly closedAbove?: readonly ClosedDirectory[];
-}
-
-export interface ClosedDirectory {
-  readonly path: FilePath;
-  readonly mode: number;
-  /** The job makes it, perhaps in the transaction of the step. */
-  readonly isNew?: true;
+  /** Who could reach the source, at each time at which it is known to have been there. Undefined for everybody. */
+  readonly sourceAudiences?: readonly Audience[] | undefined;
+  /** Only in plans of 0.8.0: the modes of the directories that kept the source private. */
+  readonly closedAbove?: readonly { readonly mode: number }[];
 }
 
 export interface StepChange {
-  readonly kind: "DELETE" | "REMOVE_DIRECTORY" | "MAKE_DIRECTORY" | "RESTORE";
+  readonly kind: "DELETE" | "REMOVE_DIRECTORY" | "MAKE_DIRECTORY" | "RESTORE" | "ATTRIBUTES";
   readonly mode?: number | undefined;
+  /** Takes the place of the mode. It is decided when the step runs, so no plan has it. */
+  readonly narrowedMode?: number;
   readonly rights?: StoredRights | undefined;
   /** The mtime to restore, in decimal. Older plans and undos lack it for a file; it is then read from the record. */
   readonly mtimeNs?: string | undefined;
@@ -98,8 +100,9 @@ export interface StepChange {
   readonly keepsDirectory?: boolean;
   /** With `keepsDirectory`: the service cannot list or enter the directory before this change. */
   readonly reopens?: true;
-  /** With `keepsDirectory`: the change opens a directory that an undone change has closed at this time. */
-  readonly closedMs?: number;
+  /** With `keepsDirectory`, in an undo: when the change that it takes back was recorded, and whether by a capture. */
+  readonly closedMs?: number | undefined;
+  readonly isClosingCaptured?: boolean | undefined;
   /** The path of the source revision, if it differs from the step's path. */
   readonly from?: FilePath | undefined;
   /** The operation whose record holds the source revision. */
@@ -148,16 +151,20 @@ export const itemOf = ({
   round: _round,
   after: _after,
   follows: _follows,
+  sourceAudiences: _sourceAudiences,
   closedAbove: _closedAbove,
   ...item
 }: RestoreStep): RestoreItem => item;
-export const left = (step: RestoreStep, note: string): RestoreStep => ({ ...itemOf(step), action: "LEFT", note });
+const undoneItemOf = ({ isNarrowed: _isNarrowed, isOpened: _isOpened, ...step }: RestoreStep): RestoreItem =>
+  itemOf(step);
+
+export const left = (step: RestoreStep, note: string): RestoreStep => ({ ...undoneItemOf(step), action: "LEFT", note });
 /** Adds a warning to a step if its `source` changed while it was captured. */
 export const marked = (step: RestoreStep, source: { readonly isUnsteady?: true | undefined }): RestoreStep =>
   source.isUnsteady ? { ...step, isUnsteady: true, note: `${step.note ? `${step.note} ` : ""}It ${UNSTEADY}.` } : step;
 export const unowned = (step: RestoreStep): RestoreStep => ({ ...step, isUnowned: true });
 export const failed = (step: RestoreStep, error: unknown): RestoreStep => ({
-  ...itemOf(step),
+  ...undoneItemOf(step),
   action: "FAILED",
   revision: 0,
   error: storedError(error),

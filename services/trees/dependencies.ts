@@ -11,7 +11,7 @@ import type { Clock } from "../storage/protocol/clock.js";
 import type { Fence } from "../storage/protocol/fence.js";
 import type { BackupChecks } from "../write/pipeline/backup-check.js";
 import type { Contents } from "../write/pipeline/contents.js";
-import type { LastDirectoryOf } from "../write/pipeline/last-rights.js";
+import type { LastEntryAt } from "../write/pipeline/last-entry.js";
 import type { Observer, Pipeline } from "../write/pipeline/pipeline.js";
 
 /** What large transactions work with. */
@@ -31,10 +31,8 @@ export interface TreeDependencies extends HistoryDependencies {
   readonly pipeline: Pick<Pipeline, "wasUsedWithin">;
   /** Checks new file contents against the configured rules. Undefined if there are no rules. */
   readonly contents: Contents | undefined;
-  /** Asks only the revisions of the directory's own path. */
-  readonly ownDirectoryOf: LastDirectoryOf;
-  /** Returns a function that asks the changes below a directory. It remembers what it has read. */
-  newParentSearch(): LastDirectoryOf;
+  /** Returns a function for one transaction. It remembers what it has read. */
+  newLastEntrySearch(): LastEntryAt;
   /** The paths of a tree that have revisions. */
   managedIn(tree: FilePath): AsyncIterable<FilePath>;
 }

@@ -55,7 +55,7 @@ export class LargeAttempt {
    * For the reply to the client: owners and attributes that could not be kept, and how many files got a more permissive
    * mode.
    */
-  caveats: Pick<TargetDirectories, "unowned" | "stripped" | "modesWidened" | "warnings"> | undefined;
+  caveats: Pick<TargetDirectories, "unowned" | "stripped" | "changes" | "warnings"> | undefined;
   named: Receipt["named"];
   /** Moved files that were staged as copies; see `Execution`. */
   copied: readonly Identified[] = [];

@@ -127,9 +127,9 @@ export class LargeTransactions {
       const receipt = await this.published(operation, record, change);
       if (!receipt.unpublished) await warnOfCopies(volume, attempt.copied, warnings);
       for (const { path } of attempt.forOldNames) warnings.add(copiedForOldName(path));
-      const { unowned, stripped, modesWidened } = attempt.caveats ?? {};
+      const { unowned, stripped, changes } = attempt.caveats ?? {};
       const all = new Warnings(warnings.stored, attempt.caveats?.warnings.stored);
-      return { ...receipt, unowned, stripped, modesWidened, named: attempt.named, warnings: all };
+      return { ...receipt, unowned, stripped, ...changes?.counts, named: attempt.named, warnings: all };
     };
     let earlier: OperationRecord | undefined;
     try {

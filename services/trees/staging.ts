@@ -2,13 +2,13 @@
  * Stages the new files of a large transaction: creates them under temporary names, from which they are renamed into
  * place after the commit. A `Unit` is the change of one path. Packs are the files of the history.
  */
+
 import assert from "node:assert/strict";
 import { createHash, hash } from "node:crypto";
 import { ChangedMeanwhileError, ChecksumMismatchError } from "../errors/index.js";
 import { seenOf } from "../history/claims/work-dir.js";
 import { WHOLE_BYTES_MAX as UNCHUNKED_BYTES_MAX } from "../history/packs/chunker.js";
 import { eachOf } from "../model/async/each.js";
-import { widensMode } from "../model/attributes/file-metadata.js";
 import type { ChunkList } from "../model/chunk-list.js";
 import { type Content, sameBytes, unsteadyIn } from "../model/content.js";
 import type { RevisionId } from "../model/delta.js";
@@ -24,7 +24,7 @@ import type { StageStep } from "../volume/fill/job.js";
 import type { Attributes, Handle, Stat } from "../volume/volume.js";
 import { stepAttributesOf } from "../volume/xattr-writes.js";
 import { writeChunks } from "../write/pipeline/filling.js";
-import { lastRightsOf, needsLastRights, warnIfClosed } from "../write/pipeline/last-rights.js";
+import { asksThePast, lastEntryOf } from "../write/pipeline/last-entry.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
 import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
 import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
@@ -149,6 +149,7 @@ export class Staging {
     const packed = await this.sources.revisionsFor(orders.map(({ unit }) => unit));
     const accept = async (unit: Unit, entry: StagedEntry): Promise<void> => {
       entries.set(unit, entry);
+      this.targetDirs.changes.noteFile(unit.intent, unit.base.stat, { mode: entry.content.mode, inode: entry.inode });
       if (this.hasRules(unit)) await this.checkRules(unit, entry.content, entry.read);
     };
     const finish = async (file: Planned, made?: Made): Promise<void> =>
@@ -221,21 +222,20 @@ export class Staging {
 
   private async wantedFor(unit: Unit, { attributes }: FileSource): Promise<Wanted> {
     const { intent, base, isNoDump } = unit;
-    const isMadeAgain =
-      (!attributes || intent.kind === "COPY") && !base.stat && base.entry && needsLastRights(intent, this.operation);
-    const last = isMadeAgain ? await this.lastRightsAt(base) : undefined;
+    const isMadeAgain = !attributes && !base.stat && base.entry && asksThePast(intent, this.operation);
+    const last = isMadeAgain ? await this.lastEntryAt(base) : undefined;
     const circumstances = { options: this.operation, last, present: base.stat };
     const rights = await this.targetDirs.permissions.ofFile(asIntent(intent), attributes, intent.mode, circumstances);
-    warnIfClosed(this.targetDirs.warnings, intent.path, last, rights.mode);
+    if (rights.closedText) this.targetDirs.warnings.add(`${intent.path} ${rights.closedText}`);
     return { ...rights, mtimeNs: this.mtimeOf(unit), isNoDump };
   }
 
-  private lastRightsAt({ head, entry }: TreeBase) {
+  private lastEntryAt({ head, entry }: TreeBase) {
     const { archive, heads } = this.dependencies;
     // If no pack has the record, `headAt` throws that it is lost.
     const newest = async () =>
       head ?? (entry && ((await archive.changeAt(entry)) ?? (await heads.headAt(entry.path, entry.operation))));
-    return lastRightsOf(heads, newest());
+    return lastEntryOf(heads, newest());
   }
 
   /** The filler's step for a file; undefined if the file is too large or has a flag, and so needs individual calls. */
@@ -282,8 +282,6 @@ export class Staging {
     assert.equal(stat.mode, metadata.mode, "the staged file has another mode than asked for");
     if (isUnowned(wanted.owner, stat.owner)) this.targetDirs.unowned.add(intent.path);
     if (isStripped) this.targetDirs.stripped.add(intent.path);
-    const replaced = intent.kind === "WRITE" && unit.base.stat?.type === "file" ? unit.base.stat : undefined;
-    if (widensMode(replaced?.mode, stat.mode)) this.targetDirs.modesWidened += 1;
     const { sizeBytes, inode, mtimeNs } = stat;
     const content: Content = {
       ...{ sha256: expected, sizeBytes, ...metadata, body: NO_BODY },

@@ -2,6 +2,7 @@
  * The directories into which a large transaction writes. New entries are first staged under temporary names. After the
  * commit they are published by a stored plan of renames. A directory's rights are its owner, ACLs and other attributes.
  */
+
 import { LRUCache } from "lru-cache";
 import { AlreadyExistsError } from "../errors/index.js";
 import type { ObservedEntry, PlanWriter } from "../history/claims/work-dir.js";
@@ -23,14 +24,9 @@ import { peekAnew } from "../read/query/tree.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { volumeUser } from "../volume/user.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
-import {
-  type LastDirectory,
-  type LastDirectoryOf,
-  needsLastRights,
-  takesLastRights,
-  warnIfClosed,
-} from "../write/pipeline/last-rights.js";
+import { asksThePast, type LastEntry, type LastEntryAt } from "../write/pipeline/last-entry.js";
 import { parentsFor } from "../write/pipeline/parent-rights.js";
+import { PermissionChanges } from "../write/pipeline/permission-changes.js";
 import { FilePermissions, isUnowned } from "../write/pipeline/rights.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { TreeIntents } from "./intents.js";
@@ -71,13 +67,10 @@ export class TargetDirectories {
   readonly late: [path: FilePath, mode: number, rights: DirectoryRights][] = [];
   /** The paths that could not get their owner or group. */
   readonly unowned = new Set<FilePath>();
-  /**
-   * For the reply to the client: the paths that could not get all their attributes, and the number of files that got a
-   * more permissive mode.
-   */
+  /** The paths that could not get all their attributes. */
   readonly stripped = new Set<FilePath>();
-  modesWidened = 0;
   readonly warnings = new Warnings();
+  readonly changes = new PermissionChanges(this.warnings);
   private readonly known = new Map<string, Promise<TargetDirectory>>();
   /** The directories that get no new entry, such as those of a deleted tree. */
   private readonly untouched = new LRUCache<FilePath, Promise<DirectoryAccess | undefined>>(entriesAtMost(KEPT_MAX));
@@ -86,17 +79,17 @@ export class TargetDirectories {
   readonly oldNames: OldNames;
 
   private readonly volume: Volume;
-  private readonly seenOf: LastDirectoryOf;
+  private readonly lastEntryAt: LastEntryAt;
 
   constructor(
-    private readonly dependencies: Pick<TreeDependencies, "volume" | "index" | "ownDirectoryOf" | "newParentSearch">,
+    private readonly dependencies: Pick<TreeDependencies, "volume" | "index" | "newLastEntrySearch">,
     private readonly operation: Operation,
     private readonly intents: TreeIntents,
     readonly workDir: WorkDir | undefined,
   ) {
     const { volume } = dependencies;
     this.volume = volume;
-    this.seenOf = dependencies.newParentSearch();
+    this.lastEntryAt = dependencies.newLastEntrySearch();
     this.oldNames = new OldNames(volume);
     const rights = async (directory: string) => (await this.of(directory)).rights;
     this.permissions = new FilePermissions(Object.create(volume, { rights: { value: rights } }));
@@ -162,27 +155,29 @@ export class TargetDirectories {
     intent: TreeIntent | undefined,
     parent: TargetDirectory,
   ): TargetDirectory {
-    const isKept = intent && takesLastRights(intent, this.operation);
-    const mode = isKept ? stat.mode : (intent?.mode ?? stat.mode);
-    const wanted = intent?.rights ?? found;
+    const named = intent?.keepRights || this.operation.keepRights ? undefined : intent;
+    const { mode = stat.mode, sticky } = named ?? {};
+    const wanted = intent?.rights ?? (sticky === undefined ? found : { ...found, sticky });
     const rights = { ...wanted, owner: intent?.owner ?? wanted.owner, acl: withMode(wanted.acl, mode) };
     if (mode !== stat.mode || !hasDirectoryRights(found, rights)) this.late.push([path, mode, rights]);
+    if (named) this.changes.noteDirectory(path, { mode: stat.mode, rights: found }, { mode, rights });
     return { staged: undefined, mode, rights: shared(rights, parent) };
   }
 
-  /** The last rights of a directory that is made again, if it is to get them. */
+  /** What was last at the path of a new directory, if that has a say in its mode. */
   private async lastAt(
     path: FilePath,
     intent: TreeIntent | undefined,
     parent: TargetDirectory,
-  ): Promise<{ last?: LastDirectory | undefined; isNew: boolean }> {
-    const { index, ownDirectoryOf } = this.dependencies;
+  ): Promise<{ last?: LastEntry | undefined; isNew: boolean }> {
     if (parent.isNew) return { isNew: true };
-    if (!this.workDir || !needsLastRights(intent ?? PARENT, this.operation)) return { isNew: false };
+    if (!this.workDir || !asksThePast(intent ?? PARENT, this.operation)) return { isNew: false };
     // The head tables are not enough: the paths that the transaction does not name may have unpacked changes.
-    const [own, mayHaveBelow] = await Promise.all([ownDirectoryOf(path), index.mayHaveBelow(path)]);
-    const last = own ?? (mayHaveBelow ? await this.seenOf(path) : undefined);
-    return { last, isNew: !own && !mayHaveBelow };
+    const [last, mayHaveBelow] = await Promise.all([
+      this.lastEntryAt(path),
+      this.dependencies.index.mayHaveBelow(path),
+    ]);
+    return { last, isNew: !last && !mayHaveBelow };
   }
 
   private async make(
@@ -196,7 +191,7 @@ export class TargetDirectories {
     const asked = { ...intent, path, mode: intent?.mode, rights: given, like: undefined };
     const made = await this.permissions.ofDirectory(asked, this.operation, last);
     let { mode } = made;
-    warnIfClosed(this.warnings, path, last, mode);
+    if (made.closedText) this.warnings.add(`${path} ${made.closedText}`);
     let rights = { ...made.rights, owner: intent?.owner ?? made.rights.owner };
     const staged = await this.nameFor(path, "");
     if (!this.workDir) return { staged, mode, rights };
@@ -206,12 +201,7 @@ export class TargetDirectories {
       // Set the default ACL only at publication. Otherwise the files that are staged in this directory would inherit
       // it, in place of the permissions that were computed for them.
       const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
-      const { mode: bits, rights: got } = await this.permissions.setOnStaged(
-        name,
-        mode | OWN_BITS,
-        first,
-        !!(given || last),
-      );
+      const { mode: bits, rights: got } = await this.permissions.setOnStaged(name, mode | OWN_BITS, first, !!given);
       if (isUnowned(rights.owner, got.owner)) this.unowned.add(path);
       if (lacksAttributes(got, first)) this.stripped.add(path);
       mode &= bits;

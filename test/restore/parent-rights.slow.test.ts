@@ -181,22 +181,6 @@ test("a copy of the past is not opened by a directory that was made again", asyn
   assertPlanted(at("again-to"));
 });
 
-test("the directories above the target of a restore get their own last rights", async () => {
-  await client.write("public/file", data);
-  const point = await now();
-  await client.write(plant("above"), data);
-  lose("above");
-  await run(client, { path: "public", tree: true, point, targetPath: "above/in/new/copy" });
-  assertPlanted(at("above"));
-  assert.equal(modeOf(at("above/in/new")), "755");
-  await client.remove("above", { recursive: true });
-  await run(client, { path: "public/file", point, targetPath: "above/in/copy" });
-  assertPlanted(at("above"));
-  await client.remove("above", { recursive: true });
-  await run(client, { path: "public/file", point, targetPath: "above/in/copy", umask: 0o077 });
-  assert.equal(modeOf(at("above/in")), "700");
-});
-
 test("copies and moves of trees keep the rights, and record them", async () => {
   await client.write(plant("source"), data);
   await command("cp", "-r", "source", "copied");

@@ -156,16 +156,21 @@ export class ExecuteTransaction {
     });
     switch (action.case) {
       case "write": {
-        const { data, sha256 } = action.value;
+        const { data, sha256, keepRights } = action.value;
         const digest = sha256Of(data);
         checkSha256(sha256, digest, path, `${field}.write.sha256`);
         const mode = checkMode(action.value.mode, `${field}.write.mode`);
         const mtimeNs = checkUpdateTime(action.value.updateTime, `${field}.write.update_time`);
         const source = { from: "bytes" as const, bytes: data, sha256: digest };
-        return one({ kind: "WRITE", source, mode, mtimeNs, hasDigest: sha256.length > 0 });
+        return one({ kind: "WRITE", source, mode, keepRights, mtimeNs, hasDigest: sha256.length > 0 });
       }
-      case "append":
-        return one(fromAppend(action.value.data, undefined, `${field}.append.data`));
+      case "append": {
+        const { data, mode, keepRights } = action.value;
+        return one({
+          ...fromAppend(data, checkMode(mode, `${field}.append.mode`), `${field}.append.data`),
+          keepRights,
+        });
+      }
       case "patch":
         return one(fromEdits(action.value, path, `${field}.patch.`));
       case "attributes":

@@ -13,7 +13,7 @@ export const makeDirectory =
     const { path, options } = fromEdit(request, mutations);
     if (options.precondition.ifRevision !== 0) refuseConditions(options.precondition, "options.precondition");
     const mode = checkMode(request.mode);
-    const intent = { ...plain, path, kind: "MAKE_DIRECTORY" as const, mode, createOnly: true };
+    const intent = { ...plain, path, kind: "MAKE_DIRECTORY" as const, mode, sticky: request.sticky, createOnly: true };
     try {
       const result = await mutations.runAbout(path, { intents: [intent] }, options, context);
       return { result };

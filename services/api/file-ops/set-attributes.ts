@@ -1,7 +1,8 @@
 import type { SetAttributesRequest } from "#gen/file_ops_service_pb.js";
+import { asHint } from "../../model/async/hint.js";
 import { bytesOfSpelling, xattrNameOf } from "../../model/paths/spelling.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { checkMode, checkUpdateTime, refuse } from "../grpc/fields.js";
+import { checkMode, checkUpdateTime, refuse, refuseConditions } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { type AskedEdit, fromEdit } from "./edits.js";
 
@@ -14,8 +15,16 @@ export const setAttributes =
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const asked = fromAttributes(request);
-    const result = await mutations.run({ path, ...asked }, options, context);
-    return { result };
+    // If the look fails, the change meets the same trouble and reports it.
+    if ((await asHint(mutations.files.peek(path)))?.type !== "directory")
+      return { result: await mutations.run({ path, ...asked }, options, context) };
+    // The mode of a directory decides who reaches all that is below it.
+    context.rights.demandTree("write", path);
+    refuseConditions(options.precondition, "options.precondition");
+    if (request.updateTime) refuse("update_time", `must be unset, because ${path} is a directory`);
+    const { mode, xattrs } = asked;
+    const intent = { path, kind: "MAKE_DIRECTORY", keepsDirectory: true, source: undefined, mode, xattrs } as const;
+    return { result: await mutations.run(intent, options, context) };
   };
 
 /** Reads the attributes to change. Throws INVALID_ARGUMENT when there are none. */

@@ -48,6 +48,7 @@ export const toFileInfo = (volume: string, info: FileInfo): v1.FileInfo => ({
   externallyChanged: info.externallyChanged,
   xattrs: info.xattrs ?? {},
   plainMode: info.plainMode,
+  sticky: info.isSticky ?? false,
   selinuxType: info.selinuxType,
   unsteady: info.isUnsteady ?? false,
   hardLinkId: info.hardLinkId ?? "",
@@ -181,6 +182,7 @@ export function toResult(
     ownersNotKept: BigInt(receipt.unowned?.size ?? 0),
     attributesNotKept: BigInt(receipt.stripped?.size ?? 0),
     modesWidened: BigInt(receipt.modesWidened ?? 0),
+    hardLinksSplit: BigInt(receipt.hardLinksSplit ?? 0),
     inPlace: receipt.inPlace ?? false,
     warnings: receipt.warnings?.sentences ?? [],
   });

@@ -57,6 +57,8 @@ export function toProgress(view: RestoreView, rights: Rights, drops: readonly Dr
     filesLeft: BigInt(progress.filesLeft),
     ownersNotKept: BigInt(progress.ownersNotKept ?? 0),
     attributesNotKept: BigInt(progress.attributesNotKept ?? 0),
+    modesWidened: BigInt(progress.modesWidened ?? 0),
+    entriesNarrowed: BigInt(progress.entriesNarrowed ?? 0),
     timesNotKept: BigInt(progress.timesNotKept ?? 0),
     filesExtra: BigInt(progress.filesExtra ?? 0),
     extraPaths: progress.extraPaths?.filter((path) => rights.mayRead(path)) ?? [],
@@ -106,5 +108,7 @@ export const toItem = (item: RestoreItem, rights: Rights): v1.RestoreItem =>
     type: TYPES[item.type],
     note: item.note ?? "",
     unsteady: item.action === "RESTORED" && item.isUnsteady === true,
+    narrowed: item.isNarrowed ?? false,
+    opened: item.action === "RESTORED" && item.type === "directory" && item.isOpened === true,
     ...(item.error ? { error: toShownError(item.error, rights) } : {}),
   });

@@ -7,11 +7,11 @@ import type { FilePath } from "../../model/paths/path.js";
 
 /** The offset of each field in a packed write. */
 const AT = { offset: 0, sizeBytes: 8, seconds: 16, nanos: 24, mode: 28, flags: 30, sha256: 31, end: 63 };
-const FLAG = { hasMode: 1, hasTime: 2, replacesType: 4 };
+const FLAG = { hasMode: 1, hasTime: 2, replacesType: 4, keepRights: 8 };
 const WRITES_IN_SLAB = 1_024;
 const NS = 1_000_000_000n;
 
-type Fields = Pick<TreeIntent, "path" | "precondition" | "mode" | "replacesType" | "deltaBasePath"> &
+type Fields = Pick<TreeIntent, "path" | "precondition" | "mode" | "keepRights" | "replacesType" | "deltaBasePath"> &
   Omit<SentRange, "from"> & { readonly mtimeNs: bigint | undefined };
 
 /** A view of one packed write in a slab. Do not copy it with an object spread, which would drop the getters. */
@@ -52,6 +52,10 @@ class SentWrite implements TreeIntent {
     return this.has(FLAG.replacesType);
   }
 
+  get keepRights(): boolean {
+    return this.has(FLAG.keepRights);
+  }
+
   private has(flag: number): boolean {
     return (this.slab.readUInt8(this.at + AT.flags) & flag) !== 0;
   }
@@ -72,6 +76,7 @@ export class SentWrites {
     sizeBytes,
     sha256,
     mode,
+    keepRights,
     mtimeNs,
     replacesType,
     deltaBasePath,
@@ -85,7 +90,7 @@ export class SentWrites {
     slab.writeInt32LE(Number((mtimeNs ?? 0n) % NS), at + AT.nanos);
     slab.writeUInt16LE(mode ?? 0, at + AT.mode);
     const given = (mode === undefined ? 0 : FLAG.hasMode) | (mtimeNs === undefined ? 0 : FLAG.hasTime);
-    slab.writeUInt8(given | (replacesType ? FLAG.replacesType : 0), at + AT.flags);
+    slab.writeUInt8(given | (replacesType ? FLAG.replacesType : 0) | (keepRights ? FLAG.keepRights : 0), at + AT.flags);
     slab.set(sha256, at + AT.sha256);
     return new SentWrite(path, precondition, deltaBasePath, slab, at);
   }

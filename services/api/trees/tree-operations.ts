@@ -84,14 +84,15 @@ export class TreeOperations {
     within: string,
   ): number {
     const field = `${within}.${action.case}`;
-    const add = (kind: TreeIntent["kind"], source: TreeIntent["source"], mode?: number, mtimeNs?: bigint) =>
-      this.intents.push({ path, kind, source, mode, mtimeNs, precondition, replacesType: replaceType });
+    const add = (kind: TreeIntent["kind"], source: TreeIntent["source"], more?: Partial<TreeIntent>) =>
+      this.intents.push({ path, kind, source, mode: undefined, precondition, replacesType: replaceType, ...more });
     switch (action.case) {
       case "write": {
-        const { mode, updateTime, deltaBasePath } = action.value;
+        const { mode, keepRights, updateTime, deltaBasePath } = action.value;
         const sent = this.sent(action.value, path, field);
         const given = {
           mode: checkMode(mode, `${field}.mode`),
+          keepRights,
           mtimeNs: checkUpdateTime(updateTime, `${field}.update_time`),
           deltaBasePath: deltaBasePath ? canonicalPath(deltaBasePath, `${field}.delta_base_path`) : undefined,
         };
@@ -103,13 +104,15 @@ export class TreeOperations {
         const problem = problemOfTarget(target);
         if (problem) refuse(`${field}.target`, problem);
         const source = { from: "link" as const, target: new Uint8Array(target), sparesFile: false };
-        add("WRITE", source, undefined, checkUpdateTime(updateTime, `${field}.update_time`));
+        add("WRITE", source, { mtimeNs: checkUpdateTime(updateTime, `${field}.update_time`) });
         return OBJECT_CHARACTERS + target.length;
       }
-      case "directory":
+      case "directory": {
         if (precondition.ifRevision !== 0 && !replaceType) refuseConditions(precondition, `${within}.precondition`);
-        add("MAKE_DIRECTORY", undefined, checkMode(action.value.mode, `${field}.mode`));
+        const { mode, sticky, keepRights } = action.value;
+        add("MAKE_DIRECTORY", undefined, { mode: checkMode(mode, `${field}.mode`), sticky, keepRights });
         return 0;
+      }
       case "delete":
         if (precondition.ifRevision === 0)
           refuse(`${within}.precondition.if_revision`, "must not be zero: what is not there cannot be deleted");

@@ -7,7 +7,7 @@
 
 import { ulid } from "ulid";
 import { eachOf } from "../../model/async/each.js";
-import { onlyCloses } from "../../model/attributes/directory-access.js";
+import { admitsMore, interimOf, sameAccess } from "../../model/attributes/directory-access.js";
 import { hasContent } from "../../model/link.js";
 import type { OperationId } from "../../model/operation.js";
 import { baseNameOf, type FilePath, pathHash } from "../../model/paths/path.js";
@@ -126,8 +126,8 @@ export class TreePublication {
   }
 
   /**
-   * Runs the `rights` steps that only shut other users out of a live directory, and returns the inodes of those. They come
-   * before `put`, or private files would be open until the last phase, and after a crash until recovery.
+   * Shuts out of each live directory the users whom its `rights` step will. That comes before `put`, or private files would
+   * be open until the last phase, and after a crash until recovery. Returns the inodes of those that need nothing more.
    */
   private async closeDirectories(): Promise<Map<FilePath, bigint>> {
     const closed = new Map<FilePath, bigint>();
@@ -136,9 +136,10 @@ export class TreePublication {
       const inode = await this.directoryInodeAt(path);
       if (inode === undefined) return;
       const live = await unless(UNREACHABLE, this.volume.accessOf(path)).catch(ignoreNotPlain);
-      if (!live || !onlyCloses(live, { mode, rights })) return;
-      await this.giveRights(step);
-      closed.set(path, inode);
+      if (!live || !admitsMore({ mode, rights }, live)) return;
+      const interim = interimOf(live, { mode, rights });
+      await this.giveRights([path, interim.mode, interim.rights]);
+      if (sameAccess(interim, { mode, rights })) closed.set(path, inode);
     };
     await this.eachStep("rights", PARALLEL, close, { isProgress: false });
     return closed;

@@ -72,14 +72,6 @@ export function withNarrowGroup(acl: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }
 
-/** The rights that everybody but the owner has at least, as three bits. */
-export function commonRights(mode: number, acl: Uint8Array = NO_ACL): number {
-  const bytes = Buffer.from(acl);
-  return entriesOf(bytes)
-    .filter((at) => [USER, GROUP_OBJ, GROUP].includes(bytes.readUInt16LE(at)))
-    .reduce((bits, at) => bits & bytes.readUInt16LE(at + 2), (mode >> 3) & mode & 0o7);
-}
-
 /** What a mode and its ACL give to all but the owner, as three bits each, by uid and gid. The mask is applied. */
 export function grantsOf(mode: number, acl: Uint8Array, gid: number) {
   const mask = (mode >> 3) & 0o7;
@@ -142,9 +134,9 @@ export function permissionsIn(
   { defaultAcl }: Pick<DirectoryRights, "defaultAcl">,
   type: "file" | "directory",
   chosen: number | undefined,
-  { copied, umask = 0 }: Omit<ModeRequest, "chosen"> = {},
+  { copied, umask = 0, closed = 0 }: Omit<ModeRequest, "chosen"> = {},
 ): Permissions {
-  const asked = copied ?? ASKED[type];
+  const asked = copied ?? ASKED[type] & ~closed;
   const denied = copied === undefined ? umask | REPLICA_UMASK : shutOutBy(umask | REPLICA_UMASK);
   const made = hasEntries(defaultAcl) ? inherited(defaultAcl, asked) : { mode: asked & ~denied, acl: NO_ACL };
   return chosen === undefined ? made : { mode: chosen, acl: withMode(made.acl, chosen) };

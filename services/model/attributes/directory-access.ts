@@ -1,5 +1,5 @@
-import { sameBytes } from "../content.js";
-import { commonRights, type DirectoryRights, grantsOf, hasEntries, withMode, withNarrowGroup } from "./acl.js";
+import { type DirectoryRights, withMode } from "./acl.js";
+import { type Access, admitsNew, audienceOf, ENTER, READ } from "./audience.js";
 import { sameDirectoryRights } from "./file-metadata.js";
 
 /** All that decides who may use a directory. */
@@ -18,71 +18,39 @@ export const UNKNOWN_RIGHTS =
 /** Whether `mode` allows nothing that `other` denies. */
 export const isNoWider = (mode: number, other: number): boolean => (mode & ~other) === 0;
 
-/** Whether `wanted` differs from `live` only in that it takes rights from the group or from others. */
-export const onlyCloses = (live: DirectoryAccess, wanted: DirectoryAccess): boolean =>
-  wanted.mode !== live.mode &&
-  isNoWider(wanted.mode, live.mode) &&
-  isNoWider(live.mode & 0o700, wanted.mode) &&
-  sameDirectoryRights({ ...live.rights, acl: withMode(live.rights.acl, wanted.mode) }, wanted.rights);
+export const accessOf = ({ mode, rights: { owner, acl } }: DirectoryAccess): Access => ({ mode, owner, acl });
 
-/** The bits that let the group and others list or enter a directory. */
-export const SHOWING_BITS = 0o055;
+export const sameAccess = (one: DirectoryAccess, other: DirectoryAccess): boolean =>
+  one.mode === other.mode && sameDirectoryRights(one.rights, other.rights);
 
-const LIST_OR_ENTER = 0o5;
+/** The directory after chmod(2). */
+export const withDirectoryMode = ({ rights }: DirectoryAccess, mode: number): DirectoryAccess => ({
+  mode,
+  rights: { ...rights, acl: withMode(rights.acl, mode) },
+});
 
-/**
- * Whether `wanted` may let a user list or enter a directory who cannot do so under `live`. The service does not know the
- * groups of users, so it assumes any.
- */
-export function admitsMore(live: DirectoryAccess, wanted: DirectoryAccess): boolean {
-  const now = grantsOf(live.mode, live.rights.acl, live.rights.owner.gid);
-  const then = grantsOf(wanted.mode, wanted.rights.acl, wanted.rights.owner.gid);
-  const least = [...now.groups.values()].reduce((all, bits) => all & bits, now.others);
-  const most = [...then.groups.values()].reduce((all, bits) => all | bits, then.others);
-  // The owner could change the mode, and so has all rights.
-  now.users.set(live.rights.owner.uid, LIST_OR_ENTER);
-  then.users.set(wanted.rights.owner.uid, LIST_OR_ENTER);
-  const gains = (before: number, after: number) => (after & ~before & LIST_OR_ENTER) !== 0;
-  const anyGains = (before: Map<number, number>, after: Map<number, number>, unnamed: number) =>
-    [...before.keys(), ...after.keys()].some((id) => gains(before.get(id) ?? least, after.get(id) ?? unnamed));
-  return (
-    gains(now.others, then.others) ||
-    anyGains(now.groups, then.groups, then.others) ||
-    anyGains(now.users, then.users, most)
-  );
-}
-
-type KnownAccess = Pick<DirectoryAccess, "mode"> & { readonly rights?: DirectoryRights | undefined };
+/** Whether `wanted` may let a user list or enter a directory who cannot do so under `live`. Root always can. */
+export const admitsMore = (live: DirectoryAccess, wanted: DirectoryAccess): boolean =>
+  [READ, ENTER].some((bits) => admitsNew(audienceOf(accessOf(wanted), bits), [audienceOf(accessOf(live), bits)], [0]));
 
 /**
- * The mode of an existing directory that gets the entries of another. Only the rights of that source may have kept them
- * private. So if the group or others could list or enter it, but not the source, they keep only what both gave them.
+ * A job or transaction closes a directory first, and opens it last. These are its permissions in between: they admit
+ * nobody whom `live` or `wanted` shuts out, and the owner has the rights of both.
  */
-export function modeMerged(source: KnownAccess, existing: KnownAccess): number {
-  const { mode, rights } = source;
-  const common = commonRights(mode, rights?.acl);
-  // With another group or ACL, someone whom the source shuts out may count as the group here, or as others.
-  const group = hasOtherGroup(rights, existing.rights) ? common << 3 : mode & 0o070;
-  const others = rights && hasSameUsers(rights, existing.rights) ? mode & 0o007 : common;
-  const allowed = (mode & ~0o077) | group | others;
-  const gained = existing.mode & ~allowed;
-  const narrowed = (gained & 0o050 ? 0o070 : 0) | (gained & 0o005 ? 0o007 : 0);
-  return existing.mode & (allowed | ~narrowed);
+export function interimOf(live: DirectoryAccess, wanted: DirectoryAccess): DirectoryAccess {
+  const own = (live.mode | wanted.mode) & 0o700;
+  const candidates = [wanted, live, { ...live, mode: live.mode & wanted.mode }, { ...live, mode: 0 }];
+  const found = candidates.find((each) => !admitsMore(live, each) && !admitsMore(wanted, each));
+  // Otherwise the owner changes, which only root can do. Each owner may be one whom the other shuts out.
+  const interim = found ?? { mode: 0, rights: { ...live.rights, owner: { ...live.rights.owner, uid: 0 } } };
+  return withDirectoryMode(interim, interim.mode | own);
 }
 
-const hasSameUsers = (source: DirectoryRights, existing: DirectoryRights | undefined): boolean =>
-  source.owner.gid === existing?.owner.gid && !hasOtherGroup(source, existing);
+const octal = (mode: number): string => mode.toString(8).padStart(4, "0");
 
-/** Whether the group bits of `existing` may admit users whom those of `source` do not. With an ACL they are its mask. */
-function hasOtherGroup(source: DirectoryRights | undefined, existing: DirectoryRights | undefined): boolean {
-  if (!source || !existing) return false;
-  const has = (acl: Uint8Array) => sameBytes(withMode(acl, 0), withMode(existing.acl, 0));
-  if (source.owner.gid === existing.owner.gid) return !has(source.acl);
-  return !hasEntries(source.acl) || !has(withNarrowGroup(source.acl));
-}
+/** What the user is told. Each message is `<path> <text>`. */
+export const openedText = (before: number, after: number): string =>
+  `is open to more users than before${before === after ? "" : ` (mode ${octal(after)}, not ${octal(before)})`}`;
 
-/** What the user is told of a directory that `modeMerged` would narrow. The message is `<path> <text>`. */
-export const MORE_OPEN = "exists and is open to more users than its source";
-export const NARROWED = `${MORE_OPEN}, so the job must close it`;
-/** The caller has chosen that place, and a private source would otherwise close a shared directory. */
-export const TARGET_STAYS_OPEN = `${MORE_OPEN}. It is the target, so it keeps its mode; run chmod(1) on it to close it`;
+export const narrowedText = (wanted: number, given: number): string =>
+  `has the mode ${octal(given)}, not ${octal(wanted)}, since only a directory kept it private, and its directory is now more open. If others may read it, change its mode`;

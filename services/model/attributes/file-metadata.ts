@@ -214,8 +214,12 @@ export function shownAttributesOf(metadata: Parameters<typeof plainModeOf>[0]) {
   };
 }
 
+/** Each copy of a directory carries its sticky bit, so that does not count as an attribute to lose. */
 export const shownRightsOf = (mode: number, rights: DirectoryRights | undefined) =>
-  rights && shownAttributesOf({ ...directoryMetadataOf(mode, rights), defaultAcl: rights.defaultAcl });
+  rights && {
+    ...shownAttributesOf({ ...directoryMetadataOf(mode, { ...rights, sticky: false }), defaultAcl: rights.defaultAcl }),
+    ...(rights.sticky && { isSticky: true as const }),
+  };
 
 /** Whether the group or others may read or write what they could not before. */
 export const widensMode = (before: number | undefined, after: number): boolean =>

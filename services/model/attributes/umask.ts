@@ -20,6 +20,8 @@ export interface ModeRequest {
   readonly copied?: number | undefined;
   /** The caller's umask. */
   readonly umask?: number | undefined;
+  /** The bits that the last entry at the path takes away, if neither mode is set. */
+  readonly closed?: number | undefined;
 }
 
 export const modeRequestOf = (mode: number | undefined, { umask, keepRights }: ModeOptions): ModeRequest =>
@@ -34,9 +36,3 @@ export const keptMode = (mode: number, copied = 0): number =>
 
 /** The mode of a copy that replaces a file. The group and others get only what both files gave them. */
 export const modeOver = (source: number, replaced: number): number => source & (0o700 | keptMode(replaced, source));
-
-/** The mode of a path that is made again. The new content may be more private than the last one. */
-export function modeAgain(last: number, { copied = 0o777, umask = 0 }: ModeRequest): number {
-  const absent = (copied & 0o070 ? 0 : 0o070) | (copied & 0o007 ? 0 : 0o007);
-  return last & ~absent & ~shutOutBy(umask);
-}

@@ -277,8 +277,8 @@ export class Files {
         continue;
       }
       if (!stats) return undefined;
-      const { type, mode, mtimeNs, owner } = stats;
-      if (!origin) return { ...DIRECTORY_INFO, path, type, mode, mtimeNs, owner };
+      if (!origin) return withoutContent(path, stats);
+      const { type } = stats;
       // The service wrote this file, so take its extended attributes from the revision's record. Reading them by path
       // could return those of a newer file, if the path was replaced after the stat.
       if (origin.by === "SERVICE") {
@@ -345,6 +345,13 @@ export const DIRECTORY_INFO: Omit<FileInfo, "path"> = {
   externallyChanged: false,
 };
 
+/** A directory or a special file. */
+const withoutContent = (path: FilePath, { type, mode, specialBits = 0, mtimeNs, owner }: Stat): FileInfo => ({
+  ...DIRECTORY_INFO,
+  ...{ path, type, mode, mtimeNs, owner },
+  ...(type === "directory" && specialBits & 0o1000 && { isSticky: true }),
+});
+
 const plainOf = (path: FilePath, stat: Stat) => ({
   path,
   type: "file" as const,
@@ -387,9 +394,8 @@ interface Surveyed {
  * for a symlink, and for a file that may have a history.
  */
 function withoutHistory(path: FilePath, { stat, baton }: Surveyed): FileInfo | undefined {
-  const { type, mode, mtimeNs, owner } = stat;
-  if (type === "symlink") return undefined;
-  if (type !== "file") return { ...DIRECTORY_INFO, path, type, mode, mtimeNs, owner };
+  if (stat.type === "symlink") return undefined;
+  if (stat.type !== "file") return withoutContent(path, stat);
   // "none" cannot be the result of a race with the file's first write. The service creates the baton before the file,
   // and the baton was looked up after the stat had found the file.
   return baton === "none" ? noRevisionOf(path, stat, false) : undefined;

@@ -27,8 +27,8 @@ import {
   type Operation,
 } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { lastEntrySearch } from "../../past/last-entries.js";
 import { ManagedPaths } from "../../past/managed-paths.js";
-import { QUICK, SeenParents, THOROUGH } from "../../past/seen-parents.js";
 import { Files } from "../../read/query/files.js";
 import { FileLineage } from "../../read/query/lineage.js";
 import { ListedFiles } from "../../read/query/listed-files.js";
@@ -38,13 +38,11 @@ import { Revisions } from "../../read/query/revisions.js";
 import { CommitPauses } from "../../read/query/state/commit-pauses.js";
 import { RecentChanges } from "../../read/query/state/recent-changes.js";
 import { Timeline } from "../../read/query/timeline.js";
-import { ownAccessOf } from "../../restore/recorded-parents.js";
 import { Scheduler } from "../../scheduler/scheduler.js";
 import { Attempt } from "../../storage/protocol/attempt.js";
 import { Clock, type ClockReport } from "../../storage/protocol/clock.js";
 import { Fence } from "../../storage/protocol/fence.js";
 import { DoubtError, DroppedFileError, OutsideChangeError, SetAsideError } from "../../storage/protocol/found.js";
-import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Part } from "../../storage/protocol/part.js";
 import { layoutOf, stagedNameIn } from "../../storage/protocol/staging.js";
@@ -69,7 +67,6 @@ import { HeadReadAhead } from "../../write/pipeline/head-read-ahead.js";
 import { Appending } from "../../write/pipeline/in-place/appending.js";
 import { ExternalDeltas } from "../../write/pipeline/in-place/external-deltas.js";
 import { LogDigests } from "../../write/pipeline/in-place/log-digests.js";
-import { lastDirectoryIn } from "../../write/pipeline/last-rights.js";
 import { Lock } from "../../write/pipeline/lock.js";
 import { ParentRights } from "../../write/pipeline/parent-rights.js";
 import { type Observer, Pipeline } from "../../write/pipeline/pipeline.js";
@@ -237,17 +234,9 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const deltas = new ExternalDeltas(volume, store, digests, config);
   const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config, deltas);
   const appending = new Appending(volume, store, digests, config, contents);
-  const ownDirectoryOf = (path: FilePath) =>
-    lastDirectoryIn(heads, revisions.head(path), () => ownAccessOf(revisions, path).catch(ignoreDamage));
-  // A directory that only other programs have made and removed has no revision. The changes below it have its rights.
-  const newParentSearch = (limits = THOROUGH) => {
-    const seen = new SeenParents({ archive, journals, revisions }, Number.POSITIVE_INFINITY, limits);
-    return (path: FilePath) => seen.at(path).catch(ignoreDamage);
-  };
-  const lastDirectoryOf = async (path: FilePath) =>
-    (await ownDirectoryOf(path)) ??
-    ((await index.mayHaveBelow(path).catch(ignoreDamage)) ? await newParentSearch(QUICK)(path) : undefined);
-  const execute = new Execute(volume, store, config, contents, appending, parentRights, lastDirectoryOf);
+  const newLastEntrySearch = () =>
+    lastEntrySearch({ archive, journals, revisions, heads }, (path) => index.mayHaveBelow(path));
+  const execute = new Execute(volume, store, config, contents, appending, parentRights, newLastEntrySearch);
   const verify = new Verify(volume, contents);
   const clock = new Clock(
     volume,
@@ -357,8 +346,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const large = new LargeTransactions({
     ...historyParts,
     ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline, pauses },
-    ownDirectoryOf,
-    newParentSearch,
+    newLastEntrySearch,
     backups,
     managedIn: (tree) => managed.within(tree),
   });

@@ -7,6 +7,7 @@ import {
   lacksAttributes,
   NO_ATTRIBUTES,
   sameMetadata,
+  widensMode,
   withoutPrivileges,
 } from "../../model/attributes/file-metadata.js";
 import { withoutGroup } from "../../model/attributes/lost-group.js";
@@ -43,6 +44,8 @@ export class RestoreComparison {
     private readonly directories: FoundDirectories,
     private readonly hardLinks: HardLinks,
     private readonly stop: AbortSignal,
+    /** Without it, the planner adds `sourceAudiences` later. */
+    private readonly audiencesOf?: (source: SourceRevision) => Promise<RestoreStep["sourceAudiences"]>,
   ) {}
 
   async stepsOf(batch: readonly SelectedPath[]): Promise<RestoreStep[]> {
@@ -148,7 +151,7 @@ export class RestoreComparison {
       : knowsHardLinks === true;
   }
 
-  /** Restores the recorded rights of an existing directory. For an import or another path, see `OpenDirectories`. */
+  /** Restores the recorded rights of an existing directory. An import and a copy leave it as it is. */
   private async withRights(
     { mode, rights, mtimeNs }: SourceRevision,
     live: FileInfo,
@@ -175,7 +178,15 @@ export class RestoreComparison {
     if (action === "unowned") return unowned(idle);
     if (action !== "RESTORED") return { ...idle, action };
     const stripped = source.isStripped && { isStripped: source.isStripped };
-    return marked({ ...idle, ...stripped, action, change: this.changeTo(source, idle.path) }, source);
+    const sourceAudiences = await this.audiencesOf?.(source);
+    const opened = source.type === "file" && live?.type === "file" && widensMode(live.mode, source.mode);
+    const step = {
+      ...idle,
+      ...stripped,
+      ...(opened && { isOpened: true }),
+      ...(sourceAudiences && { sourceAudiences }),
+    };
+    return marked({ ...step, action, change: this.changeTo(source, idle.path) }, source);
   }
 
   private async byPolicy(
@@ -225,8 +236,8 @@ export class RestoreComparison {
   }
 
   /**
-   * Whether the live file has the owner and extended attributes that its archive entry specifies. Other attributes are
-   * not compared, since an import leaves them alone.
+   * Whether the live file has the owner and extended attributes that its archive entry specifies. ACLs and system
+   * attributes are not compared, since an import leaves them alone.
    */
   private async hasEntryAttributes({ at }: SourceRevision, live: FileInfo): Promise<boolean> {
     const path = live.path as FilePath;
@@ -234,7 +245,7 @@ export class RestoreComparison {
     const { content: now } = await this.intents.revision(path, live.revision, live.operation);
     if (!wanted || !now) return false;
     const { owner = now.owner, xattrs } = wanted;
-    return sameMetadata(now, { ...now, owner, xattrs: { ...now.xattrs, ...xattrs?.set } });
+    return sameMetadata(now, { ...now, owner, xattrs: { ...xattrs?.set } });
   }
 
   /**

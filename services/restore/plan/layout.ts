@@ -10,6 +10,7 @@ import { isLeftOut } from "../../read/query/listing.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreIntents } from "../intents.js";
+import { directorySteps } from "../privacy/directory-steps.js";
 import { waveOf } from "../run/waves.js";
 import { blank, failed, isFileState, left, type RestoreStep, type StepChange } from "../step.js";
 
@@ -24,8 +25,8 @@ export interface LayoutRules {
   readonly mayReplace: boolean;
   /**
    * Set only for an undo, whose steps each record the revision that they go back to. A later undo treats the revisions
-   * after that one as reverted. This returns the revision to record if the entry at `path` is removed only because it
-   * is in the way: the path's newest, so that none counts as reverted.
+   * after that one as reverted. This returns the revision to record with an auxiliary step at `path`: the
+   * path's newest, so that none counts as reverted.
    */
   clearedAt?(path: FilePath): Promise<number>;
   /** Whether this empty directory must be kept, even though that prevents the removal of its parent. */
@@ -41,6 +42,8 @@ export type Parent = Pick<StepChange, "mode" | "rights"> & {
   readonly mtimeNs?: bigint | undefined;
   /** A warning for the user, which the job reports as a path that was left. */
   readonly warning?: string;
+  /** Says that the last entry at the path has narrowed the mode. */
+  readonly note?: string | undefined;
 };
 
 export const UNKNOWN_PARENT: Parent = { mode: CLOSED_MODE, warning: `It ${UNKNOWN_RIGHTS}.` };
@@ -112,7 +115,9 @@ export class TreeLayout {
   private async fit(step: RestoreStep): Promise<RestoreStep[]> {
     const { path, change, seen } = step;
     this.intents.permit(step);
-    if (!change || change.kind === "DELETE" || change.keepsDirectory) return [step];
+    if (!change || change.kind === "DELETE") return [step];
+    if (change.keepsDirectory)
+      return await directorySteps(this.dependencies.volume, { ...step, change }, await this.rules.clearedAt?.(path));
     if (change.kind === "REMOVE_DIRECTORY") {
       using inner = this.spill.list<RestoreStep>();
       if (!(await this.findEmpty(path, inner))) return [left(step, NOT_EMPTY)];
@@ -179,10 +184,20 @@ export class TreeLayout {
       if (type === "directory") continue;
       if (type !== "")
         throw new PathNotPlainError({ path: serves, what: type === "symlink" ? type : "not-a-directory" }, OTHER_TYPE);
-      const { mode, rights, mtimeNs, warning } = this.parents.get(path) ?? (await this.rules.parentOf?.(path)) ?? {};
+      const { mode, rights, mtimeNs, warning, note } =
+        this.parents.get(path) ?? (await this.rules.parentOf?.(path)) ?? {};
       const change = { kind: "MAKE_DIRECTORY" as const, mode, rights, mtimeNs: mtimeNs?.toString() };
       if (mode !== undefined)
-        steps.push({ ...blank, path, type: "directory", action: "RESTORED", seen: "", change, serves });
+        steps.push({
+          ...blank,
+          path,
+          type: "directory",
+          action: "RESTORED",
+          seen: "",
+          change,
+          serves,
+          ...(note && { note, isNarrowed: true }),
+        });
       if (warning) steps.push({ ...blank, path, type: "directory", action: "LEFT", note: warning });
       makesParent = mode === undefined;
       await this.types.set(path, "directory");

@@ -1,11 +1,17 @@
 import { inBatches, mapBatches } from "../../model/async/batches.js";
+import { allOf } from "../../model/async/each.js";
 import { chained, flattened, type Items, mapped, repeatable } from "../../model/async/sequences.js";
+import { type Audience, audienceOf } from "../../model/attributes/audience.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { ancestorsOf, parentOf } from "../../model/paths/path.js";
 import { FoundDirectories } from "../../past/found-directories.js";
 import { noteOn } from "../../past/lacking.js";
+import { lastEntrySearch } from "../../past/last-entries.js";
+import type { SourceRevision } from "../../past/past-content.js";
 import { PastTree } from "../../past/past-tree.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
+import { FilePermissions } from "../../write/pipeline/rights.js";
 import { restorePointOf } from "../admission.js";
 import type { ArchiveEntry } from "../archives.js";
 import type { RestoreDependencies } from "../dependencies.js";
@@ -14,7 +20,9 @@ import { timesAfter } from "../directory-times.js";
 import { RestoreIntents } from "../intents.js";
 import type { Remarks, RestoreJob } from "../job.js";
 import { kindOf } from "../kinds.js";
-import { RecordedParents } from "../recorded-parents.js";
+import { byModeAlone } from "../privacy/arrivals.js";
+import { PastDirectories } from "../privacy/past-directories.js";
+import { SourceAudiences } from "../privacy/source-audiences.js";
 import { switchSteps, withSwitchFirst } from "../release-switch.js";
 import { type Reopening, withoutListingErrors } from "../reopening.js";
 import { type Cause, isPlannedAnew } from "../request.js";
@@ -32,7 +40,6 @@ import { HardLinks } from "./hard-links.js";
 import { type LayoutRules, type Parent, TreeLayout } from "./layout.js";
 import { leavingMovedIn } from "./moved-in.js";
 import { NewerLogs } from "./newer-logs.js";
-import { OpenDirectories } from "./open-directories.js";
 import { Parents } from "./parents.js";
 import type { SelectedPath } from "./selection.js";
 import { Selection } from "./selection.js";
@@ -136,7 +143,7 @@ export class Planner {
       last = await this.ofPoint();
     }
     const { steps, after, drops } = this.planId ? first : last;
-    return { steps: await reopening.applyTo(steps), after, drops };
+    return { steps: await reopening.applyTo(steps, last.steps), after, drops };
   }
 
   /** The dry run whose steps this job takes over. */
@@ -192,9 +199,14 @@ export class Planner {
     const isErased = request.snapshot ? undefined : await erasedSince(dependencies.archive, point.timeMs);
     const selecting = { ...request, deleteExtra: request.deleteExtra || deletesExtra };
     const selection = new Selection(past, selecting, onVanished, onExtra, isErased);
-    const compared = this.compare(selection.run(this.onPath));
+    const sources = new SourceAudiences(dependencies);
+    const directoriesThen = new PastDirectories(past, point, sources.live);
+    const comparison = this.comparison((source) =>
+      isInPlace ? sources.at(source, directoriesThen) : sources.within(request.path, source, directoriesThen),
+    );
+    const compared = this.compare(selection.run(this.onPath), comparison, directoriesThen);
     using selected = await this.stepsOf(withoutNeeded(withoutCovered(spill, compared)));
-    const wanted = await logs.addTo(selected, selection, this.comparison());
+    const wanted = await logs.addTo(selected, selection, comparison);
     this.remarks = { ...selection.extra, pointNote: noteOn(point), alarm: alarm?.incident };
     if (selected.length === 0 && (await past.hasLostRecords())) this.remarks.hasLostRecords = true;
     const parents = new Parents(past, this.newParentSearch(), request, spill);
@@ -207,7 +219,7 @@ export class Planner {
         : isErased?.(directory) || ((await point.captures?.excludes(directory)) ?? false);
     const mustStay = async (directory: FilePath) => isInPlace && (await isExcluded(directory));
     const allowed = await leavingMovedIn(dependencies, job, spill, wanted, this.stop);
-    const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay }, parentOf);
+    const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay });
     const timeOf = (directory: FilePath) => parents.timeOf(directory);
     const after = await timesAfter(dependencies, job, spill, this.directories, steps, this.times, timeOf);
     const all = chained(await parents.leftBeside(steps), steps);
@@ -229,35 +241,42 @@ export class Planner {
       for (const { target, type, mode } of batch) if (type === "directory") await modes.set(target, mode);
       return batch.map(selectedOf);
     });
-    using wanted = await this.stepsOf(this.compare(selected));
+    using wanted = await this.stepsOf(this.compare(selected, this.comparison()));
     // An archive need not have the directories above its entries.
     const madeAgainAt = this.newParentSearch();
-    const parentOf = async (path: FilePath) => {
-      const last = await madeAgainAt(path);
-      return topMode && path === request.path ? { ...last, mode: topMode & (last?.mode ?? topMode) } : last;
-    };
-    const archived = async (directory: FilePath) => ({ mode: await modes.get(directory) });
-    const steps = await this.arrange(wanted, { mayReplace: false, parentOf }, archived);
+    const parentOf = async (path: FilePath) =>
+      topMode && path === request.path ? { mode: topMode } : madeAgainAt(path);
+    const steps = await this.arrange(withArchivedAudiences(wanted, modes), { mayReplace: false, parentOf });
     const after = await timesAfter(this.dependencies, this.job, this.spill, this.directories, steps, this.times);
     return { steps, after };
   }
 
-  /** Finds the rights of missing parents that the source of the job does not have. */
+  /** Finds the missing parents that the source of the job does not have, and that the past closes. */
   private newParentSearch() {
-    const recorded = new RecordedParents(this.dependencies);
-    return (path: FilePath) => recorded.madeAgainAt(path, this.dependencies.heads, this.job.request.umask);
+    const lastAt = lastEntrySearch(this.dependencies);
+    const permissions = new FilePermissions(this.dependencies.volume);
+    return async (path: FilePath): Promise<Parent | undefined> => {
+      const last = await lastAt(path);
+      const made =
+        last && (await permissions.ofDirectory({ path, mode: undefined }, { umask: this.job.request.umask }, last));
+      return made?.closedText ? { mode: made.mode, note: `It ${made.closedText}.` } : undefined;
+    };
   }
 
-  private comparison(): RestoreComparison {
+  private comparison(audiencesOf?: (source: SourceRevision) => Promise<RestoreStep["sourceAudiences"]>) {
     const { dependencies, job, intents, directories, hardLinks, stop } = this;
-    return new RestoreComparison(dependencies, job, intents, directories, hardLinks, stop);
+    return new RestoreComparison(dependencies, job, intents, directories, hardLinks, stop, audiencesOf);
   }
 
   /** Compares each batch as it is selected, while the records of its paths are in the cache. */
-  private compare(selected: AsyncIterable<readonly SelectedPath[]>): AsyncIterable<ComparedPath> {
-    const comparison = this.comparison();
+  private compare(
+    selected: AsyncIterable<readonly SelectedPath[]>,
+    comparison: RestoreComparison,
+    directoriesThen?: PastDirectories,
+  ): AsyncIterable<ComparedPath> {
     const compared = mapBatches(selected, async (batch) => {
       this.stop.throwIfAborted();
+      for (const { source } of batch) if (source?.type === "directory") directoriesThen?.note(source);
       const steps = await comparison.stepsOf(batch);
       for (const { target, source } of batch)
         if (source?.type === "directory" && source.mtimeNs !== undefined) await this.times.set(target, source.mtimeNs);
@@ -290,18 +309,25 @@ export class Planner {
     return steps;
   }
 
-  private async arrange(
-    wanted: Items<RestoreStep>,
-    rules: LayoutRules,
-    sourceOf: (directory: FilePath) => Promise<Parent | undefined>,
-  ): Promise<Items<RestoreStep>> {
+  private async arrange(wanted: Items<RestoreStep>, rules: LayoutRules): Promise<Items<RestoreStep>> {
     const { dependencies, spill, intents, directories } = this;
-    const { archive, dryRun, path, target = archive && path } = this.job.request;
-    let steps = await this.hardLinks.applyTo(wanted);
-    const parts = { volume: dependencies.volume, directories, intents, spill, isDryRun: dryRun };
-    if (target !== undefined) steps = await new OpenDirectories(parts, target, sourceOf).applyTo(steps, this.stop);
+    const steps = await this.hardLinks.applyTo(wanted);
     return await new TreeLayout(dependencies, spill, intents, rules, directories).arrange(steps, this.stop);
   }
+}
+
+/** Adds to the steps of an import whom the archive's directories admit, by their `modes`. */
+function withArchivedAudiences(steps: Items<RestoreStep>, modes: SpillMap<FilePath, number>): Items<RestoreStep> {
+  let last: { readonly parent: string; readonly audience: Audience } | undefined;
+  return mapped(steps, async (step) => {
+    if (!step.change) return step;
+    if (last?.parent !== parentOf(step.path)) {
+      const above = await allOf(ancestorsOf(step.path).map((each) => modes.get(each)));
+      const audience = above.flatMap((mode) => (mode === undefined ? [] : audienceOf(byModeAlone({ mode }))));
+      last = { parent: parentOf(step.path), audience };
+    }
+    return last.audience.length > 0 ? { ...step, sourceAudiences: [last.audience] } : step;
+  });
 }
 
 /**

@@ -61,6 +61,10 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
     if (result.isUnsteady && result.action === "RESTORED") progress.filesUnsteady = (progress.filesUnsteady ?? 0) + 1;
     if (result.mayLoseWork && result.action === "RESTORED") progress.filesInDoubt = (progress.filesInDoubt ?? 0) + 1;
     if (result.isUnlinked) progress.hardLinksNotKept = (progress.hardLinksNotKept ?? 0) + 1;
+    if (result.isOpened && result.action === "RESTORED" && result.type === "file")
+      progress.modesWidened = (progress.modesWidened ?? 0) + 1;
+    if (result.isNarrowed) progress.entriesNarrowed = (progress.entriesNarrowed ?? 0) + 1;
+    if (step.serves && result.isNarrowed) this.items.push(itemOf(result));
     if (!step.serves) {
       this.items.push(itemOf(result));
       progress.filesDone += 1;
@@ -68,6 +72,13 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
       progress.bytesDone += step.sizeBytes;
       if (result.replaces && result.action === "RESTORED") progress.filesReplaced = (progress.filesReplaced ?? 0) + 1;
     }
+  }
+
+  /** Names an entry whose mode the job has narrowed without a step in its plan. */
+  async addNarrowed(result: RestoreStep): Promise<void> {
+    this.items.push(itemOf(result));
+    this.progress.entriesNarrowed = (this.progress.entriesNarrowed ?? 0) + 1;
+    while (this.items.length >= UNLOGGED_MAX) await this.catchUp();
   }
 
   addDrop(drop: Drop): void {
@@ -103,7 +114,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
 
   protected override hasNews(): boolean {
     const hasMoved = (count: keyof RestoreProgress) => this.progress[count] !== this.status.progress[count];
-    return this.done.length + this.drops.length > 0 || WATCHED.some(hasMoved);
+    return this.done.length + this.items.length + this.drops.length > 0 || WATCHED.some(hasMoved);
   }
 
   /**

@@ -21,6 +21,7 @@ import { type RestoreLogEntry, type RestoreState, type RestoreView, requestIdOf,
 import { kindOf } from "../kinds.js";
 import { OpenSteps } from "../open-steps.js";
 import { Planner } from "../plan/plan.js";
+import { Openings } from "../privacy/openings.js";
 import { withheldSwitch } from "../release-switch.js";
 import { Reopening } from "../reopening.js";
 import type { RestoreRequest } from "../request.js";
@@ -109,15 +110,16 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     using lease = await this.claimAndPlan();
     enterPhase("restore.apply");
     const executor = new StepExecutor(dependencies, job, lease, this.isResumed, this.spill);
-    const { after, drops = [] } = this.plan as RestorePlan;
+    const { steps, after, drops = [] } = this.plan as RestorePlan;
+    const openings = new Openings(dependencies, job, executor, steps, this.spill, (each) => recorder.addNarrowed(each));
     if (job.request.dryRun) {
       for await (const [position, step] of this.open) {
         this.stop.throwIfAborted();
-        await this.note(position, step, step);
+        await this.note(position, step, await openings.predict(step, this.stop));
       }
       await this.reclaiming.noteAll(drops);
     } else {
-      await this.carryOut(executor);
+      await this.carryOut(executor, openings);
       enterPhase("restore.release");
       await nextStage("restore.finish", async () => {
         await this.eraseRest();
@@ -307,7 +309,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     });
   }
 
-  private async carryOut(executor: StepExecutor): Promise<void> {
+  private async carryOut(executor: StepExecutor, openings: Openings): Promise<void> {
     // The signal that aborts changes in progress. Unlike `this.stop`, it does not fire when the replica starts
     // draining, so those changes can finish.
     const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
@@ -324,7 +326,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
         await this.carryOutTransaction(transactions, transaction, await openOf(part), signal, false);
         const waves = await groupInSlices(await openOf(part), ([, step]) => waveOf(step));
         for (const [, wave] of [...waves].sort(([one], [other]) => one - other))
-          for await (const batch of this.reclaiming.batchesOf(wave)) await this.carryOutWave(executor, batch, signal);
+          for await (const batch of this.reclaiming.batchesOf(wave))
+            await this.carryOutWave(executor, openings, batch, signal);
       }
     }
   }
@@ -347,14 +350,19 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     await this.recorder.keepUp();
   }
 
-  private async carryOutWave(executor: StepExecutor, wave: readonly IndexedStep[], signal: AbortSignal): Promise<void> {
+  private async carryOutWave(
+    executor: StepExecutor,
+    openings: Openings,
+    wave: readonly IndexedStep[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const { restoreParallel } = this.dependencies.limits;
     const isSmall = wave.every(([, { change, sizeBytes }]) => !change || sizeBytes <= SMALL_BYTES_MAX);
     const parallel = Math.min(restoreParallel * (isSmall ? SMALL_FILES : 1), this.share(), PARALLEL_MAX);
     await eachOf(wave, parallel, async ([position, step]) => {
       this.stop.throwIfAborted();
       this.recorder.progress.currentPath = step.path;
-      const withheld = withheldSwitch(step, this.recorder.progress);
+      const withheld = withheldSwitch(step, this.recorder.progress) ?? (await openings.prepare(step, signal));
       await this.note(position, step, withheld ?? (await executor.carryOut(step, position, signal)));
     });
   }
@@ -376,7 +384,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     let position = 0;
     for await (const step of steps) {
       if (!this.open.has(position)) {
-        if (step.serves === step.path) await cleared.add(step.path);
+        if (step.serves === step.path && step.action === "DELETED") await cleared.add(step.path);
       } else if (await cleared.has(step.path))
         await this.close(position, step, await executor.carryOut(step, position, this.draining));
       if (position % UNLOGGED_MAX === 0 && cleared.size > 0) await this.recorder.keepUp().catch(unlessFull);

@@ -12,6 +12,7 @@ import { PART_CHANGES_MAX, type TreeIntent } from "../../model/large-change.js";
 import type { Intent, Lease } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
+import { LiveAudiences } from "../../read/query/live-audiences.js";
 import { etagOf, outsideEtagOf } from "../../storage/protocol/heads.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import type { Submission } from "../../write/pipeline/submission.js";
@@ -21,11 +22,11 @@ import { RestoreIntents } from "../intents.js";
 import { type RestoreJob, requestIdOf, requestPrefixOf } from "../job.js";
 import { kindOf, SINCE_PLAN } from "../kinds.js";
 import { NOT_EMPTY } from "../plan/layout.js";
+import { Arrivals } from "../privacy/arrivals.js";
 import { isTouchedSince } from "../space/listed-drops.js";
 import { failed, isFileState, left, type RestoreStep, type StepChange, stateOf } from "../step.js";
 import { inTransaction } from "../transactions.js";
 import { DROPPED, UNDO_TO } from "../undo/undo-history.js";
-import { exposureBy } from "./exposure.js";
 
 /** How long changes are retried while all of them fail with transient errors, such as an unresponsive Redis. */
 const AGAIN_MS_MAX = 60_000;
@@ -37,6 +38,7 @@ const SOURCE_CHANGED = "Its source has no revision, and was changed after the pl
 /** Runs each step as one atomic operation, so each file is either unchanged or fully restored (I16). */
 export class StepExecutor {
   readonly intents: RestoreIntents;
+  readonly arrivals: Arrivals;
   /** The start of the current series of transient errors; undefined after any other result. */
   private refusedSinceMs: number | undefined;
   /**
@@ -60,6 +62,7 @@ export class StepExecutor {
     this.blocked = spill.map();
     const { planId, allowWriters, overwrite } = job.request;
     this.intents = new RestoreIntents(dependencies, job);
+    this.arrivals = new Arrivals(new LiveAudiences(dependencies.volume), this.intents, kindOf(job.request));
     this.isGuarded = Boolean(
       isResumed || kindOf(job.request).isGuarded || planId || allowWriters || overwrite !== "always",
     );
@@ -89,6 +92,7 @@ export class StepExecutor {
         return failure;
       },
     );
+    if (step.type === "directory") this.arrivals.live.forget();
     const isOpen = result.action === "FAILED" || result.action === "LEFT";
     if (step.serves && step.action === "DELETED" && isOpen) await this.blocked.set(step.serves, result);
     return result;
@@ -103,7 +107,7 @@ export class StepExecutor {
    * Builds the write requests (intents) for a transaction of `steps`, by path. A step is omitted if it is blocked,
    * forbidden, or its source cannot be read. The caller later runs such a step alone, which reports the problem.
    */
-  async readyIntents(steps: readonly RestoreStep[], signal: AbortSignal): Promise<Map<FilePath, TreeIntent>> {
+  async readyIntents(steps: readonly RestoreStep[]): Promise<Map<FilePath, TreeIntent>> {
     const { intents } = this;
     const ready = new Map<FilePath, TreeIntent>();
     let attributeBytes = 0;
@@ -127,7 +131,7 @@ export class StepExecutor {
     );
     const others = await filterInSlices(steps, (step) => {
       if (blocked.has(step) || !intents.allows(step)) return false;
-      const intent = step.after || step.follows || step.closedAbove ? undefined : intents.planned(step);
+      const intent = step.after || step.follows ? undefined : intents.planned(step);
       if (intent) add(step, intent);
       return !intent;
     });
@@ -135,9 +139,7 @@ export class StepExecutor {
       if (attributeBytes > ATTRIBUTE_BYTES_MAX) break;
       const made = await intents.sourcesOf(batch).catch(() => []);
       const prepare = async (step: RestoreStep, at: number) =>
-        (await this.awaitedBy(step)) ??
-        (await exposureBy(this.dependencies, step, signal)) ??
-        add(step, await intents.joined(step, step.change as StepChange, made[at]));
+        (await this.awaitedBy(step)) ?? add(step, await intents.joined(step, step.change as StepChange, made[at]));
       await eachOf(batch, BATCH, (step, at) => prepare(step, at).catch(() => undefined));
     }
     return ready;
@@ -226,9 +228,8 @@ export class StepExecutor {
     const origin = await this.awaitedBy(step);
     const relation = step.follows ? "is the log of" : "was moved here from";
     if (origin) return left(step, `it ${relation} ${origin}, which did not come back`);
-    const exposure = await exposureBy(dependencies, step, signal);
-    if (exposure) return left(step, exposure);
-    const intent = await this.intents.of(step, change);
+    const guarded = await this.arrivals.guard(step);
+    const intent = await this.intents.of(guarded, guarded.change as StepChange);
     const submit = async (only: Intent, standing: Lease | undefined) => {
       const requestId = requestIdOf(job, position);
       const { receipt } = await dependencies.submit({
@@ -242,7 +243,7 @@ export class StepExecutor {
         asked: [requestId, path],
         labels: this.labelsOf(step),
       });
-      const done = doneBy(step, receipt.record);
+      const done = doneBy(guarded, receipt.record);
       return await withLosses(dependencies.volume, done, receipt);
     };
     if (change.switchText) return await submit(intent, undefined);

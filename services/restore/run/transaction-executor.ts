@@ -1,8 +1,10 @@
 import { SafeOperationError } from "../../errors/index.js";
 import { mayPassAfterMs } from "../../jobs/obstacles.js";
 import { inSlices } from "../../model/async/event-loop.js";
+import { asHint } from "../../model/async/hint.js";
 import type { LargeProgress, TreeIntent } from "../../model/large-change.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { isBelow } from "../../model/paths/path.js";
 import type { Receipt } from "../../model/receipt.js";
 import type { OperationRecord } from "../../model/record.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
@@ -93,8 +95,11 @@ export class TransactionExecutor {
     const isLarge = steps.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) >= restoreGroupMin * STEP_BYTES;
     const stepsMin = isTight || isLarge ? 1 : restoreGroupMin;
     if (steps.length < stepsMin || (!isTight && (isBulk ? this.rests.left : this.rests.left--) > 0)) return new Map();
-    const intents = await this.intentsOf(steps, signal);
+    const intents = await this.intentsOf(steps);
     dropEarlyLinks(intents, steps);
+    // If a look fails, each step runs individually, and reports what fails then.
+    const narrowed = await asHint(executor.arrivals.guardAll(steps, intents));
+    if (!narrowed) return new Map();
     const counted = steps.filter(({ path, serves }) => !serves && intents.has(path));
     const bytes = counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const onStaged = (share: number) => this.onStaged(Math.round(share * counted.length), Math.round(share * bytes));
@@ -113,6 +118,8 @@ export class TransactionExecutor {
         if (isBulk) break;
         const path = error instanceof SafeOperationError && mayPassAfterMs(error) === undefined && error.metadata.path;
         if (repeats < REPEATS_MAX && intents.delete(path as FilePath)) {
+          // The entries of a new directory rely on its mode.
+          for (const each of intents.keys()) if (isBelow(each, path as FilePath)) intents.delete(each);
           dropEarlyLinks(intents, steps);
           continue;
         }
@@ -120,13 +127,14 @@ export class TransactionExecutor {
         break;
       }
       this.rests = { left: 0, next: 1 };
+      executor.arrivals.live.forget();
       // Read from the commit's result which paths were changed, rather than assume those in `intents`. The job's
       // previous replica may already have committed this request id with other steps, and the result is then that
       // earlier commit's (I5).
       const resultOf = await resultsOf(dependencies, receipt.record as OperationRecord, receipt.named);
       const results = new Map<RestoreStep, RestoreStep>();
       for await (const step of inSlices(steps)) {
-        const result = await resultOf(step);
+        const result = await resultOf(narrowed.get(step) ?? step);
         if (result) results.set(step, await withLosses(dependencies.volume, result, receipt));
       }
       return results;
@@ -134,17 +142,14 @@ export class TransactionExecutor {
     return new Map();
   }
 
-  private async intentsOf(steps: readonly RestoreStep[], signal: AbortSignal): Promise<Map<FilePath, TreeIntent>> {
+  private async intentsOf(steps: readonly RestoreStep[]): Promise<Map<FilePath, TreeIntent>> {
     const { dependencies, executor } = this;
     // On a network volume, a step that creates a file only if none exists must run individually. A transaction would
     // create it by link(2) from a temporary name. Other replicas stop a stalled transaction by removing that name, but
     // a file server may still carry out a delayed link afterwards (I3).
     const isSingle = ({ seen, type }: RestoreStep) =>
       executor.isGuarded && dependencies.volume.kind === "network" && type !== "directory" && !isFileState(seen);
-    return await executor.readyIntents(
-      steps.filter((step) => !isSingle(step)),
-      signal,
-    );
+    return await executor.readyIntents(steps.filter((step) => !isSingle(step)));
   }
 
   private async submit(

@@ -23,9 +23,11 @@ function waveInRound({ path, change, sizeBytes, makesParent }: RestoreStep): num
       return DEPTHS - path.split("/").length;
     case "MAKE_DIRECTORY":
       if (!change.keepsDirectory) return DEPTHS + path.split("/").length;
-      // Change the mode of an existing directory early if the new mode gives the owner rwx, and otherwise last. Unless
-      // it is root, the service needs those permissions to work in the directory.
-      return ((change.mode ?? 0) & 0o700) === 0o700 ? 1 : 3 * DEPTHS - path.split("/").length;
+      // Directories open from the root down, so that each opening shows only its own entries. Those that the owner may
+      // not enter afterwards come last, from the leaves up. Unless it is root, the service needs to enter them.
+      return ((change.mode ?? 0) & 0o500) === 0o500 ? path.split("/").length : 3 * DEPTHS - path.split("/").length;
+    case "ATTRIBUTES":
+      return 1;
     case "RESTORE":
       if (change.hardLink?.of) return 2 * DEPTHS + 4;
       // Files whose step also creates the parent directory run first. The other files in that directory then find it in

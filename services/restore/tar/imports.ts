@@ -98,7 +98,8 @@ export class Imports implements Archives {
     const entry = await spool.entryAt(at);
     const { owner, ...xattrs } = attributesOf(request, entry);
     const plain = { path, mode: entry.mode, owner, precondition };
-    if (entry.type === "directory") return { ...plain, kind: "MAKE_DIRECTORY", source: undefined, ...xattrs };
+    if (entry.type === "directory")
+      return { ...plain, kind: "MAKE_DIRECTORY", source: undefined, sticky: entry.sticky, ...xattrs };
     const written = { ...plain, kind: "WRITE" as const, mtimeNs: BigInt(entry.mtimeNs) };
     if (entry.type === "symlink")
       return { ...written, isLink: true, source: { from: "link", target: await spool.bytesOf(entry) } };

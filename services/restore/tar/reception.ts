@@ -153,7 +153,17 @@ export class Reception {
     const xattrs = Object.entries(entry.xattrs).map(
       ([name, value]) => [name, Buffer.from(value).toString("base64")] as const,
     );
-    return { ...content, target, type, mode, owner, mtimeNs: String(mtimeNs), xattrs, isStripped };
+    return {
+      ...content,
+      target,
+      type,
+      mode,
+      owner,
+      mtimeNs: String(mtimeNs),
+      xattrs,
+      isStripped,
+      ...(entry.isSticky && { sticky: true }),
+    };
   }
 
   /** A hard link shares its file's content in the spool. The job recognizes hard links by that shared offset. */

@@ -35,6 +35,7 @@ export interface SpooledEntry extends SpooledContent, Pick<TarEntry, "type" | "m
   readonly mtimeNs: string;
   /** Values in base64. */
   readonly xattrs: readonly (readonly [name: string, value: string])[];
+  readonly sticky?: boolean;
   /** The archive has further attributes, which are left out. */
   readonly isStripped?: true | undefined;
 }

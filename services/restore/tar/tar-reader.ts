@@ -70,7 +70,9 @@ export interface ReadEntry extends Omit<TarEntry, "type"> {
   readonly linkPath: string;
   /** Whether it has an ACL or capabilities. */
   readonly hasOtherRights: boolean;
-  /** Whether it has special bits, or extended attributes outside of the namespace `user`. */
+  /** Whether it is a directory with the sticky bit. */
+  readonly isSticky: boolean;
+  /** Whether it has other special bits, or extended attributes outside of the namespace `user`. */
   readonly hasOtherAttributes: boolean;
   /** How many bytes of its content are holes, which the archive does not hold. */
   readonly holeBytes: number;
@@ -264,8 +266,9 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
     mtimeNs: decodeTime(text("mtime") ?? String(Number(header.mtime ?? 0) / 1000)) ?? invalid("time"),
     xattrs: Object.fromEntries(xattrs),
     sha256: digest === undefined ? undefined : Buffer.from(digest, "hex"),
+    isSticky: type === "directory" && ((header.mode ?? 0) & 0o1000) !== 0,
     hasOtherAttributes:
-      ((header.mode ?? 0) & 0o7000) !== 0 ||
+      ((header.mode ?? 0) & (type === "directory" ? 0o6000 : 0o7000)) !== 0 ||
       records.has("RHT.security.selinux") ||
       xattrNamesIn(records).some((name) => !name.startsWith("user.")),
     hasOtherRights:

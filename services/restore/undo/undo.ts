@@ -2,6 +2,7 @@ import { AccessDeniedError } from "../../errors/index.js";
 import { inBatches } from "../../model/async/batches.js";
 import { byText, yieldIfDue } from "../../model/async/event-loop.js";
 import { chained, flattened, type Items, mapped } from "../../model/async/sequences.js";
+import { widensMode } from "../../model/attributes/file-metadata.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { hasContent } from "../../model/link.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
@@ -20,13 +21,12 @@ import type { RestoreJob } from "../job.js";
 import { HardLinks } from "../plan/hard-links.js";
 import { NOT_EMPTY, TreeLayout, UNKNOWN_PARENT } from "../plan/layout.js";
 import { SPARED, Spared } from "../plan/spared.js";
+import { SourceAudiences } from "../privacy/source-audiences.js";
 import { RecordedParents } from "../recorded-parents.js";
 import type { Cause } from "../request.js";
 import { blank, failed, left, marked, type RestorePlan, type RestoreStep, seenOf } from "../step.js";
-import { openingSteps, withClosedLeft } from "./closed-directories.js";
 import { endsOf } from "./ends-of.js";
 import { OtherEnds } from "./other-ends.js";
-import { PRIVATE, PrivateFiles } from "./private-files.js";
 import { UndoCapture } from "./undo-capture.js";
 import { UndoHistory, type UndoRevision } from "./undo-history.js";
 import { movesOf, type UndoMove, UndoMoves, type UndoPath } from "./undo-moves.js";
@@ -55,7 +55,7 @@ export class Undo {
   /** The mtimes that directories had before the changes that are undone. */
   private readonly times: SpillMap<FilePath, bigint>;
   private readonly oldNames: OldNames;
-  private readonly privateFiles: PrivateFiles;
+  private readonly sources: SourceAudiences;
   private capture: UndoCapture | undefined;
 
   constructor(
@@ -71,7 +71,7 @@ export class Undo {
     this.hardLinks = new HardLinks(spill);
     this.times = spill.map();
     this.scope = new UndoScope(job.request, undone?.request, this.mayRead);
-    this.privateFiles = new PrivateFiles(dependencies, spill);
+    this.sources = new SourceAudiences(dependencies);
     this.oldNames = new OldNames(dependencies.volume);
   }
 
@@ -86,14 +86,13 @@ export class Undo {
     const spared = new Spared(this.job.request);
     for await (const { steps } of chained(found, others))
       for (const step of steps) {
-        const why = (await spared.isDeletedBy(step)) ? SPARED : (await this.privateFiles.isExposedBy(step)) && PRIVATE;
-        if (why) await kept.push(step.path);
-        await wanted.push(why ? left(step, why) : step);
+        const isSpared = await spared.isDeletedBy(step);
+        if (isSpared) await kept.push(step.path);
+        await wanted.push(isSpared ? left(step, SPARED) : step);
       }
     await paired.keepWith(kept);
     await this.hardLinks.addSurvivors(dependencies, this.job, this.stop);
-    let arranged = await this.arrange(await this.hardLinks.applyTo(wanted), paired);
-    if (this.job.request.dryRun) arranged = await withClosedLeft(dependencies, spill, arranged, this.stop);
+    const arranged = await this.arrange(await this.hardLinks.applyTo(wanted), paired);
     const steps = chained(await this.hiddenSteps(), this.capture ? withoutParents(arranged) : arranged);
     if (!earlier) return { steps, after: await this.timesAfter(steps) };
     const touched = await spill.setOf(steps, directoriesOf);
@@ -117,6 +116,8 @@ export class Undo {
     using parents = await spill.setOf(before, ({ path, mtimeNs }) => (mtimeNs === undefined ? [path] : []));
     using changed = await spill.setOf(steps, ({ path, change }) => (change ? [path] : []));
     for await (const path of parents.keys()) await changed.add(path);
+    if (this.cause.by === "restore")
+      for await (const path of this.dependencies.jobs.narrowedBy(this.cause.id)) await changed.add(path);
     const plan = async (path: FilePath): Promise<UndoPath | undefined> => {
       const found = await this.pathOf(path, await parents.has(path), true);
       return found.steps.length + found.ends.length > 0 ? found : undefined;
@@ -255,7 +256,6 @@ export class Undo {
       const { cause } = this;
       const visits = cause.by === "labels" && !cause.isLastOnly ? history.visits() : new Map<UndoRevision, number>();
       const { steps, fromRevision } = await this.stepsOf(path, history, visits);
-      await this.privateFiles.note(path, history, steps[0]);
       const mtimeNs = isSelected ? history.directoryTimeBefore : undefined;
       if (mtimeNs !== undefined) await this.times.set(path, mtimeNs);
       const ends = endsOf(path, history, visits, steps[0]?.action === "LEFT" ? undefined : fromRevision);
@@ -285,8 +285,7 @@ export class Undo {
     const mayBeRemoved = onTop === 0 && cause.by !== "labels" && other?.kind !== "REMOVED";
     const isBuried =
       other && changes.slice(onTop).some(({ isSelected, kind }) => isSelected || (mayBeRemoved && kind === "REMOVED"));
-    const steps = step ? await openingSteps(this.dependencies, step, oldest, history) : [];
-    const own = { steps, fromRevision: oldest?.revision };
+    const own = { steps: step ? [step] : [], fromRevision: oldest?.revision };
     if (!isBuried || step?.action === "LEFT" || (step && isLastOnly)) return own;
     const why = `${other.author} changed it afterwards, in revision ${other.revision}`;
     return { ...own, steps: [...own.steps, left(idle(path), step ? `older changes stay: ${why}` : why)] };
@@ -318,7 +317,10 @@ export class Undo {
       const { sizeBytes, operation, hardLinkId } = before.source;
       const change = { kind: "RESTORE", operation, undoTo } as const;
       if (hardLinkId) await this.hardLinks.add(hardLinkId, { path, change });
-      return marked({ ...step, sourceRevision: undoTo, sizeBytes, change }, before.source);
+      const sourceAudiences = type === "file" ? await this.sources.of(before.source) : undefined;
+      const isOpened = type === "file" && live?.type === "file" && widensMode(live.mode, before.source.mode);
+      const permissions = { ...(sourceAudiences && { sourceAudiences }), ...(isOpened && { isOpened }) };
+      return marked({ ...step, ...permissions, sourceRevision: undoTo, sizeBytes, change }, before.source);
     }
     const { mode, rights } = oldest.before ?? ((oldest.isCaptured && history.before(oldest)) || oldest);
     const mtimeNs = ((await this.times.get(path)) ?? history.directoryTimeBefore)?.toString();
@@ -332,9 +334,10 @@ export class Undo {
     if (live?.type !== type) return { ...step, change };
     const { volume } = this.dependencies;
     if (!change.rights || (await hasRights(volume, live, change))) return undefined;
+    const closing = { closedMs: oldest.recordedMs, isClosingCaptured: oldest.isCaptured };
     if (head.kind === "MAKE_DIRECTORY" && !(await hasRights(volume, live, head)))
       return left({ ...idle(path), type }, "another program changed it afterwards");
-    return { ...step, change: { ...change, keepsDirectory: true } };
+    return { ...step, change: { ...change, keepsDirectory: true, ...closing } };
   }
 
   /** The step that removes a parent directory which the undone restore had created implicitly, without a revision. */

@@ -94,16 +94,28 @@ export class TreeJobBatch {
     const { work, entered } = this;
     const { kind, path } = step;
     this.entries += Number(isCounted(work, step));
+    if (kind === "narrow") {
+      const source = { from: "base" } as const;
+      return this.push({
+        path,
+        kind: "ATTRIBUTES",
+        source,
+        mode: step.narrowing?.mode,
+        mtimeNs: "keep",
+        precondition: ANYTHING,
+      });
+    }
     const parent = parentOf(path) as FilePath;
     if (work.action === "move" && path !== work.path && !entered.has(parent)) await this.keepTime(parent);
     if (kind === "special") return void (work.action !== "copy" && this.specials.push(specialIn(work, path)));
     if (kind === "file") {
+      // A moved file keeps its inode, so the job has narrowed each before. This one has come since.
+      if (step.narrowing && work.action === "move") throw new ChangedMeanwhileError({ path });
       this.sizeBytes += stat?.sizeBytes ?? 0;
       if (work.action !== "copy") this.push(removalOf(step, ANYTHING, work.action === "move"));
       return this.arrive(step, undefined);
     }
     if (stat?.type !== "directory") throw new ChangedMeanwhileError({ path });
-    if (kind === "narrow") return this.setMode(targetOf(work, path), step.mode);
     if (kind === "enter") {
       entered.set(path, this.intents.length);
       return this.arrive(step, stat);
@@ -158,9 +170,9 @@ export class TreeJobBatch {
   private arrive(step: TreeJobStep, found: Stat | undefined): void {
     const { work } = this;
     if (work.action === "delete") return;
-    this.push(
-      arrivalOf({ ...work, overwrite: false, precondition: ANYTHING, targetPrecondition: ANYTHING }, step, found),
-    );
+    const whole = { ...work, overwrite: false, precondition: ANYTHING, targetPrecondition: ANYTHING };
+    const intent = arrivalOf(whole, step, found);
+    this.push(step.narrowing ? { ...intent, mode: step.narrowing.mode, keepRights: true } : intent);
   }
 
   private push(intent: TreeIntent): void {

@@ -4,10 +4,11 @@
  */
 
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
-import { allOf } from "../../model/async/each.js";
 import { forEachInSlices, mapInSlices } from "../../model/async/event-loop.js";
-import { modeMerged } from "../../model/attributes/directory-access.js";
+import { admitsNew } from "../../model/attributes/audience.js";
+import { accessOf } from "../../model/attributes/directory-access.js";
 import { baseNameOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
+import { LiveAudiences, privilegedUsers, safeModeOf } from "../../read/query/live-audiences.js";
 import { entriesIn, peekAnew, type WalkedEntry, walk } from "../../read/query/tree.js";
 import type { EntryType, Volume } from "../../volume/volume.js";
 import { assertCopied } from "./copies.js";
@@ -16,17 +17,20 @@ import type { TreeWork } from "./job.js";
 /**
  * One step of the job. `kind` is "file" if a file or link is deleted, moved or copied, and "copied" if its copy already
  * exists at the target. It is "special" for a socket, pipe or device, which is moved or deleted, but never copied.
- * "enter" creates a directory at the target, and "leave" follows the last entry of a directory. "narrow" gives `mode` to
- * a directory below the target that exists already, and that more users can enter than its source.
+ * "enter" creates a directory at the target, and "leave" follows the last entry of a directory. "narrow" gives `mode` to a
+ * file that is moved later.
  */
 export interface TreeJobStep extends WalkedEntry {
   readonly kind: "file" | "copied" | "special" | "enter" | "leave" | "narrow";
-  readonly mode?: number;
+  /** Set if a merge puts the entry into a directory that is more open than its source, and new users could read it. */
+  readonly narrowing?: { readonly wanted: number; readonly mode: number } | undefined;
 }
 
 interface Visit extends WalkedEntry {
   /** The type of the entry at the target path; undefined if there is none. */
   readonly there: EntryType | undefined;
+  /** Its directory exists at the target. In any other, it is as private as that new directory. */
+  readonly isMerged?: boolean;
 }
 
 export const targetOf = ({ path, target = path }: TreeWork, source: FilePath): FilePath =>
@@ -34,7 +38,7 @@ export const targetOf = ({ path, target = path }: TreeWork, source: FilePath): F
 
 /** Whether a step counts as progress. A directory counts once: on creation in a copy, and otherwise on removal. */
 export const isCounted = ({ action }: TreeWork, { kind }: TreeJobStep): boolean =>
-  kind !== "special" && kind !== "narrow" && kind !== (action === "copy" ? "leave" : "enter");
+  kind !== "special" && kind !== (action === "copy" ? "leave" : "enter");
 
 /**
  * Stats the roots of the source and the target. Throws if the source is missing, or if the target exists and `mayMerge`
@@ -51,6 +55,7 @@ export async function topOf(volume: Volume, { path, target }: TreeWork, mayMerge
 
 /** Yields the steps depth first. */
 export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boolean): AsyncGenerator<TreeJobStep> {
+  const live = new LiveAudiences(volume);
   const list = async ({ path, there }: Visit): Promise<Visit[]> => {
     const taken = new Map<string, EntryType>();
     await forEachInSlices(there ? await volume.listLive(targetOf(work, path)) : [], ({ name, type }) =>
@@ -59,9 +64,10 @@ export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boo
     return await mapInSlices(await entriesIn(volume, path), (each) => ({
       ...each,
       there: taken.get(baseNameOf(each.path)),
+      isMerged: there !== undefined,
     }));
   };
-  for await (const [{ path, type, there }, isLeft] of walk(await topOf(volume, work, mayMerge), list)) {
+  for await (const [{ path, type, there, isMerged }, isLeft] of walk(await topOf(volume, work, mayMerge), list)) {
     if (isLeft) {
       yield { kind: "leave", path, type };
       continue;
@@ -70,6 +76,8 @@ export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boo
     const problem = work.target && problemOfPath(target);
     if (problem) throw new PathInvalidError({ field: "target_path", problem: `would make a path that ${problem}` });
     const isDirectory = type === "directory";
+    const narrowing =
+      work.merge && isMerged && !there && type !== "other" ? await narrowingAt(live, work, path, type) : undefined;
     if (type === "other" && (!there || work.action !== "move")) {
       yield { kind: "special", path, type };
       continue;
@@ -80,22 +88,19 @@ export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boo
       throw new AlreadyExistsError({ path: target });
     if (!isDirectory) {
       if (there) await assertCopied(volume, path, target);
-      yield { kind: there ? "copied" : "file", path, type };
-    } else if (work.target && !there) yield { kind: "enter", path, type };
-    else if (work.merge && path !== work.path) {
-      const mode = await narrowerModeAt(volume, work, path);
-      if (mode !== undefined) yield { kind: "narrow", path, type, mode };
-    }
+      yield there ? { kind: "copied", path, type } : { kind: "file", path, type, narrowing };
+    } else if (work.target && !there) yield { kind: "enter", path, type, narrowing };
   }
 }
 
-/** The mode that closes the existing target of a directory as far as that is closed; undefined if it needs none. */
-export async function narrowerModeAt(volume: Volume, work: TreeWork, path: FilePath): Promise<number | undefined> {
-  const accessOf = async (directory: FilePath) => {
-    const stat = await peekAnew(volume, directory);
-    return stat?.type === "directory" ? { mode: stat.mode, rights: await volume.rights(directory) } : undefined;
-  };
-  const [source, existing] = await allOf([accessOf(path), accessOf(targetOf(work, path))]);
-  const mode = source && existing && modeMerged(source, existing);
-  return mode === existing?.mode ? undefined : mode;
+/** As with cp(1), the directories above the source do not count. */
+async function narrowingAt(live: LiveAudiences, work: TreeWork, path: FilePath, type: EntryType) {
+  const known = [await live.above(path, undefined, work.path)];
+  if (type === "symlink" || known[0]?.length === 0) return undefined;
+  const above = await live.above(targetOf(work, path));
+  if (!admitsNew(above, known, privilegedUsers())) return undefined;
+  const directory = type === "directory" ? await live.directory(path) : undefined;
+  const entry = directory ? accessOf(directory) : await live.file(path);
+  const mode = entry && safeModeOf({ ...entry, isDirectory: type === "directory" }, above, known);
+  return entry && mode !== undefined && mode !== entry.mode ? { wanted: entry.mode, mode } : undefined;
 }

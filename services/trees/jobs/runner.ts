@@ -8,7 +8,7 @@ import { Recorder } from "../../jobs/recorder.js";
 import { Runner, type Summary } from "../../jobs/runner.js";
 import { TREE_JOB_LABEL } from "../../jobs/tree-job-label.js";
 import type { TreeLease } from "../../locks/leases/tree-lease.js";
-import { NARROWED, TARGET_STAYS_OPEN } from "../../model/attributes/directory-access.js";
+import { narrowedText } from "../../model/attributes/directory-access.js";
 import type { LargeChange } from "../../model/large-change.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { unknownKind } from "../../model/unknown-kind.js";
@@ -20,7 +20,7 @@ import { TreeJobBatch } from "./batch.js";
 import { OtherContentError } from "./copies.js";
 import type { TreeJobDependencies } from "./dependencies.js";
 import { neededRightsOf, type TreeJobEntry, type TreeJobRequest, type TreeJobView, treesOfJob } from "./job.js";
-import { isCounted, narrowerModeAt, remainderOf, targetOf } from "./remainder.js";
+import { isCounted, remainderOf, type TreeJobStep, targetOf } from "./remainder.js";
 
 /**
  * How long a job retries while a lock, the volume or Redis is unavailable. A job that has begun to commit waits longer,
@@ -67,7 +67,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   }
 
   protected async attempt() {
-    const { recorder, job, dependencies } = this;
+    const { job, dependencies } = this;
     this.stop.throwIfAborted();
     // The batches remove their source unless they copy it, so they must not see an unknown action.
     const { action } = job.request;
@@ -75,23 +75,35 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     const changed = treesOfJob(job.request);
     const read = changed.splice(0, job.request.action === "copy" ? 1 : 0);
     using lease = await jobLease(dependencies, job, changed, this.stop, { prepare: (held) => this.count(held) }, read);
-    const { limits } = dependencies;
-    const batches = TreeJobBatch.split(
+    if (action === "move" && job.request.merge) await this.carryOut(this.narrowings(), lease, false);
+    await this.carryOut(this.remainder(), lease, true);
+    return "SUCCEEDED" as const;
+  }
+
+  private async carryOut(steps: AsyncIterable<TreeJobStep>, lease: TreeLease, endsJob: boolean): Promise<void> {
+    const { recorder, job, dependencies } = this;
+    const { treeBatchEntriesMax } = dependencies.limits;
+    for await (const batch of TreeJobBatch.split(
       dependencies,
       job.request,
-      this.remainder(),
-      limits.treeBatchEntriesMax,
+      steps,
+      treeBatchEntriesMax,
       this.sourceTimesNs,
-    );
-    for await (const batch of batches) {
-      const { intents, specials, directoryTimesNs, entries, isLast } = batch;
+    )) {
+      const { intents, specials, directoryTimesNs } = batch;
+      const [entries, isLast] = endsJob ? [batch.entries, batch.isLast] : [0, false];
       if (intents.length === 0) continue;
       await this.checkWanted();
       this.stop.throwIfAborted();
       await recorder.flush({ pending: { attempt: recorder.status.entry, entries, isLast } });
       await this.commit({ intents, specials, directoryTimesNs }, lease);
     }
-    return "SUCCEEDED" as const;
+  }
+
+  /** The files whose mode must be narrowed before they are moved. */
+  private async *narrowings(): AsyncGenerator<TreeJobStep> {
+    for await (const step of this.remainder())
+      if (step.kind === "file" && step.narrowing) yield { ...step, kind: "narrow" };
   }
 
   protected override retryAfterMs(cause: unknown, stuckMs: number): number | undefined {
@@ -129,12 +141,12 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     if (!counting && !passed) return;
     let entriesTotal = 0;
     const warnings = new Warnings();
-    if (request.merge && (await narrowerModeAt(this.dependencies.volume, request, request.path)) !== undefined)
-      warnings.add(`${request.target} ${TARGET_STAYS_OPEN}`);
     for await (const step of this.remainder()) {
       entriesTotal += Number(isCounted(request, step));
       if (request.action !== "copy") passed?.assertFree(step.path);
-      if (step.kind === "narrow") warnings.add(`${targetOf(request, step.path)} ${NARROWED}`);
+      const { wanted, mode } = step.narrowing ?? {};
+      if (wanted !== undefined && mode !== undefined)
+        warnings.add(`${targetOf(request, step.path)} ${narrowedText(wanted, mode)}`);
       if (step.kind === "special" && request.action === "copy") warnings.add(skipped(step.path));
       else if (request.target && step.kind !== "leave") passed?.assertFree(targetOf(request, step.path));
     }

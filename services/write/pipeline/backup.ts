@@ -6,6 +6,7 @@
  * The stage also detects retried requests. It looks for the request id in the Redis index, and in the recent records
  * that the index does not have yet.
  */
+
 import { BackupStorageError, IndexUnavailableError, PathNotPlainError, VolumeFullError } from "../../errors/index.js";
 import type { IndexCoverage } from "../../index/redis/coverage.js";
 import type { LookUpResult } from "../../index/redis/index.js";
@@ -42,7 +43,7 @@ import { capture } from "./capture.js";
 import type { GroupFollower } from "./group.js";
 import type { ExternalDelta, ExternalDeltas } from "./in-place/external-deltas.js";
 import { checkWriters } from "./in-place/writers.js";
-import { lastRightsOf, needsLastRights } from "./last-rights.js";
+import { asksThePast, lastEntryOf } from "./last-entry.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { checkCondition, checkPreconditions, foundOf } from "./preconditions.js";
@@ -358,8 +359,11 @@ export class Backup {
     }
     if (!isStored && !delta && content && !(await this.store.holds(content)))
       throw new BackupStorageError({ path }, new Error("the base revision is not in the store"));
-    const isMadeAgain = head && !content && intent.source && needsLastRights(intent, locked.plan.operation);
-    const lastRights = isMadeAgain ? await this.lastRightsAt(head) : undefined;
+    const isMadeAgain = head && !content && intent.source && asksThePast(intent, locked.plan.operation);
+    // The pipeline's copy of a head lacks the change from outside that its record has saved.
+    const last = isMadeAgain
+      ? await lastEntryOf(this.heads, this.heads.headAt(path, head.record.operation))
+      : undefined;
     locked.assertHeld();
     const { mtimeNs = 0n, ctimeNs = 0n, inode = 0n } = seen.stat ?? {};
     const hasWholeSeconds = ctimeNs % 1_000_000_000n === 0n;
@@ -367,12 +371,7 @@ export class Backup {
     const stat = content && seen.stat;
     const found = { stat, isYoung: wasYoung, mtimeNs, inode, hasWholeSeconds };
     const isStoredAgain = !isStored && content && (seen.isHead || head?.change.isLost);
-    return { intent, live, head, external, isStoredAgain, content, revision, ...found, hash, lastRights };
-  }
-
-  private lastRightsAt({ change, record }: Head) {
-    // The pipeline's copy of a head lacks the change from outside that its record has saved.
-    return lastRightsOf(this.heads, this.heads.headAt(change.path, record.operation));
+    return { intent, live, head, external, isStoredAgain, content, revision, ...found, hash, last };
   }
 
   private async isStored(

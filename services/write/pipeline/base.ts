@@ -4,7 +4,7 @@ import type { Intent } from "../../model/operation-request.js";
 import type { ExternalChange, OperationRecord } from "../../model/record.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import type { LiveName, Stat } from "../../volume/volume.js";
-import type { LastFile } from "./last-rights.js";
+import type { LastEntry } from "./last-entry.js";
 
 /**
  * The state of one path just before an operation changes it, read while the operation owns the path. The history's
@@ -41,8 +41,8 @@ export interface PathBase {
   readonly hasWholeSeconds?: boolean;
   /** Set if `external` is a delta, which the store cannot read yet: the state of SHA-256 at the end of `content`. */
   readonly hash?: Hash | undefined;
-  /** The rights that the file last had, if it is made again and is to get them. */
-  readonly lastRights?: LastFile | undefined;
+  /** What was last at a path that holds nothing, if that has a say in the new file. */
+  readonly last?: LastEntry | undefined;
 }
 
 /** Result of `backup`: what is about to be replaced can be restored bit for bit (I4). */

@@ -6,12 +6,12 @@ import {
   PathNotPlainError,
 } from "../../errors/index.js";
 import type { Announcer } from "../../index/feed/announcer.js";
-import { widensMode } from "../../model/attributes/file-metadata.js";
 import { withMoveEnds } from "../../model/move.js";
 import type { OperationId } from "../../model/operation.js";
 import { isCreateOnly, isGuarded } from "../../model/operation-request.js";
 import type { Receipt } from "../../model/receipt.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
+import type { Warnings } from "../../model/warnings.js";
 import { type Clock, timeAfter } from "../../storage/protocol/clock.js";
 import type { Heads } from "../../storage/protocol/heads.js";
 import { deniedAt } from "../../volume/denied.js";
@@ -22,8 +22,8 @@ import type { Base, PathBase } from "./base.js";
 import { beginsAgain, expectedOf, RestlessError } from "./disturbances.js";
 import { recordsOf } from "./group-records.js";
 import type { LockedOperation } from "./locked-operation.js";
+import { PermissionChanges } from "./permission-changes.js";
 import type { Plan } from "./plan.js";
-import { replacedFile } from "./resolved-source.js";
 import type { StagedFile } from "./staged.js";
 import type { Verified } from "./verify.js";
 
@@ -89,7 +89,7 @@ export class Commit {
     else announcement.finished();
     locked.committed();
     for (const [part, file] of verified.files.entries()) if (file) this.remember(file, operation.id, published[part]);
-    const caveats = { ...caveatsOf(base, verified), ...(attempt.warnings.stored && { warnings: attempt.warnings }) };
+    const caveats = caveatsOf(base, verified, attempt.warnings);
     return { operation: operation.id, requestId: operation.requestId, record, replayed: false, ...caveats };
   }
 
@@ -194,23 +194,23 @@ export class Commit {
 
 /**
  * The warnings for the response, usually none. `unowned` lists paths that could not get their intended owner, and
- * `stripped` those that lost other attributes. `modesWidened` counts files that got more permissions than the files
- * that they replaced.
+ * `stripped` those that lost other attributes.
  */
-function caveatsOf({ paths }: Base, { files, directories }: Verified): Partial<Receipt> {
+function caveatsOf({ paths }: Base, { files, directories }: Verified, warnings: Warnings): Partial<Receipt> {
   const pathsThat = (flag: "isUnowned" | "isStripped") =>
     paths.flatMap(({ intent }, part) => ((files[part] ?? directories[part])?.[flag] ? intent.path : []));
   const unowned = pathsThat("isUnowned");
   const stripped = pathsThat("isStripped");
-  const modesWidened = files.filter(
-    (file) =>
-      file?.base.intent.kind === "WRITE" &&
-      !file.content.link &&
-      widensMode(replacedFile(file.base)?.mode, file.content.mode),
-  ).length;
+  const changes = new PermissionChanges(warnings);
+  for (const [part, { intent, stat }] of paths.entries()) {
+    const [file, directory] = [files[part], directories[part]];
+    if (file && !file.content.link) changes.noteFile(intent, stat, { mode: file.content.mode, inode: file.inode });
+    if (directory?.before) changes.noteDirectory(intent.path, directory.before, directory);
+  }
   return {
     ...(unowned.length > 0 && { unowned: new Set(unowned) }),
     ...(stripped.length > 0 && { stripped: new Set(stripped) }),
-    ...(modesWidened > 0 && { modesWidened }),
+    ...(warnings.stored && { warnings }),
+    ...changes.counts,
   };
 }

@@ -2,6 +2,7 @@
  * The stage `execute` of the write pipeline. It writes each new content into a staged (temporary) file, and stores it
  * for the history: inline in the journal record, as a delta, or as a separate file called an object.
  */
+
 import { crc32c } from "@node-rs/crc32";
 import { ChecksumMismatchError, RevisionCorruptError } from "../../errors/index.js";
 import { allOf, eachOf } from "../../model/async/each.js";
@@ -13,6 +14,7 @@ import { ContentCorruptError, digested, type SealedWriter, type Store } from "..
 import { directoryLeaf } from "../../storage/protocol/names.js";
 import { cancellable } from "../../volume/cancellation.js";
 import type { Handle, Volume } from "../../volume/volume.js";
+import { XattrRefusedError } from "../../volume/volume.js";
 import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
 import type { Contents } from "./contents.js";
@@ -21,9 +23,10 @@ import { Digests } from "./digests.js";
 import { readLive, writeChunks } from "./filling.js";
 import { type Group, intentOf } from "./group.js";
 import type { Appending } from "./in-place/appending.js";
+import { withXattrs } from "./in-place/attributes.js";
 import { RestartAppend } from "./in-place/restart-append.js";
 import { KeptInodes } from "./kept-inodes.js";
-import { type LastDirectoryOf, takesLastRights, warnIfClosed } from "./last-rights.js";
+import { asksThePast, type LastEntryAt } from "./last-entry.js";
 import type { LockedOperation } from "./locked-operation.js";
 import { MissingParents } from "./missing-parents.js";
 import type { ParentRights } from "./parent-rights.js";
@@ -92,9 +95,9 @@ export class Execute {
     private readonly contents: Contents | undefined,
     private readonly appending: Appending,
     private readonly parentRights: ParentRights,
-    private readonly lastDirectoryOf: LastDirectoryOf,
+    private readonly newLastEntrySearch: () => LastEntryAt,
   ) {
-    this.missingParents = new MissingParents(volume, lastDirectoryOf);
+    this.missingParents = new MissingParents(volume, newLastEntrySearch);
     this.rights = new FilePermissions(volume);
     this.deltaPlanner = new DeltaPlanner(store, limits);
     this.keptInodes = new KeptInodes(volume, store, this.deltaPlanner, limits);
@@ -171,19 +174,23 @@ export class Execute {
     part: number,
   ): Promise<NewDirectory> {
     const before = intent.keepsDirectory ? await this.rights.ofExisting(intent.path) : undefined;
-    const kept = before && { mode: intent.mode ?? before.mode, rights: intent.rights ?? before.rights };
-    const isMadeAgain = !before && takesLastRights(intent, operation);
-    const last = isMadeAgain ? await this.lastDirectoryOf(intent.path) : undefined;
-    const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept }, operation, last);
-    warnIfClosed(attempt.warnings, intent.path, last, mode);
+    const kept = before && {
+      mode: intent.mode ?? before.mode,
+      rights: intent.rights ?? withXattrs(before.rights, intent),
+    };
+    const isMadeAgain = !before && asksThePast(intent, operation);
+    const last = isMadeAgain ? await this.newLastEntrySearch()(intent.path) : undefined;
+    const { mode, rights, closedText } = await this.rights.ofDirectory({ ...intent, ...kept }, operation, last);
+    if (closedText) attempt.warnings.add(`${intent.path} ${closedText}`);
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
     const owner = intent.owner ?? rights.owner;
     // The rights are first set on a staged directory, to learn which of them the service may set. An existing directory
     // is then changed in place. If it already has the wanted group, record that group even if it could not be set on
     // the staged directory.
     const hasGroup = before?.rights.owner.gid === owner.gid;
-    const isGroupBound = !hasGroup && (intent.rights ?? intent.like ?? last) !== undefined;
+    const isGroupBound = !hasGroup && (intent.rights ?? intent.like) !== undefined;
     const got = await this.rights.setOnStaged(name, mode, { ...rights, owner }, isGroupBound);
+    if (before && lacksAttributes(got.rights, { xattrs: intent.xattrs?.set })) throw new XattrRefusedError(undefined);
     const given = hasGroup ? { ...got.rights, owner: { ...got.rights.owner, gid: owner.gid } } : got.rights;
     const made = { mode: got.mode, before, isUnowned: isUnowned(owner, given.owner) };
     // Likewise, record the wanted system xattrs for an existing directory. It does not lose those that could not be set
@@ -235,12 +242,12 @@ export class Execute {
     const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
     const rights = await this.rights.ofFile(intent, attributes, modeWanted, {
       options: locked.plan.operation,
-      last: base.lastRights,
+      last: base.last,
       present: base.stat,
       inheritsNothing: probe?.inheritsNothing,
     });
-    const { mode } = rights;
-    warnIfClosed(locked.attempt.warnings, intent.path, base.lastRights, mode);
+    const { mode, closedText } = rights;
+    if (closedText) locked.attempt.warnings.add(`${intent.path} ${closedText}`);
     const isNoDump = base.stat?.type === "file" && (probe?.isNoDump ?? (await this.volume.isNoDump?.(intent.path)));
     const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined, isNoDump };
     const filled = held && (await prefill.fill(held, wanted));

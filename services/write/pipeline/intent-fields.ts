@@ -14,7 +14,7 @@ interface FieldRules {
    *
    * - `hashed`: `canonicalFormOf` has it.
    * - `derived`: the service sets it, from the volume or from the kind of call. A retry may find another value.
-   * - `neutral`: it never alters the revision that the change makes.
+   * - `neutral`: a retry with another value is still a retry.
    */
   readonly digest: "hashed" | "derived" | "neutral";
 }
@@ -25,6 +25,8 @@ export const INTENT_FIELDS = {
   source: { group: "own", digest: "hashed" },
   hasDigest: { group: "own", digest: "neutral" },
   mode: { group: "equal", digest: "hashed" },
+  keepRights: { group: "equal", digest: "neutral" },
+  sticky: { group: "unset", digest: "hashed" },
   mtimeNs: { group: "unset", digest: "hashed" },
   xattrs: { group: "unset", digest: "hashed" },
   like: { group: "unset", digest: "derived" },

@@ -1,11 +1,9 @@
 import { REPLICA_UMASK } from "../../model/attributes/umask.js";
 import { isGuarded } from "../../model/operation-request.js";
 import { ancestorsOf, type FilePath, parentOf } from "../../model/paths/path.js";
-import { parentsIn } from "../../storage/journal/stored-parents.js";
-import type { Head } from "../../storage/protocol/heads.js";
 import { ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 import type { PathBase } from "./base.js";
-import { type LastDirectory, type LastDirectoryOf, warnIfClosed } from "./last-rights.js";
+import { closedBy, type LastEntry, type LastEntryAt } from "./last-entry.js";
 import type { LockedOperation } from "./locked-operation.js";
 import { FilePermissions } from "./rights.js";
 
@@ -20,7 +18,7 @@ export class MissingParents {
 
   constructor(
     private readonly volume: Volume,
-    private readonly lastOf: LastDirectoryOf,
+    private readonly newLastEntrySearch: () => LastEntryAt,
   ) {
     this.permissions = new FilePermissions(volume);
   }
@@ -41,29 +39,29 @@ export class MissingParents {
   private async makeAbove({ plan, attempt }: LockedOperation, { intent, head }: PathBase, above: readonly FilePath[]) {
     const { volume } = this;
     const { umask = 0 } = plan.operation;
+    const lastAt = this.newLastEntrySearch();
     const missing = [];
     for (const [at, path] of above.entries()) {
       if (await unless(["ENOENT"], volume.peek(path)).catch(ignoreNotPlain)) break;
-      missing.unshift({ path, child: above[at - 1] ?? intent.path, last: await this.lastAt(path, head) });
+      missing.unshift({ path, child: above[at - 1] ?? intent.path, last: undefined as LastEntry | undefined });
     }
-    if (!deniesMore(umask) && !missing.some(({ last }) => last)) return;
+    // From the top, whose search also answers for those below it.
+    for (const each of missing) each.last = await lastAt(each.path, head !== undefined);
+    if (!deniesMore(umask) && !missing.some(({ last }) => closedBy(last))) return;
     for (const { path, child, last } of missing) {
-      // A directory stays closed until it has its last rights.
-      const denied = last ? 0o077 : umask;
+      // A default ACL overrules a umask, so a directory that the past closes gets its mode afterwards.
+      const denied = umask | closedBy(last);
       const { live, made } = await volume.locateWithParents(child, isGuarded(intent, plan.operation), denied);
       await live[Symbol.asyncDispose]();
       attempt.madeDirectories.push(...made);
-      if (!last || !made.includes(path)) continue;
-      const { mode, rights } = await this.permissions.ofDirectory({ path, mode: undefined }, { umask }, last);
+      if (!closedBy(last) || !made.includes(path)) continue;
+      const { mode, rights, closedText } = await this.permissions.ofDirectory(
+        { path, mode: undefined },
+        { umask },
+        last,
+      );
       await volume.giveRights(path, mode, rights);
-      warnIfClosed(attempt.warnings, path, last, mode);
+      if (closedText) attempt.warnings.add(`${path} ${closedText}`);
     }
-  }
-
-  /** The newer of what the directory's own revisions say, and of what `head`, a change below it, has seen. */
-  private async lastAt(path: FilePath, head: Head | undefined): Promise<LastDirectory | undefined> {
-    const own = await this.lastOf(path);
-    const seen = head && new Map(parentsIn(head.change)).get(path);
-    return seen && head.record.timeMs > (own?.timeMs ?? 0) ? { ...seen, timeMs: head.record.timeMs } : own;
   }
 }

@@ -21,13 +21,17 @@ const conditions = ({ etag, ifRevision }: Precondition): unknown[] => [etag ?? n
  * of the service, and must get the same digest there.
  */
 function canonicalFormOf(intent: Pick<Intent, HashedField>): unknown {
-  const { path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly } = intent;
+  const { path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly, sticky } = intent;
   // This fails to compile while a field that is classified as hashed is missing here.
-  ({ path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly }) satisfies Record<HashedField, unknown>;
+  ({ path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly, sticky }) satisfies Record<
+    HashedField,
+    unknown
+  >;
   const plain = [path, kind, source ? contentOf(source) : null, mode ?? null, ...conditions(precondition)];
   if (mtimeNs === undefined && !xattrs && !createOnly) return plain;
   const set = Object.entries(xattrs?.set ?? {}).map(([name, value]) => [name, digest(value)]);
-  return [...plain, String(mtimeNs ?? ""), set.sort(), [...(xattrs?.remove ?? [])].sort(), createOnly ?? false];
+  const all = [...plain, String(mtimeNs ?? ""), set.sort(), [...(xattrs?.remove ?? [])].sort(), createOnly ?? false];
+  return sticky ? [...all, "sticky"] : all;
 }
 
 function contentOf(source: Source): unknown {

@@ -1,10 +1,10 @@
 /** Decides the rights of new files and directories: their owner, mode, ACLs and extended attributes. */
+
 import { PathNotFoundError } from "../../errors/index.js";
-import { type DirectoryRights, NO_ACL, permissionsIn, withMode } from "../../model/attributes/acl.js";
+import { type DirectoryRights, NO_ACL, type Permissions, permissionsIn, withMode } from "../../model/attributes/acl.js";
 import {
   completedBy,
   copiedOver,
-  directoryMetadataOf,
   type FileMetadata,
   hasOnlyModeAndOwner,
   isWhollyRecorded,
@@ -18,13 +18,7 @@ import {
   withoutPrivileges,
 } from "../../model/attributes/file-metadata.js";
 import { favoursGroup, withoutGroup } from "../../model/attributes/lost-group.js";
-import {
-  keptMode,
-  type ModeOptions,
-  type ModeRequest,
-  modeAgain,
-  modeRequestOf,
-} from "../../model/attributes/umask.js";
+import { keptMode, type ModeOptions, type ModeRequest, modeRequestOf } from "../../model/attributes/umask.js";
 import {
   hasAnyXattr,
   isLabel,
@@ -34,7 +28,7 @@ import {
   xattrsWithout,
 } from "../../model/attributes/xattrs.js";
 import { LINK_MODE, linkContent } from "../../model/link.js";
-import type { Intent } from "../../model/operation-request.js";
+import type { Intent, Operation } from "../../model/operation-request.js";
 import { type FilePath, parentOf } from "../../model/paths/path.js";
 import { volumeUser } from "../../volume/user.js";
 import {
@@ -46,10 +40,9 @@ import {
   unless,
   type Volume,
 } from "../../volume/volume.js";
-import type { LastDirectory } from "./last-rights.js";
+import { closedBy, closedText, type LastEntry } from "./last-entry.js";
 
 const OWNER_WRITES = 0o200;
-const OWNER = 0o700;
 
 /** The attributes that a new file is to get. */
 export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes, "demandsXattrs" | "isGroupBound"> {
@@ -57,25 +50,37 @@ export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes
   readonly owner: FileOwner | undefined;
   /** The source has privileges, such as setuid bits or capabilities, that the new file must not get. */
   readonly isStripped: boolean;
+  /** Set if the last entry at the path has narrowed the mode: what the user is told. */
+  readonly closedText?: string | undefined;
 }
 
-type IntentTarget = Pick<Intent, "path" | "kind" | "source" | "owner" | "xattrs" | "obstacle">;
+type IntentTarget = Pick<Intent, "path" | "kind" | "source" | "owner" | "xattrs" | "obstacle" | "keepRights">;
 
 /** What decides the rights of a new file, besides its source. */
 export interface FileCircumstances {
-  readonly options?: ModeOptions;
-  /** The rights of the file that was last at the path, if there is none now. */
-  readonly last?: FileMetadata | undefined;
+  readonly options?: ModeOptions & Pick<Operation, "isImport">;
+  /** What was last at the path, if nothing is there now and `asksThePast`. */
+  readonly last?: LastEntry | undefined;
   /** What is at the path now. */
   readonly present?: Pick<Stat, "type" | "mode" | "owner"> | undefined;
   /** The directory is known to pass on neither a group nor an ACL. */
   readonly inheritsNothing?: boolean | undefined;
 }
 
-/** The mode of a file that is made again, and last had the mode `last`. */
-const lastModeFor = ({ obstacle }: IntentTarget, last: number, request: ModeRequest): number =>
-  // A log goes on after its rotation for the same readers. If it was made read-only, that must not block the next line.
-  obstacle ? last | OWNER_WRITES : modeAgain(keptMode(last, request.copied), request);
+/** A log goes on after its rotation for the same readers. If it was made read-only, that must not block the next line. */
+const nextLogAfter = (last: FileMetadata): FileMetadata =>
+  withoutPrivileges(metadataOf({ ...last, mode: last.mode | OWNER_WRITES }, { ...last, xattrs: NO_XATTRS }));
+
+/** `permissionsIn` for a path at which `last` was. */
+function permissionsAfter(
+  last: LastEntry | undefined,
+  ...[parent, type, chosen, request]: Parameters<typeof permissionsIn>
+): Permissions & Pick<FileRights, "closedText"> {
+  const open = permissionsIn(parent, type, chosen, request);
+  if (!last) return open;
+  const made = permissionsIn(parent, type, chosen, { ...request, closed: closedBy(last) });
+  return made.mode === open.mode ? open : { ...made, closedText: closedText(last, open.mode & ~made.mode) };
+}
 
 /**
  * Whether the change only restores, moves or updates the attributes of a file, without a new owner. Only then does the
@@ -100,20 +105,10 @@ export interface NewDirectory {
   readonly rights: DirectoryRights;
   readonly isUnowned?: boolean;
   readonly isStripped?: boolean;
+  /** As in `FileRights`. */
+  readonly closedText?: string | undefined;
   /** The current mode and rights, if the directory exists and is changed in place. */
   readonly before?: Omit<NewDirectory, "before"> | undefined;
-}
-
-/** The owner of the private file that was last at a directory's path. No ACL may let others in by its group bits. */
-const ownedAs = (last: LastDirectory | undefined) => last?.owner && { owner: last.owner, acl: NO_ACL };
-
-/** `copiedOver` for the copy of a directory, at a path that is made again. */
-function copiedOverDirectory(source: NewDirectory, last: LastDirectory): NewDirectory {
-  const before = last.rights ?? { ...source.rights, ...ownedAs(last) };
-  const copy = copiedOver(directoryMetadataOf(source.mode, source.rights), directoryMetadataOf(last.mode, before));
-  const { setgid, defaultAcl } = before;
-  const acl = withMode(copy.acl ?? NO_ACL, copy.mode);
-  return { mode: copy.mode, rights: { ...source.rights, owner: copy.owner, acl, setgid, defaultAcl } };
 }
 
 /**
@@ -125,7 +120,7 @@ export class FilePermissions {
 
   /**
    * Computes the rights of a new file. `mode` is the requested mode. All else comes from `source`, the file that is
-   * copied, restored or replaced. Without a source, the file gets its last rights, or else inherits from the directory.
+   * copied, restored or replaced. Without a source, the file inherits from the directory.
    */
   async ofFile(
     intent: IntentTarget,
@@ -134,33 +129,33 @@ export class FilePermissions {
     { options = {}, last, present, inheritsNothing = false }: FileCircumstances = {},
   ): Promise<FileRights> {
     const isWritten = intent.kind === "WRITE" || intent.kind === "APPEND";
-    const request = modeRequestOf(mode, isWritten ? options : { umask: options.umask });
+    const keepRights = isWritten && (intent.keepRights || options.keepRights);
+    const request = modeRequestOf(mode, { umask: options.umask, keepRights });
     const { chosen, copied } = request;
-    const like = source ?? last;
+    const like = source ?? (intent.obstacle && last?.file ? nextLogAfter(last.file) : undefined);
     let known = like && (await this.completed(intent, like));
-    if (known && intent.kind === "COPY" && chosen === undefined) {
-      const isOver = present?.type === "file";
-      const replaced = isOver ? metadataOf(present, (await this.extendedAt(intent.path)) ?? NO_ATTRIBUTES) : last;
-      if (replaced) known = copiedOver(known, replaced);
-    }
-    const bits =
-      chosen ?? (known && (source ? keptMode(known.mode, copied) : lastModeFor(intent, known.mode, request)));
+    if (known && intent.kind === "COPY" && chosen === undefined && present?.type === "file")
+      known = copiedOver(known, metadataOf(present, (await this.extendedAt(intent.path)) ?? NO_ATTRIBUTES));
+    const bits = chosen ?? (known && keptMode(known.mode, copied));
     // Keep setuid bits and capabilities only if the mode is unchanged, too. Otherwise a caller could make a privileged
     // program executable or writable for everyone.
     const kept = known && (bits === known.mode && isSameFile(intent) ? known : withoutPrivileges(known));
-    const placed =
+    const placed: Permissions & Pick<FileRights, "owner" | "closedText"> =
       kept?.acl && bits !== undefined
         ? { owner: kept.owner, mode: bits, acl: withMode(kept.acl, bits) }
-        : await this.inheritedBy(intent.path, bits, request, inheritsNothing);
-    const xattrs = { ...source?.xattrs, ...intent.xattrs?.set };
+        : await this.inheritedBy(intent.path, bits, request, inheritsNothing, last);
+    // As with tar(1), an imported file has only the attributes of its entry.
+    const xattrs = { ...(options.isImport ? {} : source?.xattrs), ...intent.xattrs?.set };
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
     // If the service cannot assign the source's group, the file gets the service's group, which must not gain access by
     // that. `isGroupBound` reduces the group permissions in this case. It is not set if the caller chose the mode or
     // owner explicitly. In a restore, `mode` comes from the revision, so it does not count as chosen.
-    const isChosen = intent.owner !== undefined || (chosen !== undefined && intent.source?.from !== "revision");
+    const isNamed = chosen !== undefined && intent.source?.from !== "revision" && !intent.keepRights;
+    const isChosen = intent.owner !== undefined || isNamed;
     const isGroupBound = kept && !isChosen && favoursGroup(placed) && kept.owner.gid !== volumeUser().gid;
     return {
       ...(isGroupBound && { isGroupBound }),
+      ...(placed.closedText && { closedText: placed.closedText }),
       mode: placed.mode,
       specialBits: kept?.specialBits ?? 0,
       owner: intent.owner ?? kept?.owner ?? placed.owner,
@@ -214,45 +209,45 @@ export class FilePermissions {
     return { ...completed, systemXattrs: { ...xattrsWithout(live.systemXattrs, isPrivilege), ...privileges } };
   }
 
-  private async inheritedBy(path: FilePath, mode: number | undefined, request: ModeRequest, inheritsNothing: boolean) {
-    if (inheritsNothing) return { owner: undefined, ...permissionsIn({ defaultAcl: NO_ACL }, "file", mode, request) };
+  private async inheritedBy(
+    path: FilePath,
+    mode: number | undefined,
+    request: ModeRequest,
+    inheritsNothing: boolean,
+    last?: LastEntry,
+  ) {
+    if (inheritsNothing)
+      return { owner: undefined, ...permissionsAfter(last, { defaultAcl: NO_ACL }, "file", mode, request) };
     const parent = await this.inheritedAt(path);
     const owner = parent.setgid ? { ...volumeUser(), gid: parent.owner.gid } : undefined;
-    return { owner, ...permissionsIn(parent, "file", mode, request) };
+    return { owner, ...permissionsAfter(last, parent, "file", mode, request) };
   }
 
   /**
    * Computes the rights of a new directory. Uses `intent.rights` if set, or else the rights of the source directory
-   * `intent.like`, as far as its `last` rights allow. Without either, it gets those, or else inherits from the parent.
+   * `intent.like`. Without either, it inherits from the parent.
    */
   async ofDirectory(
-    intent: Pick<Intent, "path" | "mode" | "like" | "rights" | "xattrs">,
-    options: ModeOptions,
-    last?: LastDirectory,
+    intent: Pick<Intent, "path" | "mode" | "like" | "rights" | "xattrs" | "keepRights" | "sticky">,
+    { umask, keepRights }: ModeOptions,
+    last?: LastEntry,
   ): Promise<NewDirectory> {
     const { path, mode, like } = intent;
     const moved = intent.rights ?? (like && (await this.volume.rights(like)));
-    if (moved && last) return copiedOverDirectory({ mode: mode as number, rights: moved }, last);
     if (moved) return { mode: mode as number, rights: { ...moved, acl: withMode(moved.acl, mode as number) } };
-    const request = modeRequestOf(mode, options);
-    // The directory is made to be filled, even if it was read-only.
-    const again = last && modeAgain(last.mode, request) | OWNER;
-    if (last?.rights && again) {
-      const { xattrs: _, ...rights } = last.rights;
-      return { mode: again, rights: { ...rights, acl: withMode(rights.acl, again) } };
-    }
+    const request = modeRequestOf(mode, { umask, keepRights: intent.keepRights || keepRights });
     const { setgid, owner, defaultAcl } = await this.inheritedAt(path);
-    const made = permissionsIn({ defaultAcl }, "directory", request.chosen ?? again, request);
+    const made = permissionsAfter(last, { defaultAcl }, "directory", request.chosen, request);
     const rights = {
       owner: setgid ? { ...volumeUser(), gid: owner.gid } : volumeUser(),
       setgid,
       acl: made.acl,
       defaultAcl,
-      ...ownedAs(last),
+      ...(intent.sticky && { sticky: true }),
     };
     const systemXattrs = this.volume.assignsXattrs ? undefined : NO_XATTRS;
     const xattrs = intent.xattrs && { xattrs: intent.xattrs.set };
-    return { mode: made.mode, rights: { ...rights, systemXattrs, ...xattrs } };
+    return { mode: made.mode, rights: { ...rights, systemXattrs, ...xattrs }, closedText: made.closedText };
   }
 
   /**

@@ -269,6 +269,7 @@ function infoOf({ record: { operation, timeMs }, change }: Head): FileInfo | und
       path,
       mode: directoryMode,
       owner: directoryRights?.owner,
+      ...(directoryRights?.sticky && { isSticky: true }),
       mtimeNs: BigInt(timeMs) * 1_000_000n,
     };
   const { sizeBytes, mode, owner, sha256, link, isUnsteady } = content;

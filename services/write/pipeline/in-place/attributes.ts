@@ -1,6 +1,7 @@
 /** Decides whether a file gets new attributes in place, and stages that (storage/protocol/attribute-change.ts). */
+
 import { withMode } from "../../../model/attributes/acl.js";
-import { type FileMetadata, metadataOf } from "../../../model/attributes/file-metadata.js";
+import { type FileMetadata, metadataOf, type PartialMetadata } from "../../../model/attributes/file-metadata.js";
 import { hasAnyXattr, isPrivilege } from "../../../model/attributes/xattrs.js";
 import type { Content } from "../../../model/content.js";
 import type { Intent } from "../../../model/operation-request.js";
@@ -27,15 +28,21 @@ export async function obstacleOf(volume: Volume, path: FilePath, stat: Stat, con
   return (await unless(["ENOENT"], volume.peek(path)))?.links === 1 ? undefined : HAS_HARD_LINK;
 }
 
+/** A file or directory with the extended attributes that `intent` sets and removes. */
+export function withXattrs<Entry extends PartialMetadata>(before: Entry, { xattrs }: Pick<Intent, "xattrs">): Entry {
+  if (!xattrs) return before;
+  const all = { ...before.xattrs, ...xattrs.set };
+  for (const name of xattrs.remove) delete all[name];
+  return { ...before, xattrs: all };
+}
+
 /** `before` with the attributes that `intent` names. */
 export function withAttributes(
   before: Content,
   { mode = before.mode, xattrs }: Pick<Intent, "mode" | "xattrs">,
 ): Content {
-  const all = { ...before.xattrs, ...xattrs?.set };
-  for (const name of xattrs?.remove ?? []) delete all[name];
-  const { hardLink: _, ...content } = before;
-  return { ...content, mode, xattrs: all, acl: before.acl && withMode(before.acl, mode) };
+  const { hardLink: _, ...content } = withXattrs(before, { xattrs });
+  return { ...content, mode, acl: before.acl && withMode(before.acl, mode) };
 }
 
 /** Whether the file system may refuse or round what the change sets. */

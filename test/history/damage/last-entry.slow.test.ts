@@ -32,5 +32,5 @@ for (const way of ["an ordinary change", "a large transaction"])
     const modes = [...PATHS, "new"].map((path) => (statSync(`${root}/${path}`).mode & 0o777).toString(8));
     assert.equal(modes.join(" "), "600 700 700 644");
     const warnings = receipts.flatMap((each) => each.warnings?.sentences ?? []);
-    assert.deepEqual(warnings.map((each) => /^(\S+) is private/.exec(each)?.[1]).sort(), PATHS.toSorted());
+    assert.deepEqual(warnings.map((each) => /^(\S+) is closed/.exec(each)?.[1]).sort(), PATHS.toSorted());
   });

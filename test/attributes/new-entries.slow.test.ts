@@ -1,12 +1,14 @@
-/** Rights never widen unless the caller names a mode. */
+/** A new entry gets what cp(1) or mkdir(1) would give it, and one that exists keeps its permissions. */
+
 import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { after, before, test } from "node:test";
-import type { SafefileClient } from "@safefile/client";
+import { FileOpsService, type SafefileClient } from "@safefile/client";
 import { run as restored } from "../restore/jobs.js";
 import { archiveOf, imported, tar } from "../restore/tar/archives.js";
 import { Cleanup } from "../support/cleanup.js";
 import { MAIN, NODE, safefile, stdoutOf, tempDir } from "../support/cli.js";
+import { ask } from "../support/raw.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { hand, ownerToGive, rightsAt, setAcl } from "../support/rights.js";
@@ -94,28 +96,30 @@ for (const [way, write] of Object.entries(WAYS)) {
     }
   });
 
-  test(`${way}: a file and its directory get their last rights when they are made again`, async () => {
+  test(`${way}: the past gives a new file and its directory nothing, and closes only those without a mode`, async () => {
     const { client, volume } = world;
     const [top, file] = [`again-${way}`, `again-${way}/file`];
-    shell(volume, `mkdir ${top}; echo old >${file}`);
-    await hand(`${volume}/${top}`, ownerToGive(0, 4321).gid, 0o2750);
-    await setAcl(`${volume}/${file}`, "access", ONE_READER);
-    const rights = () => Promise.all([top, file].map((path) => rightsAt(`${volume}/${path}`)));
-    const first = await rights();
-    for (const options of [{}, { mode: 0o644, keepRights: true }]) {
+    const plain = await rightsAt(`${volume}/new-${way}0`);
+    for (const [options, expected] of [
+      [{}, "750 600"],
+      [{ mode: 0o644, keepRights: true }, "750 644"],
+    ] as const) {
+      shell(volume, `rm -rf ${top}; mkdir ${top}; echo old >${file}`);
+      await hand(`${volume}/${top}`, ownerToGive(0, 4321).gid, 0o2770);
+      await setAcl(`${volume}/${file}`, "access", ONE_READER);
       await client.remove(top, { recursive: true });
-      await write(client, file, options);
-      assert.deepEqual(await rights(), first);
+      const done = await write(client, file, options);
+      assert.equal(modes(top, file), expected);
+      assert.deepEqual(await rightsAt(`${volume}/${top}`), { ...plain, mode: "750" });
+      assert.match(
+        JSON.stringify(done, (_, each) => (typeof each === "bigint" ? 0 : each)),
+        /is closed to others, as the last/,
+      );
     }
-    shell(volume, `rm ${file}`);
+    await client.setAttributes(file, { mode: 0o666 });
+    await client.remove(file);
     await write(client, file, {});
-    assert.deepEqual(await rights(), first);
-    for (const options of [{ umask: 0o077 }, { mode: 0o600, keepRights: true }]) {
-      await client.setAttributes(file, { mode: 0o644 });
-      await client.remove(file);
-      await write(client, file, options);
-      assert.equal(modes(file), "600", "a private content stays private at a path that was open");
-    }
+    assert.equal(modes(file), "644");
   });
 
   test(`${way}: a replaced file keeps "no dump"`, async (t) => {
@@ -132,7 +136,7 @@ for (const [way, write] of Object.entries(WAYS)) {
   });
 }
 
-test("a directory that is made again by name gets its last rights, unless a mode is named", async () => {
+test("a directory that is made again by name stays as closed as it was, unless a mode is named", async () => {
   const { client } = world;
   await client.makeDirectory("named", { mode: 0o710 });
   await client.remove("named", { recursive: true });
@@ -143,12 +147,70 @@ test("a directory that is made again by name gets its last rights, unless a mode
   assert.equal(modes("named"), "755");
 });
 
-test("a parent that only other programs have made and removed comes back as the file's last change saw it", async () => {
-  shell(world.volume, "mkdir -m 710 unrecorded");
-  await world.client.write("unrecorded/file", "old");
-  shell(world.volume, "rm -r unrecorded");
-  await world.client.write("unrecorded/file", "new");
-  assert.equal(modes("unrecorded"), "710");
+test("each way to make a directory knows that another program had closed the last one", async () => {
+  const { client, volume } = world;
+  for (const [at, [way, make]] of Object.entries(AS_DIRECTORY).entries())
+    for (const hasRevision of [false, true]) {
+      const path = `unrecorded-${at}-${hasRevision}`;
+      if (hasRevision) await client.makeDirectory(path);
+      shell(volume, `mkdir -p ${path}; chmod 710 ${path}`);
+      await client.write(`${path}/old`, "old");
+      shell(volume, `rm -r ${path}`);
+      await make(path);
+      assert.equal(modes(path), "710", way);
+    }
+});
+
+test("each step of a transaction says for itself whether its mode is that of a source", async () => {
+  const data = Buffer.from("new");
+  const steps = [
+    { path: "own/named", action: { case: "write", value: { data, mode: 0o644 } } },
+    { path: "own/copied", action: { case: "write", value: { data, mode: 0o644, keepRights: true } } },
+    { path: "own/appended", action: { case: "append", value: { data, mode: 0o600, keepRights: true } } },
+  ] as const;
+  for (const name of ["named", "copied"]) await world.client.write(`own/${name}`, "old", { mode: 0o600 });
+  await world.raw.send(ask(FileOpsService.method.executeTransaction, { operations: [...steps] }));
+  assert.equal(modes("own/named", "own/copied", "own/appended"), "644 600 600");
+});
+
+test("SetAttributes changes a directory, says that it has opened it, and an undo takes that back", async () => {
+  const { client, volume } = world;
+  shell(volume, "mkdir -m 1700 attributed; touch attributed/file");
+  const { warnings, operationId } = await client.setAttributes("attributed", {
+    mode: 0o755,
+    setXattrs: { team: Buffer.from("a") },
+  });
+  assert.deepEqual(warnings, ["attributed is open to more users than before (mode 0755, not 0700)"]);
+  const info = await client.stat("attributed");
+  assert.deepEqual(
+    [info.mode, info.sticky, Object.keys(info.xattrs), modes("attributed/file")],
+    [0o755, true, ["team"], "644"],
+  );
+  await run(`undo --operation ${operationId}`);
+  assert.deepEqual([modes("attributed"), (await client.stat("attributed")).xattrs], ["700", {}]);
+});
+
+test("a change of attributes names the hard link that it splits", async () => {
+  shell(world.volume, "touch split-a split-b; ln split-a split-a2; ln split-b split-b2");
+  const single = await world.client.setAttributes("split-a", { mode: 0o600 });
+  const { result } = await world.client.changeTree([{ action: "attributes", path: "split-b", mode: 0o600 }]);
+  for (const { hardLinksSplit, warnings } of [single, result]) {
+    assert.equal(Number(hardLinksSplit), 1);
+    assert.match(warnings.join(), /^split-. has other hard links/);
+  }
+  assert.equal(Number((await world.client.setAttributes("split-a", { mode: 0o644 })).hardLinksSplit), 0);
+});
+
+test("an import carries the sticky bit, and gives a file only the attributes of the archive", async () => {
+  const { client, volume } = world;
+  shell(local, "mkdir -p spooled/spool; chmod 1777 spooled/spool; echo new >spooled/file; echo same >spooled/same");
+  await imported(client, "spooled", tar(local, ["c", "spooled/same"]), { stripComponents: 1 });
+  await client.write("spooled/file", "old");
+  for (const name of ["file", "same"])
+    await client.setAttributes(`spooled/${name}`, { setXattrs: { scanned: Buffer.from("clean") } });
+  await imported(client, "", tar(local, ["c", "spooled"]));
+  assert.equal(statSync(`${volume}/spooled/spool`).mode & 0o7777, 0o1777);
+  for (const name of ["file", "same"]) assert.deepEqual((await client.stat(`spooled/${name}`)).xattrs, {}, name);
 });
 
 test("the replica obeys its umask, but lets not everybody write", async (t) => {
@@ -275,31 +337,9 @@ for (const [way, copy] of Object.entries(COPIES))
     assert.deepEqual(await rightsAt(over), { ...plain, mode: "600" });
   });
 
-for (const [way, copy] of Object.entries(COPIES))
-  test(`${way}: a copy onto a deleted file is as a copy over that file`, async () => {
-    const [source, target] = [`fresh-${way}`, `deleted-${way}`];
-    for (const [old, mode, expected] of [
-      [0o600, 0o644, "600"],
-      [0o644, 0o600, "600"],
-      [0o640, 0o755, "750"],
-    ] as const) {
-      await world.client.write(source, "new", { mode });
-      await world.client.write(target, "old", { mode: old });
-      await world.client.remove(target);
-      await copy(source, target);
-      assert.equal(modes(target), expected);
-    }
-    await world.client.write(source, "new", { mode: 0o644 });
-    await setAcl(`${world.volume}/${target}`, "access", ONE_READER);
-    const before = await rightsAt(`${world.volume}/${target}`);
-    await world.client.remove(target);
-    await copy(source, target);
-    assert.deepEqual(await rightsAt(`${world.volume}/${target}`), before);
-  });
-
-test("the copy of a tree opens no deleted directory or file, while a move keeps its own rights", async () => {
+test("a copy or move to a deleted path has the permissions of its source", async () => {
   const { client, volume } = world;
-  shell(volume, "mkdir -p open/in open/new; touch open/in/a open/b; chmod -R u=rwX,go=rX open");
+  shell(volume, "mkdir -p open/in; touch open/in/a; chmod -R u=rwX,go=rX open");
   const ways = {
     transaction: (target: string) => client.changeTree([{ action: "copy", path: "open", target }]),
     job: (target: string) => client.treeJobs.run({ action: "copy", path: "open", target }),
@@ -307,31 +347,28 @@ test("the copy of a tree opens no deleted directory or file, while a move keeps 
   };
   for (const [way, make] of Object.entries(ways)) {
     const top = `shut-${way}`;
-    shell(
-      volume,
-      `mkdir -p ${top}/in; touch ${top}/in/a; chmod 700 ${top}; chmod 750 ${top}/in; chmod 600 ${top}/in/a`,
-    );
+    shell(volume, `mkdir -p ${top}/in; touch ${top}/in/a; chmod -R go= ${top}`);
     await client.remove(top, { recursive: true });
     await make(top);
-    const paths = ["", "/in", "/in/a", "/new", "/b"].map((each) => top + each);
-    assert.equal(modes(...paths), way === "move" ? "755 755 644 755 644" : "700 750 600 755 644");
-    shell(volume, `rm -r ${top}`);
-    await client.write(`${top}/in/later`, "x");
-    assert.equal(modes(top, `${top}/in`), way === "move" ? "755 755" : "700 750", "the history has those rights");
+    assert.equal(modes(top, `${top}/in`, `${top}/in/a`), "755 755 644", way);
+  }
+  for (const [way, copy] of Object.entries(COPIES)) {
+    await client.write(`deleted-${way}`, "old", { mode: 0o600 });
+    await client.remove(`deleted-${way}`);
+    await copy("shut-move/in/a", `deleted-${way}`);
+    assert.equal(modes(`deleted-${way}`), "644", way);
   }
 });
 
 const AS_FILE: Record<string, (path: string) => Promise<unknown>> = {
   write: (path) => world.client.write(path, "new"),
   "tree write": (path) => WAYS.tree!(world.client, path, {}),
-  copy: (path) => COPIES.copy!("public/file", path),
-  "tree copy": (path) => COPIES.tree!("public/file", path),
+  append: (path) => world.client.append(path, "new"),
 };
 const AS_DIRECTORY: typeof AS_FILE = {
   mkdir: (path) => world.client.makeDirectory(path),
   parent: (path) => world.client.write(`${path}/file`, "new"),
   "tree parent": (path) => WAYS.tree!(world.client, `${path}/file`, {}),
-  "tree copy": (path) => COPIES.tree!("public", path),
   "import parent": async (path) => imported(world.client, path, await archiveOf([["sub/file", "new"]])),
   "restore parent": async (path) => {
     const { operationId } = await world.client.write("restored", path);
@@ -342,32 +379,20 @@ const AS_DIRECTORY: typeof AS_FILE = {
 
 for (const [type, ways, old, expected] of [
   ["file", AS_FILE, "mkdir", { 700: "600", 750: "640", 711: "600", 744: "600", 777: "644" }],
-  ["directory", AS_DIRECTORY, "touch", { 600: "700", 640: "750", 604: "700", 666: "755" }],
+  ["directory", AS_DIRECTORY, "touch", { 600: "700", 640: "750", 604: "705", 666: "755" }],
 ] as const)
   test(`a ${type} is private where a private entry of the other type was deleted`, async () => {
     const { client, volume } = world;
-    const { uid, gid } = ownerToGive(1111, 4321);
-    shell(volume, "mkdir -p public; touch public/file; chmod -R u=rwX,go=rX public");
     for (const [at, [way, make]] of Object.entries(ways).entries())
       for (const [before, mode] of Object.entries(expected)) {
         const path = `other-${type}-${at}-${before}`;
-        shell(volume, `${old} ${path}; chown ${uid}:${gid} ${path}; chmod ${before} ${path}`);
+        shell(volume, `${old} ${path}; chmod ${before} ${path}`);
         await client.remove(path, { recursive: true });
         await make(path);
         const made = await rightsAt(`${volume}/${path}`);
         assert.equal(made.mode, mode, `${way} after ${before}`);
-        if (mode.endsWith("0")) assert.deepEqual([made.uid, made.gid], [uid, gid], way);
       }
   });
-
-test("the directory that an import strips does not open a deleted private target", async () => {
-  const { client } = world;
-  shell(local, "mkdir -m 750 stripped; touch stripped/file");
-  await client.write("unpacked", "old", { mode: 0o600 });
-  await client.remove("unpacked");
-  await imported(client, "unpacked", tar(local, ["c", "stripped"]), { stripComponents: 1 });
-  assert.equal(modes("unpacked"), "700");
-});
 
 test("the group bits of a file with an ACL do not open the directory that follows it", async () => {
   shell(world.volume, "touch masked");
@@ -389,14 +414,10 @@ test("a symbolic link in between does not open a private path", async () => {
 
 test("a path whose last file lies behind many symbolic links stays private, and the command says so", async (t) => {
   const { client, replica } = world;
-  shell(local, "mkdir -p linked; echo new | tee linked-source >linked/entry");
   const commands = {
-    put: (top: string) => ["put", "linked-source", `${top}/entry`],
-    "put -r": (top: string) => ["put", "-r", "linked", top],
-    cp: (top: string) => ["cp", "linked-source", `${top}/entry`],
+    put: (top: string) => ["put", "-", `${top}/entry`],
     mkdir: (top: string) => ["mkdir", `${top}/entry`],
   };
-  await client.write("linked-source", "new");
   for (const [at, [name, wordsOf]] of Object.entries(commands).entries())
     await t.test(name, async () => {
       const path = `linked${at}/entry`;
@@ -409,8 +430,8 @@ test("a path whose last file lies behind many symbolic links stays private, and 
       const { result } = await client.changeTree([{ action: "link", path, target: "elsewhere" }]);
       assert.deepEqual(result.warnings, []);
       await client.remove(path);
-      const { code, stderr } = await safefile(wordsOf(`linked${at}`), { address: replica.address, cwd: local });
+      const { code, stderr } = await safefile(wordsOf(`linked${at}`), { address: replica.address, stdin: "new" });
       assert.deepEqual([code, modes(path)], [0, name === "mkdir" ? "700" : "600"], stderr);
-      assert.equal(stderr.match(/entry is private/g)?.length, 1, stderr);
+      assert.equal(stderr.match(/entry is closed to the group and others, since/g)?.length, 1, stderr);
     });
 });
