@@ -24,9 +24,11 @@ const TYPES: Readonly<Record<number, EntryType>> = {
 
 export const typeOfMode = (mode: number): EntryType => TYPES[mode & fs.constants.S_IFMT] ?? "other";
 
-/** The `specialBits` field of a file's `Stat`. A directory's special bits are in `DirectoryRights` instead. */
-export const specialBitsOf = (type: EntryType, mode: number): Pick<Stat, "specialBits"> | undefined =>
-  mode & 0o7000 && type === "file" ? { specialBits: mode & 0o7000 } : undefined;
+/** The fields of a `Stat` for special bits. The setgid bit of a directory is in `DirectoryRights` instead. */
+export function specialBitsOf(type: EntryType, mode: number): Pick<Stat, "specialBits" | "isSticky"> | undefined {
+  if (type === "directory") return mode & 0o1000 ? { isSticky: true } : undefined;
+  return mode & 0o7000 && type === "file" ? { specialBits: mode & 0o7000 } : undefined;
+}
 
 export const toStat = ({ ino, dev, size, mode, uid, gid, nlink, mtimeNs, ctimeNs }: fs.BigIntStats): Stat => ({
   type: typeOfMode(Number(mode)),
@@ -43,7 +45,7 @@ export const toStat = ({ ino, dev, size, mode, uid, gid, nlink, mtimeNs, ctimeNs
 });
 
 export function packStat(stat: Stat): PackedStat {
-  const { type, inode, device, sizeBytes, mode, specialBits = 0, owner, links, mtimeNs, ctimeNs } = stat;
+  const { type, inode, device, sizeBytes, mode, isSticky, specialBits = isSticky ? 0o1000 : 0, owner, links, mtimeNs, ctimeNs } = stat;
   return [type, inode, device, sizeBytes, mode | specialBits, owner.uid, owner.gid, links, mtimeNs, ctimeNs];
 }
 

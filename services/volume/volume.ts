@@ -114,6 +114,8 @@ export interface Stat {
   readonly mode: number;
   /** The setuid, setgid and sticky bits of a file, if it has one. */
   readonly specialBits?: number;
+  /** A directory with the sticky bit. */
+  readonly isSticky?: true;
   readonly owner: FileOwner;
   readonly links: number;
   readonly mtimeNs: bigint;

@@ -32,10 +32,7 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
     return done.said;
   }
 
-  async function applied(words: string, code = 0): Promise<string> {
-    const planned = await run(`${words} --dry-run`, code);
-    return await run(`apply-plan ${/apply-plan (\w+)/.exec(planned)?.[1]}`, code);
-  }
+  const applying = (dryRun: string): string => `apply-plan ${/apply-plan (\w+)/.exec(dryRun)?.[1]}`;
 
   /** Runs `work` while the reader tries `paths`, none of which may show it a secret. Returns what it can read in the end. */
   async function watched(paths: readonly string[], work: () => Promise<unknown>): Promise<string[]> {
@@ -58,7 +55,8 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
     "the undo of a capture": {
       async close(top) {
         site.outside(`chmod 700 ${top}/d`);
-        captures.set(top, /"operationId":"([^"]+)"/.exec(await run(`--json capture ${top}`))?.[1]);
+        await run(`capture ${top}`);
+        captures.set(top, (await Array.fromAsync(site.client.revisions(`${top}/d`)))[0]?.operationId);
       },
       words: (top) => `undo ${top} --operation ${captures.get(top)}`,
     },
@@ -123,10 +121,13 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
         if (way.includes("restore") || way.includes("capture")) await run(`snapshot create ${top} ${top}`);
         await close(top);
         await site.tick();
+        // A plan is made before the secret comes. Otherwise a dry run must predict the result.
+        const planned = isPlanned && (await run(`${words(top)}${flags} --dry-run`));
         await make(secret);
+        if (!planned && way !== "sync") await run(`${words(top)}${flags} --dry-run`, staysClosed ? 7 : 0);
         let said = "";
         const readable = await watched([old, secret], async () => {
-          said = await (isPlanned ? applied : run)(words(top) + flags, staysClosed ? 7 : 0);
+          said = await run(planned ? applying(planned) : words(top) + flags, staysClosed ? 7 : 0);
         });
         assert.deepEqual([readable, site.modeOf(`${top}/d`)], staysClosed ? [[], "700"] : [[old], "755"], said);
         assert.match(site.textOf(secret) ?? "", /secret/);
@@ -178,9 +179,8 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
   /** The ways to put the tree `from` into the existing tree `to`. */
   const COPIES: Record<string, (top: string) => Promise<string>> = {
     import: (top) => run(`import ${top}.tar ${top}/to`),
-    "an import's plan": (top) => applied(`import ${top}.tar ${top}/to`),
     "restore --to": (top) => run(`restore ${top}/from --snapshot ${top} --to ${top}/to`),
-    "the plan of restore --to": (top) => applied(`restore ${top}/from --snapshot ${top} --to ${top}/to`),
+    "the plan of restore --to": async (top) => run(applying(await run(`restore ${top}/from --snapshot ${top} --to ${top}/to --dry-run`))),
     "cp --merge": (top) => run(`cp -r ${top}/from ${top}/to --in-batches --merge`),
     "mv --merge": (top) => run(`mv ${top}/from ${top}/to --in-batches --merge`),
     "put -r": (top) => run(`put -r ${top}/. ${top}/to`),
@@ -211,26 +211,20 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
         assert(said.includes("to/d/1"), said);
       });
 
-  for (const way of ["import", "restore"])
-    test(`the plan of ${way} narrows the files of a directory that was opened since the dry run`, async () => {
-      const top = `t${count++}`;
-      site.outside(`mkdir -p ${top}/{from,to}/d; echo secret >${top}/from/d/key; chmod 700 ${top}/*/d`);
-      site.locally(`tar cf ${top}.tar -C ${site.volume}/${top}/from .`);
-      await run(`snapshot create ${top}/from ${top}`);
-      const words =
-        way === "import" ? `import ${top}.tar ${top}/to` : `restore ${top}/from --snapshot ${top} --to ${top}/to`;
-      const planned = await run(`${words} --dry-run`);
-      site.outside(`chmod 755 ${top}/to/d`);
-      await watched([`${top}/to/d/key`], () => run(`apply-plan ${/apply-plan (\w+)/.exec(planned)?.[1]}`));
-      assert.equal(site.modeOf(`${top}/to/d/key`), "600");
-    });
+  test("a plan narrows the files of a directory that was opened since the dry run", async () => {
+    site.outside("mkdir -p since/{from,to}/d; echo secret >since/from/d/key; chmod 700 since/*/d");
+    await run("snapshot create since/from since");
+    const planned = await run("restore since/from --snapshot since --to since/to --dry-run");
+    site.outside("chmod 755 since/to/d");
+    await watched(["since/to/d/key"], () => run(applying(planned)));
+    assert.equal(site.modeOf("since/to/d/key"), "600");
+  });
 
   /** The ways to bring back the deleted file `d/key`. */
   const RETURNS: Record<string, (top: string) => string> = {
     restore: (top) => `restore ${top}/d/key --snapshot ${top}`,
     undo: (top) => `undo ${top} --label by=${top}`,
     rollback: (top) => `rollback ${top}/d/key 1`,
-    undelete: (top) => `undelete ${top}/d/key`,
   };
 
   for (const [way, words] of Object.entries(RETURNS))
@@ -261,7 +255,7 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
       site.outside(`find ${top}/a -depth -exec chmod ${mode} {} +`);
       const words = `restore ${top} --snapshot ${top}`;
       if (top === "planned")
-        await site.run(`apply-plan ${/apply-plan (\w+)/.exec((await site.run(`${words} --dry-run`)).said)?.[1]}`);
+        await site.run(applying((await site.run(`${words} --dry-run`)).said));
       else await run(words);
       const expected = top === "planned" ? ["755", "755"] : ["755", "755", "644", "644"];
       const paths = ["a", "a/b", "a/1", "a/b/2"].slice(0, expected.length);

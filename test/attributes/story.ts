@@ -39,7 +39,7 @@ export class Story {
   private readonly admitted = new Set<string>();
   private readonly snapshots: (State & { readonly name: string; readonly tree: string })[] = [];
   private readonly calls: {
-    readonly label: string;
+    readonly cause: string;
     readonly before: State;
     readonly after: State;
     readonly at: number;
@@ -95,12 +95,13 @@ export class Story {
   private async call(kind: "plain" | "guarded", words: string, codes = [0]): Promise<number> {
     const label = `by=${this.seed}.${this.told.length}`;
     const before = this.state;
-    const isUndoable = !/^(undo|snapshot)/.test(words);
-    const { code, said } = await this.site.run(isUndoable ? `${words} --label ${label}` : words);
+    const isLabelled = !/^(undo|snapshot|restore|import)/.test(words);
+    const { code, said } = await this.site.run(isLabelled ? `${words} --label ${label}` : words);
     this.told.push(said.trim().replaceAll("\n", "\n    "));
     await this.settle(kind);
     assert(codes.includes(code ?? -1) && !/stays closed/.test(said), `left out: the command has ended with ${code}`);
-    if (isUndoable) this.calls.push({ label, before, after: this.state, at: this.told.length });
+    const cause = isLabelled ? `/ --label ${label}` : /undo (--restore \w+)/.exec(said)?.[1];
+    if (cause) this.calls.push({ cause, before, after: this.state, at: this.told.length });
     return code as number;
   }
 
@@ -155,7 +156,7 @@ export class Story {
         labels: { by: label },
       });
       await this.settle("plain");
-      this.calls.push({ label: `by=${label}`, before, after: this.state, at: this.told.length });
+      this.calls.push({ cause: `/ --label by=${label}`, before, after: this.state, at: this.told.length });
     },
     acl: async () => {
       const [path, bits, others] = [this.directory(), this.pick([0, 5]), this.pick([0, 5])];
@@ -241,7 +242,7 @@ export class Story {
       if (!call) return;
       const isLast = call.at === this.told.length;
       // The undo of an earlier call leaves what has changed since, and then ends with 7.
-      const code = await this.call("guarded", `undo / --label ${call.label}`, [0, 7]);
+      const code = await this.call("guarded", `undo ${call.cause}`, [0, 7]);
       if (!isLast) return;
       assert(code === 0 || /Nothing to take back/.test(this.told.at(-1) ?? ""), "left out: the undo has failed");
       this.assertBack(call.before.texts);

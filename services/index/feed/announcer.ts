@@ -53,6 +53,12 @@ export class Announcer {
     return this.waiting.length;
   }
 
+  /** Whether a change of a path below `directory` is not in the index yet. */
+  hasBelow(directory: string): boolean {
+    const prefix = `${directory}/`;
+    return this.waiting.some(({ changes }) => changes.some(({ path }) => path.startsWith(prefix)));
+  }
+
   get isFull(): boolean {
     return this.waiting.length >= this.limits.indexBacklogMax;
   }

@@ -346,10 +346,10 @@ export const DIRECTORY_INFO: Omit<FileInfo, "path"> = {
 };
 
 /** A directory or a special file. */
-const withoutContent = (path: FilePath, { type, mode, specialBits = 0, mtimeNs, owner }: Stat): FileInfo => ({
+const withoutContent = (path: FilePath, { type, mode, isSticky, mtimeNs, owner }: Stat): FileInfo => ({
   ...DIRECTORY_INFO,
   ...{ path, type, mode, mtimeNs, owner },
-  ...(type === "directory" && specialBits & 0o1000 && { isSticky: true }),
+  ...(isSticky && { isSticky }),
 });
 
 const plainOf = (path: FilePath, stat: Stat) => ({

@@ -64,7 +64,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
     if (result.isOpened && result.action === "RESTORED" && result.type === "file")
       progress.modesWidened = (progress.modesWidened ?? 0) + 1;
     if (result.isNarrowed) progress.entriesNarrowed = (progress.entriesNarrowed ?? 0) + 1;
-    if (step.serves && result.isNarrowed) this.items.push(itemOf(result));
+    if (step.serves && result.isNarrowed) this.addUnplanned(result);
     if (!step.serves) {
       this.items.push(itemOf(result));
       progress.filesDone += 1;
@@ -76,9 +76,15 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
 
   /** Names an entry whose mode the job has narrowed without a step in its plan. */
   async addNarrowed(result: RestoreStep): Promise<void> {
-    this.items.push(itemOf(result));
+    this.addUnplanned(result);
     this.progress.entriesNarrowed = (this.progress.entriesNarrowed ?? 0) + 1;
     while (this.items.length >= UNLOGGED_MAX) await this.catchUp();
+  }
+
+  /** Adds an item that the total of the plan lacks. */
+  private addUnplanned(result: RestoreStep): void {
+    this.items.push(itemOf(result));
+    for (const count of ["filesTotal", "filesDone", COUNTS[result.action]] as const) this.progress[count] += 1;
   }
 
   addDrop(drop: Drop): void {
