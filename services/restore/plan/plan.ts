@@ -200,7 +200,7 @@ export class Planner {
     const selecting = { ...request, deleteExtra: request.deleteExtra || deletesExtra };
     const selection = new Selection(past, selecting, onVanished, onExtra, isErased);
     const sources = new SourceAudiences(dependencies);
-    const directoriesThen = new PastDirectories(past, point, sources.live);
+    const directoriesThen = new PastDirectories(dependencies, past, point, sources.live);
     const comparison = this.comparison((source) =>
       isInPlace ? sources.at(source, directoriesThen) : sources.within(request.path, source, directoriesThen),
     );

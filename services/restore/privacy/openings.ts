@@ -169,7 +169,7 @@ export class Openings {
     };
     const scopes = [new TreeGlobs(request), ...(request.snapshot ? [globsOf(request.snapshot)] : [])];
     return {
-      past: new PastDirectories(new PastTree(dependencies, point, true), point, this.sources.live, undone),
+      past: new PastDirectories(dependencies, new PastTree(dependencies, point, true), point, this.sources.live, undone),
       openMs: isExact ? closedMs : Math.min(point.timeMs, capture?.foundMs ?? point.timeMs),
       signal,
       planned: this.predictedAt,

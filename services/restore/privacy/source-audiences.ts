@@ -40,6 +40,7 @@ export class SourceAudiences {
   /** For a restore in place: at its point, or else when the service replaced the revision. */
   async at(source: Source, past: PastDirectories): Promise<Audience[] | undefined> {
     const place = await this.placeAt(source, past);
+    if (!audiencesOf([place])) return undefined;
     const ended = (await this.covers(source, [place], place)) ? undefined : await this.placeAtEnd(source);
     return audiencesOf(ended ? [place, ended] : [place]);
   }
@@ -78,15 +79,20 @@ export class SourceAudiences {
     return found;
   }
 
-  /** `trustsLive`: the entry was there at the point, so a directory that is unchanged since then tells. */
-  private async placeAt(source: Source, past: PastDirectories, top = "", trustsLive = true): Promise<Place> {
+  /** `wasThere`: the entry is known to have been there at the point, so a directory that is unchanged since tells. */
+  private async placeAt(source: Source, past: PastDirectories, top = "", wasThere = true): Promise<Place> {
     const recorded = this.recordedWith(source);
     const place: Audience[] = [];
-    for (const directory of directoriesAbove(source.path, top)) {
-      const { access, knownMs, isGuessed } = await past.at(directory);
-      const isDoubtful = isGuessed || (!trustsLive && knownMs === past.point.timeMs);
-      const own = isDoubtful || knownMs < source.timeMs ? recorded.get(directory) : undefined;
-      place.push(own && !isDoubtful ? own : [...audienceOf(access), ...(own ?? [])]);
+    for (const { path, audience, knownMs, live } of await past.above(source.path, top)) {
+      const own = recorded.get(path);
+      if (!own || (own.length === 0 && audience.length === 0)) place.push(audience);
+      else if (!live || (live === "unchanged" && wasThere)) place.push(knownMs < source.timeMs ? own : audience);
+      else {
+        // Another program may have opened or closed it at any time, unless a change below it shows when.
+        const seen = wasThere && admitsNew(audience, [own]) ? await past.seen.at(path) : undefined;
+        const isLater = seen && seen.timeMs >= source.timeMs && seen.timeMs <= past.point.timeMs;
+        place.push([...audience, ...(isLater ? audienceOf(accessOf(seen)) : own)]);
+      }
     }
     return place;
   }
@@ -128,19 +134,16 @@ export class SourceAudiences {
         "",
         parts.archive.manifests.known.manifest.captures ?? [],
       );
-      return new PastDirectories(new PastTree(parts, point, true), point, this.live);
+      return new PastDirectories(parts, new PastTree(parts, point, true), point, this.live);
     };
     const past = this.pasts.get(timeMs) ?? this.pasts.set(timeMs, open()).get(timeMs)!;
     return await this.placeAt(source, await past, "", false);
   }
 }
 
-const directoriesAbove = (path: FilePath, top = ""): FilePath[] =>
-  ancestorsOf(path)
-    .filter(({ length }) => length >= top.length)
-    .reverse();
+const directoriesAbove = (path: FilePath): FilePath[] => ancestorsOf(path).reverse();
 
 function audiencesOf(places: readonly Place[]): Audience[] | undefined {
-  const audiences = places.map((place) => place.flat());
-  return audiences.some(({ length }) => length === 0) ? undefined : audiences;
+  const isOpen = (place: Place): boolean => place.every(({ length }) => length === 0);
+  return places.some(isOpen) ? undefined : places.map((place) => place.flat());
 }
