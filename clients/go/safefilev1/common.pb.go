@@ -620,7 +620,9 @@ type FileInfo struct {
 	// are its mask. Unset in lists.
 	PlainMode *uint32 `protobuf:"varint,70,opt,name=plain_mode,json=plainMode,proto3,oneof" json:"plain_mode,omitempty"`
 	// The type in its SELinux label. Unset without a label, and in lists.
-	SelinuxType   *string `protobuf:"bytes,71,opt,name=selinux_type,json=selinuxType,proto3,oneof" json:"selinux_type,omitempty"`
+	SelinuxType *string `protobuf:"bytes,71,opt,name=selinux_type,json=selinuxType,proto3,oneof" json:"selinux_type,omitempty"`
+	// True for a directory with the sticky bit, in which only the owner of an entry may delete or rename it.
+	Sticky        bool `protobuf:"varint,72,opt,name=sticky,proto3" json:"sticky,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -793,6 +795,13 @@ func (x *FileInfo) GetSelinuxType() string {
 		return *x.SelinuxType
 	}
 	return ""
+}
+
+func (x *FileInfo) GetSticky() bool {
+	if x != nil {
+		return x.Sticky
+	}
+	return false
 }
 
 // The immutable content and attributes of a path after one operation.
@@ -1211,15 +1220,14 @@ type MutationOptions struct {
 	FencingLockIds []string `protobuf:"bytes,8,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
 	// The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
 	// mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
-	// both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
-	// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id is not compared in this
-	// field, nor in the next, so that a retry from another shell or a newer client is still one.
+	// both, as in the kernel. If the path's last entry was closed to the group or to others, so is such an entry, and
+	// `warnings` says so. Zero leaves it to the replica's umask. A repeated request id is not compared in this field, nor
+	// in the next, so that a retry from another shell or a newer client is still one.
 	Umask uint32 `protobuf:"varint,9,opt,name=umask,proto3" json:"umask,omitempty"`
 	// Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
-	// file then keeps its rights; if only the source is executable, those who may read the file may execute it. A path
-	// that is made again gets its last rights in the same way, but none for the group or for others if the source has
-	// none for them. Any other gets `mode`, less what a default ACL denies, or else less all rights of the group or of
-	// others if a umask denies them reading. False sets `mode` as it is.
+	// file then keeps its permissions; if only the source is executable, those who may read the file may execute it. A new
+	// entry gets `mode`, less what a default ACL denies, or else less all rights of the group or of others if a umask
+	// denies them reading. False sets `mode` as it is.
 	KeepRights    bool `protobuf:"varint,10,opt,name=keep_rights,json=keepRights,proto3" json:"keep_rights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1406,17 +1414,20 @@ type MutationResult struct {
 	// How many files, links and directories did not get the owner or the group that they should have kept, because the
 	// service does not run as root. Zero when `replayed` or `validated_only`.
 	OwnersNotKept int64 `protobuf:"varint,10,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
-	// What the change could not do as asked, for people: a special file that a copy has skipped, a moved file that has a
-	// new inode, a moved directory that has a new time, or a path that is private because its last rights are not known.
-	// After 100, the last one counts the rest. Empty when `replayed`.
+	// What people should know of the change: a special file that a copy has skipped, a moved file that has a new inode, a
+	// moved directory that has a new time, a directory that it has opened to more users, or an entry that it has kept
+	// private. After 100, the last one counts the rest. Empty when `replayed`.
 	Warnings []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// How many entries lack an ACL, an extended attribute, a capability or a special bit of their source. The volume
 	// cannot hold it, the service may not set it, or it is a privilege that this change does not pass on. Zero when
 	// `replayed` or `validated_only`.
 	AttributesNotKept int64 `protobuf:"varint,70,opt,name=attributes_not_kept,json=attributesNotKept,proto3" json:"attributes_not_kept,omitempty"`
-	// How many existing files a write has given a mode with more rights to read or write for the group or for others.
+	// How many existing files the change has given a mode with more rights to read or write for the group or for others.
 	// Zero in the same cases, and for a caller that may not read the files.
 	ModesWidened int64 `protobuf:"varint,71,opt,name=modes_widened,json=modesWidened,proto3" json:"modes_widened,omitempty"`
+	// How many files a change of attributes has split from their other hard links, which keep the old attributes.
+	// `warnings` names them. Zero when `replayed` or `validated_only`.
+	HardLinksSplit int64 `protobuf:"varint,73,opt,name=hard_links_split,json=hardLinksSplit,proto3" json:"hard_links_split,omitempty"`
 	// True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
 	// the file, `warnings` says why. False for all other calls, and for `validated_only`.
 	InPlace bool `protobuf:"varint,72,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
@@ -1544,6 +1555,13 @@ func (x *MutationResult) GetAttributesNotKept() int64 {
 func (x *MutationResult) GetModesWidened() int64 {
 	if x != nil {
 		return x.ModesWidened
+	}
+	return 0
+}
+
+func (x *MutationResult) GetHardLinksSplit() int64 {
+	if x != nil {
+		return x.HardLinksSplit
 	}
 	return 0
 }
@@ -2590,7 +2608,7 @@ var File_safefile_v1_common_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_common_proto_rawDesc = "" +
 	"\n" +
-	"\x18safefile/v1/common.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8d\x06\n" +
+	"\x18safefile/v1/common.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x06\n" +
 	"\bFileInfo\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12)\n" +
@@ -2617,7 +2635,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\frelease_path\x182 \x01(\tR\vreleasePath\x12\"\n" +
 	"\n" +
 	"plain_mode\x18F \x01(\rH\x02R\tplainMode\x88\x01\x01\x12&\n" +
-	"\fselinux_type\x18G \x01(\tH\x03R\vselinuxType\x88\x01\x01\x1a9\n" +
+	"\fselinux_type\x18G \x01(\tH\x03R\vselinuxType\x88\x01\x01\x12\x16\n" +
+	"\x06sticky\x18H \x01(\bR\x06sticky\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x06\n" +
@@ -2690,7 +2709,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +
 	"\vStageTiming\x12(\n" +
 	"\x05stage\x18\x01 \x01(\x0e2\x12.safefile.v1.StageR\x05stage\x125\n" +
-	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xb8\x04\n" +
+	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xe2\x04\n" +
 	"\x0eMutationResult\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12'\n" +
@@ -2706,7 +2725,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	" \x01(\x03R\rownersNotKept\x12\x1a\n" +
 	"\bwarnings\x18\v \x03(\tR\bwarnings\x12.\n" +
 	"\x13attributes_not_kept\x18F \x01(\x03R\x11attributesNotKept\x12#\n" +
-	"\rmodes_widened\x18G \x01(\x03R\fmodesWidened\x12\x19\n" +
+	"\rmodes_widened\x18G \x01(\x03R\fmodesWidened\x12(\n" +
+	"\x10hard_links_split\x18I \x01(\x03R\x0ehardLinksSplit\x12\x19\n" +
 	"\bin_place\x18H \x01(\bR\ainPlace\x12\x19\n" +
 	"\balarm_id\x18P \x01(\tR\aalarmId\"\x8b\x04\n" +
 	"\rContentHeader\x12)\n" +

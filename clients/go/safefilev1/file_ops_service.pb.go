@@ -886,8 +886,8 @@ type WriteFileRequest struct {
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
 	// The whole new content, at most 1 MiB; use UploadFile for more. Empty makes an empty file.
 	Data []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
-	// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
-	// last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
+	// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the permissions of an existing file.
+	// A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
 	Mode *uint32 `protobuf:"varint,5,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// SHA-256 of `data`, 32 bytes. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.
 	Sha256 []byte `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
@@ -1210,8 +1210,8 @@ type UploadHeader struct {
 	// Options of the change. Unset means the defaults of MutationOptions. The server checks a precondition when it has
 	// all bytes.
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
-	// last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
+	// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the permissions of an existing file.
+	// A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
 	Mode *uint32 `protobuf:"varint,4,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// The size of the whole content. Set it if you know it: then a stream that ends too early is CHECKSUM_MISMATCH, and
 	// is not taken for a shorter file. Unset means that the size is not known.
@@ -2120,7 +2120,7 @@ type CopyFileRequest struct {
 	TargetPath string `protobuf:"bytes,4,opt,name=target_path,json=targetPath,proto3" json:"target_path,omitempty"`
 	// Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
 	// exists. A copy over a file keeps that file's owner, group and POSIX ACL, and gives the group and others only what both
-	// files gave them. So does a copy to the path of a deleted file, with the rights that it last had.
+	// files gave them.
 	Overwrite bool `protobuf:"varint,5,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	// Condition on the target. Unset means no check.
 	TargetPrecondition *Precondition `protobuf:"bytes,6,opt,name=target_precondition,json=targetPrecondition,proto3" json:"target_precondition,omitempty"`
@@ -2265,11 +2265,13 @@ type MakeDirectoryRequest struct {
 	// Options of the change. Unset means the defaults of MutationOptions. The only precondition allowed is an if_revision
 	// of zero: directories have no etag and no revision to compare.
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	// The permission bits, 0 to 0777. Unset gives a directory that is made again its last rights, and a new one 0777,
-	// less what the umasks or a default ACL deny; see MutationOptions. Missing parents are always made that way.
+	// The permission bits, 0 to 0777. Unset gives 0777, less what the umasks or a default ACL deny; see
+	// MutationOptions. Missing parents are always made that way.
 	Mode *uint32 `protobuf:"varint,4,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// Succeeds also when the directory exists already. Without this, that is ALREADY_EXISTS.
 	AllowExisting bool `protobuf:"varint,5,opt,name=allow_existing,json=allowExisting,proto3" json:"allow_existing,omitempty"`
+	// Gives a new directory the sticky bit.
+	Sticky        bool `protobuf:"varint,6,opt,name=sticky,proto3" json:"sticky,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2335,6 +2337,13 @@ func (x *MakeDirectoryRequest) GetMode() uint32 {
 func (x *MakeDirectoryRequest) GetAllowExisting() bool {
 	if x != nil {
 		return x.AllowExisting
+	}
+	return false
+}
+
+func (x *MakeDirectoryRequest) GetSticky() bool {
+	if x != nil {
+		return x.Sticky
 	}
 	return false
 }
@@ -2657,13 +2666,13 @@ type SetAttributesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The volume. Empty means the replica's only volume.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
-	// The path of a regular file that exists.
+	// The path of a regular file or a directory that exists. The root is PATH_INVALID.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// Options of the change. Unset means the defaults of MutationOptions.
+	// Options of the change. Unset means the defaults of MutationOptions. A directory takes no precondition.
 	Options *MutationOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
 	// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps them.
 	Mode *uint32 `protobuf:"varint,4,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
-	// The modification time. Unset keeps it.
+	// The modification time. Unset keeps it. INVALID_ARGUMENT for a directory, whose time follows its entries.
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
 	// Extended attributes to set. Only those in the namespace "user." can be set; leave that prefix out of the names. At
 	// most 64 KiB together.
@@ -2809,7 +2818,9 @@ type TransactionWrite struct {
 	// As in WriteFileRequest.
 	Sha256 []byte `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	// As in WriteFileRequest.
-	UpdateTime    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	// As in MutationOptions, for this write alone.
+	KeepRights    bool `protobuf:"varint,5,opt,name=keep_rights,json=keepRights,proto3" json:"keep_rights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2872,11 +2883,22 @@ func (x *TransactionWrite) GetUpdateTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *TransactionWrite) GetKeepRights() bool {
+	if x != nil {
+		return x.KeepRights
+	}
+	return false
+}
+
 // In a transaction: adds bytes at the end.
 type TransactionAppend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The bytes to add.
-	Data          []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// As in AppendFileRequest.
+	Mode *uint32 `protobuf:"varint,2,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
+	// As in MutationOptions, for this append alone.
+	KeepRights    bool `protobuf:"varint,3,opt,name=keep_rights,json=keepRights,proto3" json:"keep_rights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2916,6 +2938,20 @@ func (x *TransactionAppend) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *TransactionAppend) GetMode() uint32 {
+	if x != nil && x.Mode != nil {
+		return *x.Mode
+	}
+	return 0
+}
+
+func (x *TransactionAppend) GetKeepRights() bool {
+	if x != nil {
+		return x.KeepRights
+	}
+	return false
 }
 
 // In a transaction: replaces parts.
@@ -4320,13 +4356,14 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x13target_precondition\x18\x06 \x01(\v2\x19.safefile.v1.PreconditionR\x12targetPrecondition\x12\x1a\n" +
 	"\brevision\x18\a \x01(\x03R\brevision\"G\n" +
 	"\x10CopyFileResponse\x123\n" +
-	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\"\xc3\x01\n" +
+	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\"\xdb\x01\n" +
 	"\x14MakeDirectoryRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x126\n" +
 	"\aoptions\x18\x03 \x01(\v2\x1c.safefile.v1.MutationOptionsR\aoptions\x12\x17\n" +
 	"\x04mode\x18\x04 \x01(\rH\x00R\x04mode\x88\x01\x01\x12%\n" +
-	"\x0eallow_existing\x18\x05 \x01(\bR\rallowExistingB\a\n" +
+	"\x0eallow_existing\x18\x05 \x01(\bR\rallowExisting\x12\x16\n" +
+	"\x06sticky\x18\x06 \x01(\bR\x06stickyB\a\n" +
 	"\x05_mode\"L\n" +
 	"\x15MakeDirectoryResponse\x123\n" +
 	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\"\xe8\x01\n" +
@@ -4364,16 +4401,22 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\a\n" +
 	"\x05_mode\"L\n" +
 	"\x15SetAttributesResponse\x123\n" +
-	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\"\x9d\x01\n" +
+	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\"\xbe\x01\n" +
 	"\x10TransactionWrite\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x17\n" +
 	"\x04mode\x18\x02 \x01(\rH\x00R\x04mode\x88\x01\x01\x12\x16\n" +
 	"\x06sha256\x18\x03 \x01(\fR\x06sha256\x12;\n" +
 	"\vupdate_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"updateTimeB\a\n" +
-	"\x05_mode\"'\n" +
+	"updateTime\x12\x1f\n" +
+	"\vkeep_rights\x18\x05 \x01(\bR\n" +
+	"keepRightsB\a\n" +
+	"\x05_mode\"j\n" +
 	"\x11TransactionAppend\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"W\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x17\n" +
+	"\x04mode\x18\x02 \x01(\rH\x00R\x04mode\x88\x01\x01\x12\x1f\n" +
+	"\vkeep_rights\x18\x03 \x01(\bR\n" +
+	"keepRightsB\a\n" +
+	"\x05_mode\"W\n" +
 	"\x10TransactionPatch\x12+\n" +
 	"\x05edits\x18\x01 \x03(\v2\x15.safefile.v1.FileEditR\x05edits\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\x13\n" +
@@ -4724,6 +4767,7 @@ func file_safefile_v1_file_ops_service_proto_init() {
 	file_safefile_v1_file_ops_service_proto_msgTypes[29].OneofWrappers = []any{}
 	file_safefile_v1_file_ops_service_proto_msgTypes[35].OneofWrappers = []any{}
 	file_safefile_v1_file_ops_service_proto_msgTypes[37].OneofWrappers = []any{}
+	file_safefile_v1_file_ops_service_proto_msgTypes[38].OneofWrappers = []any{}
 	file_safefile_v1_file_ops_service_proto_msgTypes[44].OneofWrappers = []any{}
 	file_safefile_v1_file_ops_service_proto_msgTypes[45].OneofWrappers = []any{
 		(*TransactionOperation_Write)(nil),

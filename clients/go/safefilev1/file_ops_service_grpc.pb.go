@@ -106,7 +106,8 @@ type FileOpsServiceClient interface {
 	AdoptFile(ctx context.Context, in *AdoptFileRequest, opts ...grpc.CallOption) (*AdoptFileResponse, error)
 	// Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
 	// unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-	// replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
+	// replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
+	// mode or the extended attributes, and nothing below it.
 	SetAttributes(ctx context.Context, in *SetAttributesRequest, opts ...grpc.CallOption) (*SetAttributesResponse, error)
 	// Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash.
 	ExecuteTransaction(ctx context.Context, in *ExecuteTransactionRequest, opts ...grpc.CallOption) (*ExecuteTransactionResponse, error)
@@ -401,7 +402,8 @@ type FileOpsServiceServer interface {
 	AdoptFile(context.Context, *AdoptFileRequest) (*AdoptFileResponse, error)
 	// Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
 	// unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-	// replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
+	// replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
+	// mode or the extended attributes, and nothing below it.
 	SetAttributes(context.Context, *SetAttributesRequest) (*SetAttributesResponse, error)
 	// Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash.
 	ExecuteTransaction(context.Context, *ExecuteTransactionRequest) (*ExecuteTransactionResponse, error)

@@ -2004,6 +2004,11 @@ type RestoreProgress struct {
 	OwnersNotKept int64 `protobuf:"varint,17,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
 	// As in MutationResult. An import also counts the entries whose attributes it leaves out.
 	AttributesNotKept int64 `protobuf:"varint,70,opt,name=attributes_not_kept,json=attributesNotKept,proto3" json:"attributes_not_kept,omitempty"`
+	// As in MutationResult. The `note` of an item says if the job has opened that directory.
+	ModesWidened int64 `protobuf:"varint,71,opt,name=modes_widened,json=modesWidened,proto3" json:"modes_widened,omitempty"`
+	// How many entries have got a narrower mode, because only a directory kept them private, and it is more open now. Each
+	// has an item with `narrowed`.
+	EntriesNarrowed int64 `protobuf:"varint,72,opt,name=entries_narrowed,json=entriesNarrowed,proto3" json:"entries_narrowed,omitempty"`
 	// How many of the restored files have the time of the restore as their modification time, for lack of `keep_times`.
 	TimesNotKept int64 `protobuf:"varint,30,opt,name=times_not_kept,json=timesNotKept,proto3" json:"times_not_kept,omitempty"`
 	// How many files and links did not exist at the point and stay, for lack of `delete_extra`. They are in no other count.
@@ -2212,6 +2217,20 @@ func (x *RestoreProgress) GetOwnersNotKept() int64 {
 func (x *RestoreProgress) GetAttributesNotKept() int64 {
 	if x != nil {
 		return x.AttributesNotKept
+	}
+	return 0
+}
+
+func (x *RestoreProgress) GetModesWidened() int64 {
+	if x != nil {
+		return x.ModesWidened
+	}
+	return 0
+}
+
+func (x *RestoreProgress) GetEntriesNarrowed() int64 {
+	if x != nil {
+		return x.EntriesNarrowed
 	}
 	return 0
 }
@@ -2512,8 +2531,13 @@ type RestoreItem struct {
 	Error *status.Status `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
 	// The type: a file, a symbolic link or a directory.
 	Type FileType `protobuf:"varint,7,opt,name=type,proto3,enum=safefile.v1.FileType" json:"type,omitempty"`
-	// Why the file was left, or what is not certain about the restored content, for people. Otherwise empty.
+	// For people: why the file was left, what is not certain about the restored content, or how the job has narrowed the
+	// entry or opened the directory. Otherwise empty.
 	Note string `protobuf:"bytes,8,opt,name=note,proto3" json:"note,omitempty"`
+	// The entry has got a narrower mode, so that no new user can read it. With the action KEPT, that is its only change.
+	Narrowed bool `protobuf:"varint,70,opt,name=narrowed,proto3" json:"narrowed,omitempty"`
+	// The directory existed, and the job has opened it to more users.
+	Opened bool `protobuf:"varint,71,opt,name=opened,proto3" json:"opened,omitempty"`
 	// True when the revision that it gets is unsteady, as Revision describes it. `note` says so, too.
 	Unsteady      bool `protobuf:"varint,40,opt,name=unsteady,proto3" json:"unsteady,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2611,6 +2635,20 @@ func (x *RestoreItem) GetNote() string {
 		return x.Note
 	}
 	return ""
+}
+
+func (x *RestoreItem) GetNarrowed() bool {
+	if x != nil {
+		return x.Narrowed
+	}
+	return false
+}
+
+func (x *RestoreItem) GetOpened() bool {
+	if x != nil {
+		return x.Opened
+	}
+	return false
 }
 
 func (x *RestoreItem) GetUnsteady() bool {
@@ -6807,7 +6845,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\x8c\f\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xdc\f\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
@@ -6834,7 +6872,9 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x10bytes_per_second\x18\x0f \x01(\x01R\x0ebytesPerSecond\x12H\n" +
 	"\x12remaining_duration\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x11remainingDuration\x12&\n" +
 	"\x0fowners_not_kept\x18\x11 \x01(\x03R\rownersNotKept\x12.\n" +
-	"\x13attributes_not_kept\x18F \x01(\x03R\x11attributesNotKept\x12$\n" +
+	"\x13attributes_not_kept\x18F \x01(\x03R\x11attributesNotKept\x12#\n" +
+	"\rmodes_widened\x18G \x01(\x03R\fmodesWidened\x12)\n" +
+	"\x10entries_narrowed\x18H \x01(\x03R\x0fentriesNarrowed\x12$\n" +
 	"\x0etimes_not_kept\x18\x1e \x01(\x03R\ftimesNotKept\x12\x1f\n" +
 	"\vfiles_extra\x18\x1f \x01(\x03R\n" +
 	"filesExtra\x12\x1f\n" +
@@ -6869,7 +6909,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x03R\tsizeBytes\x12\x18\n" +
 	"\adamaged\x18\x04 \x01(\bR\adamaged\x12\x12\n" +
-	"\x04etag\x18\x05 \x01(\tR\x04etag\"\xda\x02\n" +
+	"\x04etag\x18\x05 \x01(\tR\x04etag\"\x8e\x03\n" +
 	"\vRestoreItem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.safefile.v1.RestoreActionR\x06action\x12\x1a\n" +
@@ -6881,6 +6921,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\v2\x12.google.rpc.StatusR\x05error\x12)\n" +
 	"\x04type\x18\a \x01(\x0e2\x15.safefile.v1.FileTypeR\x04type\x12\x12\n" +
 	"\x04note\x18\b \x01(\tR\x04note\x12\x1a\n" +
+	"\bnarrowed\x18F \x01(\bR\bnarrowed\x12\x16\n" +
+	"\x06opened\x18G \x01(\bR\x06opened\x12\x1a\n" +
 	"\bunsteady\x18( \x01(\bR\bunsteady\"\xb3\x04\n" +
 	"\aRestore\x12\x1d\n" +
 	"\n" +

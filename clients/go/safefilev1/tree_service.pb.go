@@ -223,6 +223,8 @@ type TreeWrite struct {
 	// newest revision, if both have more than 64 KiB. Needs `read` on that path. It changes nothing else: without such a
 	// revision, as below a link, the content is stored as usual. Empty compares with the file that is replaced.
 	DeltaBasePath string `protobuf:"bytes,5,opt,name=delta_base_path,json=deltaBasePath,proto3" json:"delta_base_path,omitempty"`
+	// As in MutationOptions, for this write alone.
+	KeepRights    bool `protobuf:"varint,6,opt,name=keep_rights,json=keepRights,proto3" json:"keep_rights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -292,6 +294,13 @@ func (x *TreeWrite) GetDeltaBasePath() string {
 	return ""
 }
 
+func (x *TreeWrite) GetKeepRights() bool {
+	if x != nil {
+		return x.KeepRights
+	}
+	return false
+}
+
 // In a large transaction: deletes the file, link or directory. PATH_NOT_FOUND when nothing is there.
 type TreeDelete struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -343,8 +352,12 @@ func (x *TreeDelete) GetRecursive() bool {
 type TreeDirectory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The permission bits, 0 to 0777, also for a directory that exists. Unset keeps those of one that exists, and is as in
-	// MakeDirectoryRequest for a new one.
-	Mode          *uint32 `protobuf:"varint,1,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
+	// MakeDirectoryRequest for a new one. A directory is closed before the other changes, and opened after them.
+	Mode *uint32 `protobuf:"varint,1,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
+	// Sets or clears the sticky bit. Unset keeps that of a directory that exists.
+	Sticky *bool `protobuf:"varint,2,opt,name=sticky,proto3,oneof" json:"sticky,omitempty"`
+	// As in MutationOptions, for this directory alone. One that exists then keeps its mode and its sticky bit.
+	KeepRights    bool `protobuf:"varint,3,opt,name=keep_rights,json=keepRights,proto3" json:"keep_rights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -384,6 +397,20 @@ func (x *TreeDirectory) GetMode() uint32 {
 		return *x.Mode
 	}
 	return 0
+}
+
+func (x *TreeDirectory) GetSticky() bool {
+	if x != nil && x.Sticky != nil {
+		return *x.Sticky
+	}
+	return false
+}
+
+func (x *TreeDirectory) GetKeepRights() bool {
+	if x != nil {
+		return x.KeepRights
+	}
+	return false
 }
 
 // In a large transaction: creates a symbolic link, or replaces a link or a file with one.
@@ -1230,8 +1257,8 @@ type StartTreeJobRequest struct {
 	TargetPath string `protobuf:"bytes,4,opt,name=target_path,json=targetPath,proto3" json:"target_path,omitempty"`
 	// For a move or a copy: directories may exist at the target already. This goes on with a job that has ended early. No
 	// file is replaced: the job fails with ALREADY_EXISTS, unless it is a copy and the contents are equal. A copy
-	// therefore needs the right `read` at the target, too. A directory below `target_path` is closed to the group and to
-	// others if they could not enter its source.
+	// therefore needs the right `read` at the target, too. An existing directory keeps its mode. If it is more open than
+	// its source, the entries that arrive in it get a mode that admits no new reader, and `warnings` names them.
 	Merge bool `protobuf:"varint,5,opt,name=merge,proto3" json:"merge,omitempty"`
 	// Makes it safe to repeat the call: the same id returns the same job. Empty starts a new one each time.
 	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -2070,7 +2097,7 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"TreeHeader\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x126\n" +
 	"\aoptions\x18\x02 \x01(\v2\x1c.safefile.v1.MutationOptionsR\aoptions\x12'\n" +
-	"\x0foperation_count\x18\x03 \x01(\x03R\x0eoperationCountJ\x04\b\x04\x10\x05R\vkeep_format\"\xc9\x01\n" +
+	"\x0foperation_count\x18\x03 \x01(\x03R\x0eoperationCountJ\x04\b\x04\x10\x05R\vkeep_format\"\xea\x01\n" +
 	"\tTreeWrite\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x03R\tsizeBytes\x12\x16\n" +
@@ -2078,14 +2105,20 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\x04mode\x18\x03 \x01(\rH\x00R\x04mode\x88\x01\x01\x12;\n" +
 	"\vupdate_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"updateTime\x12&\n" +
-	"\x0fdelta_base_path\x18\x05 \x01(\tR\rdeltaBasePathB\a\n" +
+	"\x0fdelta_base_path\x18\x05 \x01(\tR\rdeltaBasePath\x12\x1f\n" +
+	"\vkeep_rights\x18\x06 \x01(\bR\n" +
+	"keepRightsB\a\n" +
 	"\x05_mode\"*\n" +
 	"\n" +
 	"TreeDelete\x12\x1c\n" +
-	"\trecursive\x18\x01 \x01(\bR\trecursive\"1\n" +
+	"\trecursive\x18\x01 \x01(\bR\trecursive\"z\n" +
 	"\rTreeDirectory\x12\x17\n" +
-	"\x04mode\x18\x01 \x01(\rH\x00R\x04mode\x88\x01\x01B\a\n" +
-	"\x05_mode\"_\n" +
+	"\x04mode\x18\x01 \x01(\rH\x00R\x04mode\x88\x01\x01\x12\x1b\n" +
+	"\x06sticky\x18\x02 \x01(\bH\x01R\x06sticky\x88\x01\x01\x12\x1f\n" +
+	"\vkeep_rights\x18\x03 \x01(\bR\n" +
+	"keepRightsB\a\n" +
+	"\x05_modeB\t\n" +
+	"\a_sticky\"_\n" +
 	"\bTreeLink\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\fR\x06target\x12;\n" +
 	"\vupdate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +

@@ -155,7 +155,7 @@ HOLDER_KIND_PIN: HolderKind
 HOLDER_KIND_EXPIRED: HolderKind
 
 class FileInfo(_message.Message):
-    __slots__ = ("volume", "path", "type", "size_bytes", "mode", "update_time", "etag", "revision", "operation_id", "sha256", "externally_changed", "xattrs", "uid", "gid", "link_target", "unsteady", "hard_link_id", "release_path", "plain_mode", "selinux_type")
+    __slots__ = ("volume", "path", "type", "size_bytes", "mode", "update_time", "etag", "revision", "operation_id", "sha256", "externally_changed", "xattrs", "uid", "gid", "link_target", "unsteady", "hard_link_id", "release_path", "plain_mode", "selinux_type", "sticky")
     class XattrsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -183,6 +183,7 @@ class FileInfo(_message.Message):
     RELEASE_PATH_FIELD_NUMBER: _ClassVar[int]
     PLAIN_MODE_FIELD_NUMBER: _ClassVar[int]
     SELINUX_TYPE_FIELD_NUMBER: _ClassVar[int]
+    STICKY_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     type: FileType
@@ -203,7 +204,8 @@ class FileInfo(_message.Message):
     release_path: str
     plain_mode: int
     selinux_type: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., type: _Optional[_Union[FileType, str]] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., sha256: _Optional[bytes] = ..., externally_changed: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., link_target: _Optional[bytes] = ..., unsteady: _Optional[bool] = ..., hard_link_id: _Optional[str] = ..., release_path: _Optional[str] = ..., plain_mode: _Optional[int] = ..., selinux_type: _Optional[str] = ...) -> None: ...
+    sticky: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., type: _Optional[_Union[FileType, str]] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., sha256: _Optional[bytes] = ..., externally_changed: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., link_target: _Optional[bytes] = ..., unsteady: _Optional[bool] = ..., hard_link_id: _Optional[str] = ..., release_path: _Optional[str] = ..., plain_mode: _Optional[int] = ..., selinux_type: _Optional[str] = ..., sticky: _Optional[bool] = ...) -> None: ...
 
 class Revision(_message.Message):
     __slots__ = ("volume", "path", "revision", "operation_id", "kind", "base_revision", "size_bytes", "sha256", "mode", "create_time", "etag", "labels", "pinned", "source_revision", "update_time", "identity", "directory_mode", "link_target", "moved_from", "moved_to", "outside", "captured_by", "unsteady", "minor", "plain_mode")
@@ -322,7 +324,7 @@ class StageTiming(_message.Message):
     def __init__(self, stage: _Optional[_Union[Stage, str]] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class MutationResult(_message.Message):
-    __slots__ = ("file", "revision", "backup_revision", "operation_id", "request_id", "trace_id", "stages", "replayed", "validated_only", "owners_not_kept", "warnings", "attributes_not_kept", "modes_widened", "in_place", "alarm_id")
+    __slots__ = ("file", "revision", "backup_revision", "operation_id", "request_id", "trace_id", "stages", "replayed", "validated_only", "owners_not_kept", "warnings", "attributes_not_kept", "modes_widened", "hard_links_split", "in_place", "alarm_id")
     FILE_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     BACKUP_REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -336,6 +338,7 @@ class MutationResult(_message.Message):
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
     ATTRIBUTES_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     MODES_WIDENED_FIELD_NUMBER: _ClassVar[int]
+    HARD_LINKS_SPLIT_FIELD_NUMBER: _ClassVar[int]
     IN_PLACE_FIELD_NUMBER: _ClassVar[int]
     ALARM_ID_FIELD_NUMBER: _ClassVar[int]
     file: FileInfo
@@ -351,9 +354,10 @@ class MutationResult(_message.Message):
     warnings: _containers.RepeatedScalarFieldContainer[str]
     attributes_not_kept: int
     modes_widened: int
+    hard_links_split: int
     in_place: bool
     alarm_id: str
-    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., backup_revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., stages: _Optional[_Iterable[_Union[StageTiming, _Mapping]]] = ..., replayed: _Optional[bool] = ..., validated_only: _Optional[bool] = ..., owners_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., attributes_not_kept: _Optional[int] = ..., modes_widened: _Optional[int] = ..., in_place: _Optional[bool] = ..., alarm_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., backup_revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., stages: _Optional[_Iterable[_Union[StageTiming, _Mapping]]] = ..., replayed: _Optional[bool] = ..., validated_only: _Optional[bool] = ..., owners_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., attributes_not_kept: _Optional[int] = ..., modes_widened: _Optional[int] = ..., hard_links_split: _Optional[int] = ..., in_place: _Optional[bool] = ..., alarm_id: _Optional[str] = ...) -> None: ...
 
 class ContentHeader(_message.Message):
     __slots__ = ("file", "revision", "offset", "size_bytes", "warnings", "point_note", "unsteady_paths", "unsteady_count", "revision_ownership", "default_ownership", "exclude_warnings", "size_estimated")

@@ -350,18 +350,20 @@ class CopyFileResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ...) -> None: ...
 
 class MakeDirectoryRequest(_message.Message):
-    __slots__ = ("volume", "path", "options", "mode", "allow_existing")
+    __slots__ = ("volume", "path", "options", "mode", "allow_existing", "sticky")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     OPTIONS_FIELD_NUMBER: _ClassVar[int]
     MODE_FIELD_NUMBER: _ClassVar[int]
     ALLOW_EXISTING_FIELD_NUMBER: _ClassVar[int]
+    STICKY_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     options: _common_pb2.MutationOptions
     mode: int
     allow_existing: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., options: _Optional[_Union[_common_pb2.MutationOptions, _Mapping]] = ..., mode: _Optional[int] = ..., allow_existing: _Optional[bool] = ...) -> None: ...
+    sticky: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., options: _Optional[_Union[_common_pb2.MutationOptions, _Mapping]] = ..., mode: _Optional[int] = ..., allow_existing: _Optional[bool] = ..., sticky: _Optional[bool] = ...) -> None: ...
 
 class MakeDirectoryResponse(_message.Message):
     __slots__ = ("result",)
@@ -443,22 +445,28 @@ class SetAttributesResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ...) -> None: ...
 
 class TransactionWrite(_message.Message):
-    __slots__ = ("data", "mode", "sha256", "update_time")
+    __slots__ = ("data", "mode", "sha256", "update_time", "keep_rights")
     DATA_FIELD_NUMBER: _ClassVar[int]
     MODE_FIELD_NUMBER: _ClassVar[int]
     SHA256_FIELD_NUMBER: _ClassVar[int]
     UPDATE_TIME_FIELD_NUMBER: _ClassVar[int]
+    KEEP_RIGHTS_FIELD_NUMBER: _ClassVar[int]
     data: bytes
     mode: int
     sha256: bytes
     update_time: _timestamp_pb2.Timestamp
-    def __init__(self, data: _Optional[bytes] = ..., mode: _Optional[int] = ..., sha256: _Optional[bytes] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    keep_rights: bool
+    def __init__(self, data: _Optional[bytes] = ..., mode: _Optional[int] = ..., sha256: _Optional[bytes] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., keep_rights: _Optional[bool] = ...) -> None: ...
 
 class TransactionAppend(_message.Message):
-    __slots__ = ("data",)
+    __slots__ = ("data", "mode", "keep_rights")
     DATA_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    KEEP_RIGHTS_FIELD_NUMBER: _ClassVar[int]
     data: bytes
-    def __init__(self, data: _Optional[bytes] = ...) -> None: ...
+    mode: int
+    keep_rights: bool
+    def __init__(self, data: _Optional[bytes] = ..., mode: _Optional[int] = ..., keep_rights: _Optional[bool] = ...) -> None: ...
 
 class TransactionPatch(_message.Message):
     __slots__ = ("edits", "sha256")

@@ -272,7 +272,8 @@ class FileOpsServiceServicer:
     def SetAttributes(self, request, context):
         """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
         unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-        replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
+        replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
+        mode or the extended attributes, and nothing below it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

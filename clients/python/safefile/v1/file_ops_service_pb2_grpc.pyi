@@ -103,7 +103,8 @@ class FileOpsServiceStub:
     SetAttributes: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.SetAttributesRequest, _file_ops_service_pb2.SetAttributesResponse]
     """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
     unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-    replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
+    replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
+    mode or the extended attributes, and nothing below it.
     """
     ExecuteTransaction: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.ExecuteTransactionRequest, _file_ops_service_pb2.ExecuteTransactionResponse]
     """Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash."""
@@ -187,7 +188,8 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     SetAttributes: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.SetAttributesRequest, _file_ops_service_pb2.SetAttributesResponse]  # type: ignore[assignment]
     """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
     unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-    replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
+    replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
+    mode or the extended attributes, and nothing below it.
     """
     ExecuteTransaction: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.ExecuteTransactionRequest, _file_ops_service_pb2.ExecuteTransactionResponse]  # type: ignore[assignment]
     """Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash."""
@@ -364,7 +366,8 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_file_ops_service_pb2.SetAttributesResponse, _abc.Awaitable[_file_ops_service_pb2.SetAttributesResponse]]:
         """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
         unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-        replaced, or the call is PRECONDITION_FAILED when a program has it open for writing.
+        replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
+        mode or the extended attributes, and nothing below it.
         """
 
     @_abc_1.abstractmethod

@@ -355,7 +355,7 @@ class StartRestoreResponse(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
 class RestoreProgress(_message.Message):
-    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_replaced", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "waiting_for_lock", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "attributes_not_kept", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths", "complete", "incomplete_error", "files_processed", "bytes_processed", "room", "contents_dropped", "bytes_dropped", "dropped", "files_possible_work")
+    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_replaced", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "waiting_for_lock", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "attributes_not_kept", "modes_widened", "entries_narrowed", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths", "complete", "incomplete_error", "files_processed", "bytes_processed", "room", "contents_dropped", "bytes_dropped", "dropped", "files_possible_work")
     STATE_FIELD_NUMBER: _ClassVar[int]
     FILES_TOTAL_FIELD_NUMBER: _ClassVar[int]
     FILES_DONE_FIELD_NUMBER: _ClassVar[int]
@@ -376,6 +376,8 @@ class RestoreProgress(_message.Message):
     REMAINING_DURATION_FIELD_NUMBER: _ClassVar[int]
     OWNERS_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     ATTRIBUTES_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
+    MODES_WIDENED_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_NARROWED_FIELD_NUMBER: _ClassVar[int]
     TIMES_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     FILES_EXTRA_FIELD_NUMBER: _ClassVar[int]
     EXTRA_PATHS_FIELD_NUMBER: _ClassVar[int]
@@ -413,6 +415,8 @@ class RestoreProgress(_message.Message):
     remaining_duration: _duration_pb2.Duration
     owners_not_kept: int
     attributes_not_kept: int
+    modes_widened: int
+    entries_narrowed: int
     times_not_kept: int
     files_extra: int
     extra_paths: _containers.RepeatedScalarFieldContainer[str]
@@ -430,7 +434,7 @@ class RestoreProgress(_message.Message):
     bytes_dropped: int
     dropped: _containers.RepeatedCompositeFieldContainer[DroppedContent]
     files_possible_work: int
-    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_replaced: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., waiting_for_lock: _Optional[bool] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., attributes_not_kept: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ..., undated_paths: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., files_processed: _Optional[int] = ..., bytes_processed: _Optional[int] = ..., room: _Optional[_Union[RestoreRoom, _Mapping]] = ..., contents_dropped: _Optional[int] = ..., bytes_dropped: _Optional[int] = ..., dropped: _Optional[_Iterable[_Union[DroppedContent, _Mapping]]] = ..., files_possible_work: _Optional[int] = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_replaced: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., waiting_for_lock: _Optional[bool] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., attributes_not_kept: _Optional[int] = ..., modes_widened: _Optional[int] = ..., entries_narrowed: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ..., undated_paths: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., files_processed: _Optional[int] = ..., bytes_processed: _Optional[int] = ..., room: _Optional[_Union[RestoreRoom, _Mapping]] = ..., contents_dropped: _Optional[int] = ..., bytes_dropped: _Optional[int] = ..., dropped: _Optional[_Iterable[_Union[DroppedContent, _Mapping]]] = ..., files_possible_work: _Optional[int] = ...) -> None: ...
 
 class RestoreRoom(_message.Message):
     __slots__ = ("needed_bytes", "free_bytes", "kept_bytes", "fits")
@@ -459,7 +463,7 @@ class DroppedContent(_message.Message):
     def __init__(self, path: _Optional[str] = ..., revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., damaged: _Optional[bool] = ..., etag: _Optional[str] = ...) -> None: ...
 
 class RestoreItem(_message.Message):
-    __slots__ = ("path", "action", "replaces", "revision", "source_revision", "size_bytes", "error", "type", "note", "unsteady")
+    __slots__ = ("path", "action", "replaces", "revision", "source_revision", "size_bytes", "error", "type", "note", "narrowed", "opened", "unsteady")
     PATH_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     REPLACES_FIELD_NUMBER: _ClassVar[int]
@@ -469,6 +473,8 @@ class RestoreItem(_message.Message):
     ERROR_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     NOTE_FIELD_NUMBER: _ClassVar[int]
+    NARROWED_FIELD_NUMBER: _ClassVar[int]
+    OPENED_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_FIELD_NUMBER: _ClassVar[int]
     path: str
     action: RestoreAction
@@ -479,8 +485,10 @@ class RestoreItem(_message.Message):
     error: _status_pb2.Status
     type: _common_pb2.FileType
     note: str
+    narrowed: bool
+    opened: bool
     unsteady: bool
-    def __init__(self, path: _Optional[str] = ..., action: _Optional[_Union[RestoreAction, str]] = ..., replaces: _Optional[bool] = ..., revision: _Optional[int] = ..., source_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., note: _Optional[str] = ..., unsteady: _Optional[bool] = ...) -> None: ...
+    def __init__(self, path: _Optional[str] = ..., action: _Optional[_Union[RestoreAction, str]] = ..., replaces: _Optional[bool] = ..., revision: _Optional[int] = ..., source_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., note: _Optional[str] = ..., narrowed: _Optional[bool] = ..., opened: _Optional[bool] = ..., unsteady: _Optional[bool] = ...) -> None: ...
 
 class Restore(_message.Message):
     __slots__ = ("restore_id", "request", "progress", "failures", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "applied_restore_id", "takeovers", "warnings")

@@ -48,18 +48,20 @@ class TreeHeader(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., options: _Optional[_Union[_common_pb2.MutationOptions, _Mapping]] = ..., operation_count: _Optional[int] = ...) -> None: ...
 
 class TreeWrite(_message.Message):
-    __slots__ = ("size_bytes", "sha256", "mode", "update_time", "delta_base_path")
+    __slots__ = ("size_bytes", "sha256", "mode", "update_time", "delta_base_path", "keep_rights")
     SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
     SHA256_FIELD_NUMBER: _ClassVar[int]
     MODE_FIELD_NUMBER: _ClassVar[int]
     UPDATE_TIME_FIELD_NUMBER: _ClassVar[int]
     DELTA_BASE_PATH_FIELD_NUMBER: _ClassVar[int]
+    KEEP_RIGHTS_FIELD_NUMBER: _ClassVar[int]
     size_bytes: int
     sha256: bytes
     mode: int
     update_time: _timestamp_pb2.Timestamp
     delta_base_path: str
-    def __init__(self, size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., delta_base_path: _Optional[str] = ...) -> None: ...
+    keep_rights: bool
+    def __init__(self, size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., delta_base_path: _Optional[str] = ..., keep_rights: _Optional[bool] = ...) -> None: ...
 
 class TreeDelete(_message.Message):
     __slots__ = ("recursive",)
@@ -68,10 +70,14 @@ class TreeDelete(_message.Message):
     def __init__(self, recursive: _Optional[bool] = ...) -> None: ...
 
 class TreeDirectory(_message.Message):
-    __slots__ = ("mode",)
+    __slots__ = ("mode", "sticky", "keep_rights")
     MODE_FIELD_NUMBER: _ClassVar[int]
+    STICKY_FIELD_NUMBER: _ClassVar[int]
+    KEEP_RIGHTS_FIELD_NUMBER: _ClassVar[int]
     mode: int
-    def __init__(self, mode: _Optional[int] = ...) -> None: ...
+    sticky: bool
+    keep_rights: bool
+    def __init__(self, mode: _Optional[int] = ..., sticky: _Optional[bool] = ..., keep_rights: _Optional[bool] = ...) -> None: ...
 
 class TreeLink(_message.Message):
     __slots__ = ("target", "update_time")

@@ -74,6 +74,9 @@ pub struct FileInfo {
     /// The type in its SELinux label. Unset without a label, and in lists.
     #[prost(string, optional, tag="71")]
     pub selinux_type: ::core::option::Option<::prost::alloc::string::String>,
+    /// True for a directory with the sticky bit, in which only the owner of an entry may delete or rename it.
+    #[prost(bool, tag="72")]
+    pub sticky: bool,
 }
 /// The immutable content and attributes of a path after one operation.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -226,16 +229,15 @@ pub struct MutationOptions {
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
     /// mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
-    /// both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
-    /// umask denies them reading. Zero leaves it to the replica's umask. A repeated request id is not compared in this
-    /// field, nor in the next, so that a retry from another shell or a newer client is still one.
+    /// both, as in the kernel. If the path's last entry was closed to the group or to others, so is such an entry, and
+    /// `warnings` says so. Zero leaves it to the replica's umask. A repeated request id is not compared in this field, nor
+    /// in the next, so that a retry from another shell or a newer client is still one.
     #[prost(uint32, tag="9")]
     pub umask: u32,
     /// Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
-    /// file then keeps its rights; if only the source is executable, those who may read the file may execute it. A path
-    /// that is made again gets its last rights in the same way, but none for the group or for others if the source has
-    /// none for them. Any other gets `mode`, less what a default ACL denies, or else less all rights of the group or of
-    /// others if a umask denies them reading. False sets `mode` as it is.
+    /// file then keeps its permissions; if only the source is executable, those who may read the file may execute it. A new
+    /// entry gets `mode`, less what a default ACL denies, or else less all rights of the group or of others if a umask
+    /// denies them reading. False sets `mode` as it is.
     #[prost(bool, tag="10")]
     pub keep_rights: bool,
 }
@@ -285,9 +287,9 @@ pub struct MutationResult {
     /// service does not run as root. Zero when `replayed` or `validated_only`.
     #[prost(int64, tag="10")]
     pub owners_not_kept: i64,
-    /// What the change could not do as asked, for people: a special file that a copy has skipped, a moved file that has a
-    /// new inode, a moved directory that has a new time, or a path that is private because its last rights are not known.
-    /// After 100, the last one counts the rest. Empty when `replayed`.
+    /// What people should know of the change: a special file that a copy has skipped, a moved file that has a new inode, a
+    /// moved directory that has a new time, a directory that it has opened to more users, or an entry that it has kept
+    /// private. After 100, the last one counts the rest. Empty when `replayed`.
     #[prost(string, repeated, tag="11")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// How many entries lack an ACL, an extended attribute, a capability or a special bit of their source. The volume
@@ -295,10 +297,14 @@ pub struct MutationResult {
     /// `replayed` or `validated_only`.
     #[prost(int64, tag="70")]
     pub attributes_not_kept: i64,
-    /// How many existing files a write has given a mode with more rights to read or write for the group or for others.
+    /// How many existing files the change has given a mode with more rights to read or write for the group or for others.
     /// Zero in the same cases, and for a caller that may not read the files.
     #[prost(int64, tag="71")]
     pub modes_widened: i64,
+    /// How many files a change of attributes has split from their other hard links, which keep the old attributes.
+    /// `warnings` names them. Zero when `replayed` or `validated_only`.
+    #[prost(int64, tag="73")]
+    pub hard_links_split: i64,
     /// True when an append has kept the file's inode, or one with `in_place` has created the file. If that one has replaced
     /// the file, `warnings` says why. False for all other calls, and for `validated_only`.
     #[prost(bool, tag="72")]
@@ -3066,8 +3072,8 @@ pub struct WriteFileRequest {
     /// The whole new content, at most 1 MiB; use UploadFile for more. Empty makes an empty file.
     #[prost(bytes="bytes", tag="4")]
     pub data: ::prost::bytes::Bytes,
-    /// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
-    /// last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
+    /// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the permissions of an existing file.
+    /// A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
     #[prost(uint32, optional, tag="5")]
     pub mode: ::core::option::Option<u32>,
     /// SHA-256 of `data`, 32 bytes. CHECKSUM_MISMATCH when the data received has another one. Empty means no check.
@@ -3139,8 +3145,8 @@ pub struct UploadHeader {
     /// all bytes.
     #[prost(message, optional, tag="3")]
     pub options: ::core::option::Option<MutationOptions>,
-    /// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the rights of the file, or those that it
-    /// last had if it is made again. A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
+    /// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps the permissions of an existing file.
+    /// A new one gets 0666, less what the umasks or a default ACL deny; see MutationOptions.
     #[prost(uint32, optional, tag="4")]
     pub mode: ::core::option::Option<u32>,
     /// The size of the whole content. Set it if you know it: then a stream that ends too early is CHECKSUM_MISMATCH, and
@@ -3368,7 +3374,7 @@ pub struct CopyFileRequest {
     pub target_path: ::prost::alloc::string::String,
     /// Replaces a file or link at the target, which stays as a revision. Without this, ALREADY_EXISTS when the target
     /// exists. A copy over a file keeps that file's owner, group and POSIX ACL, and gives the group and others only what both
-    /// files gave them. So does a copy to the path of a deleted file, with the rights that it last had.
+    /// files gave them.
     #[prost(bool, tag="5")]
     pub overwrite: bool,
     /// Condition on the target. Unset means no check.
@@ -3398,13 +3404,16 @@ pub struct MakeDirectoryRequest {
     /// of zero: directories have no etag and no revision to compare.
     #[prost(message, optional, tag="3")]
     pub options: ::core::option::Option<MutationOptions>,
-    /// The permission bits, 0 to 0777. Unset gives a directory that is made again its last rights, and a new one 0777,
-    /// less what the umasks or a default ACL deny; see MutationOptions. Missing parents are always made that way.
+    /// The permission bits, 0 to 0777. Unset gives 0777, less what the umasks or a default ACL deny; see
+    /// MutationOptions. Missing parents are always made that way.
     #[prost(uint32, optional, tag="4")]
     pub mode: ::core::option::Option<u32>,
     /// Succeeds also when the directory exists already. Without this, that is ALREADY_EXISTS.
     #[prost(bool, tag="5")]
     pub allow_existing: bool,
+    /// Gives a new directory the sticky bit.
+    #[prost(bool, tag="6")]
+    pub sticky: bool,
 }
 /// The directory.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3476,16 +3485,16 @@ pub struct SetAttributesRequest {
     /// The volume. Empty means the replica's only volume.
     #[prost(string, tag="1")]
     pub volume: ::prost::alloc::string::String,
-    /// The path of a regular file that exists.
+    /// The path of a regular file or a directory that exists. The root is PATH_INVALID.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
-    /// Options of the change. Unset means the defaults of MutationOptions.
+    /// Options of the change. Unset means the defaults of MutationOptions. A directory takes no precondition.
     #[prost(message, optional, tag="3")]
     pub options: ::core::option::Option<MutationOptions>,
     /// The permission bits, 0 to 0777; others are INVALID_ARGUMENT. Unset keeps them.
     #[prost(uint32, optional, tag="4")]
     pub mode: ::core::option::Option<u32>,
-    /// The modification time. Unset keeps it.
+    /// The modification time. Unset keeps it. INVALID_ARGUMENT for a directory, whose time follows its entries.
     #[prost(message, optional, tag="5")]
     pub update_time: ::core::option::Option<::prost_types::Timestamp>,
     /// Extended attributes to set. Only those in the namespace "user." can be set; leave that prefix out of the names. At
@@ -3518,6 +3527,9 @@ pub struct TransactionWrite {
     /// As in WriteFileRequest.
     #[prost(message, optional, tag="4")]
     pub update_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// As in MutationOptions, for this write alone.
+    #[prost(bool, tag="5")]
+    pub keep_rights: bool,
 }
 /// In a transaction: adds bytes at the end.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3525,6 +3537,12 @@ pub struct TransactionAppend {
     /// The bytes to add.
     #[prost(bytes="bytes", tag="1")]
     pub data: ::prost::bytes::Bytes,
+    /// As in AppendFileRequest.
+    #[prost(uint32, optional, tag="2")]
+    pub mode: ::core::option::Option<u32>,
+    /// As in MutationOptions, for this append alone.
+    #[prost(bool, tag="3")]
+    pub keep_rights: bool,
 }
 /// In a transaction: replaces parts.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5236,6 +5254,13 @@ pub struct RestoreProgress {
     /// As in MutationResult. An import also counts the entries whose attributes it leaves out.
     #[prost(int64, tag="70")]
     pub attributes_not_kept: i64,
+    /// As in MutationResult. The `note` of an item says if the job has opened that directory.
+    #[prost(int64, tag="71")]
+    pub modes_widened: i64,
+    /// How many entries have got a narrower mode, because only a directory kept them private, and it is more open now. Each
+    /// has an item with `narrowed`.
+    #[prost(int64, tag="72")]
+    pub entries_narrowed: i64,
     /// How many of the restored files have the time of the restore as their modification time, for lack of `keep_times`.
     #[prost(int64, tag="30")]
     pub times_not_kept: i64,
@@ -5357,9 +5382,16 @@ pub struct RestoreItem {
     /// The type: a file, a symbolic link or a directory.
     #[prost(enumeration="FileType", tag="7")]
     pub r#type: i32,
-    /// Why the file was left, or what is not certain about the restored content, for people. Otherwise empty.
+    /// For people: why the file was left, what is not certain about the restored content, or how the job has narrowed the
+    /// entry or opened the directory. Otherwise empty.
     #[prost(string, tag="8")]
     pub note: ::prost::alloc::string::String,
+    /// The entry has got a narrower mode, so that no new user can read it. With the action KEPT, that is its only change.
+    #[prost(bool, tag="70")]
+    pub narrowed: bool,
+    /// The directory existed, and the job has opened it to more users.
+    #[prost(bool, tag="71")]
+    pub opened: bool,
     /// True when the revision that it gets is unsteady, as Revision describes it. `note` says so, too.
     #[prost(bool, tag="40")]
     pub unsteady: bool,
@@ -6832,6 +6864,9 @@ pub struct TreeWrite {
     /// revision, as below a link, the content is stored as usual. Empty compares with the file that is replaced.
     #[prost(string, tag="5")]
     pub delta_base_path: ::prost::alloc::string::String,
+    /// As in MutationOptions, for this write alone.
+    #[prost(bool, tag="6")]
+    pub keep_rights: bool,
 }
 /// In a large transaction: deletes the file, link or directory. PATH_NOT_FOUND when nothing is there.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6845,9 +6880,15 @@ pub struct TreeDelete {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TreeDirectory {
     /// The permission bits, 0 to 0777, also for a directory that exists. Unset keeps those of one that exists, and is as in
-    /// MakeDirectoryRequest for a new one.
+    /// MakeDirectoryRequest for a new one. A directory is closed before the other changes, and opened after them.
     #[prost(uint32, optional, tag="1")]
     pub mode: ::core::option::Option<u32>,
+    /// Sets or clears the sticky bit. Unset keeps that of a directory that exists.
+    #[prost(bool, optional, tag="2")]
+    pub sticky: ::core::option::Option<bool>,
+    /// As in MutationOptions, for this directory alone. One that exists then keeps its mode and its sticky bit.
+    #[prost(bool, tag="3")]
+    pub keep_rights: bool,
 }
 /// In a large transaction: creates a symbolic link, or replaces a link or a file with one.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -7039,8 +7080,8 @@ pub struct StartTreeJobRequest {
     pub target_path: ::prost::alloc::string::String,
     /// For a move or a copy: directories may exist at the target already. This goes on with a job that has ended early. No
     /// file is replaced: the job fails with ALREADY_EXISTS, unless it is a copy and the contents are equal. A copy
-    /// therefore needs the right `read` at the target, too. A directory below `target_path` is closed to the group and to
-    /// others if they could not enter its source.
+    /// therefore needs the right `read` at the target, too. An existing directory keeps its mode. If it is more open than
+    /// its source, the entries that arrive in it get a mode that admits no new reader, and `warnings` names them.
     #[prost(bool, tag="5")]
     pub merge: bool,
     /// Makes it safe to repeat the call: the same id returns the same job. Empty starts a new one each time.
