@@ -56,10 +56,22 @@ type treeChange struct {
 
 func (t *treeChange) requestID() string { return t.header.GetOptions().GetRequestId() }
 
-// measure takes the steps, and gives each write its size and digest.
+// measure takes the steps, and gives each write its size and digest, and the mode of a local file.
 func (t *treeChange) measure(ctx context.Context, steps []treeStep) error {
 	buffer := make([]byte, chunkBytes)
 	for _, step := range steps {
+		if open, isOpener := step.content.(opener); isOpener && step.operation.GetWrite().Mode == nil {
+			reader, err := open()
+			if err != nil {
+				return &sourceError{step.operation.GetPath(), err}
+			}
+			if mode := modeOf(reader); mode != nil {
+				step.operation = proto.CloneOf(step.operation)
+				write := step.operation.GetWrite()
+				write.Mode, write.KeepRights = mode, true
+			}
+			reader.Close()
+		}
 		if step.content != nil && len(step.operation.GetWrite().GetSha256()) == 0 {
 			// The caller may send the transaction again when a content has changed.
 			step.operation = proto.CloneOf(step.operation)

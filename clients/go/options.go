@@ -201,7 +201,7 @@ type ModeOption struct {
 	inUpdate
 }
 
-// Mode sets the permission bits, 0 to 0o777. Default: those of the file, even if deleted. A new file or
+// Mode sets the permission bits, 0 to 0o777. Default: those of the file. A new file or
 // directory obeys the umask of the replica.
 func Mode(bits uint32) ModeOption {
 	return ModeOption{option: func(s *settings) { s.mode = &bits }}

@@ -10,10 +10,12 @@ import (
 
 // settings is the sum of the options of one call. A nil pointer means that the option was not given.
 type settings struct {
-	umask  uint32
 	volume string
 	// The field of a guard that was given as an empty text.
 	emptyGuard string
+
+	// The mode is that of a local file that is copied.
+	keepRights bool
 
 	// Options of a change as a whole.
 	requestID    string
@@ -131,7 +133,7 @@ func (s *settings) mutation() *safefilev1.MutationOptions {
 		Priority:     s.priority,
 		Labels:       s.labels,
 		LockId:       s.lockID,
-		Umask:        s.umask,
+		KeepRights:   s.keepRights,
 	}
 }
 

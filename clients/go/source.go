@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 )
 
@@ -43,23 +44,18 @@ func sourceOf(reader io.Reader) source {
 	return once{reader}
 }
 
-// umaskOf returns the umask that shuts out those who may not read a local file. It is 0 for any other reader.
-func umaskOf(reader io.Reader) (umask uint32) {
+// modeOf returns the permission bits of a local file. It is nil for any other reader, and on Windows, which has none.
+func modeOf(reader io.Reader) *uint32 {
 	file, isFile := reader.(*os.File)
-	if !isFile {
-		return 0
+	if !isFile || runtime.GOOS == "windows" {
+		return nil
 	}
 	info, err := file.Stat()
 	if err != nil || !info.Mode().IsRegular() {
-		return 0
+		return nil
 	}
-	if info.Mode()&0o040 == 0 {
-		umask |= 0o070
-	}
-	if info.Mode()&0o004 == 0 {
-		umask |= 0o007
-	}
-	return umask
+	bits := uint32(info.Mode().Perm())
+	return &bits
 }
 
 // seeker is a source that can seek. Offset 0 is where the reader stood at the beginning.

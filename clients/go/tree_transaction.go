@@ -29,7 +29,8 @@ func (t *TreeTransaction) Write(path string, data []byte, options ...TreeWriteOp
 }
 
 // WriteFrom is Write for content that open opens. It must give the same bytes each time. Without [Measured] the content
-// is read once more before it is sent. The client has one content open at a time, and closes it.
+// is read once more before it is sent. The client has one content open at a time, and closes it. Without [Mode], it
+// opens the content to see if that is a local file, whose mode a new file then gets.
 func (t *TreeTransaction) WriteFrom(
 	path string, open func() (io.ReadCloser, error), options ...TreeWriteOption,
 ) *TreeTransaction {

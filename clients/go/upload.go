@@ -10,6 +10,7 @@ import (
 	"hash"
 	"io"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -32,8 +33,7 @@ const (
 // present position on. After a broken connection the upload goes on at any replica. If the reader cannot seek, the
 // client keeps up to 16 MiB for that, and reads it in another goroutine: one Read may be pending when Upload has failed.
 //
-// Without [Mode], if the reader is a file that the group or others may not read, a file that the upload creates is
-// closed to them, too.
+// Without [Mode], if the reader is a local file, a file that the upload creates gets its mode.
 //
 // An error of the reader is returned wrapped, and the file is unchanged. Only if an earlier attempt may have committed,
 // an [*Error] with the outcome [Unknown] wraps it.
@@ -42,7 +42,8 @@ func (c *Client) Upload(
 ) (*safefilev1.MutationResult, error) {
 	s := settingsOf(c, options)
 	if s.mode == nil {
-		s.umask = umaskOf(reader)
+		s.mode = modeOf(reader)
+		s.keepRights = s.mode != nil
 	}
 	return c.upload(ctx, path, sourceOf(reader), s)
 }
@@ -52,7 +53,29 @@ func (c *Client) Upload(
 func (c *Client) UploadFrom(
 	ctx context.Context, path string, open func() (io.ReadCloser, error), options ...UploadOption,
 ) (*safefilev1.MutationResult, error) {
-	return c.upload(ctx, path, opener(open), settingsOf(c, options))
+	s := settingsOf(c, options)
+	if s.mode != nil {
+		return c.upload(ctx, path, opener(open), s)
+	}
+	// The source must be opened to learn its mode, so that reader is kept for the first attempt.
+	first, err := open()
+	if err != nil {
+		return nil, &sourceError{path, err}
+	}
+	s.mode = modeOf(first)
+	s.keepRights = s.mode != nil
+	var isTaken atomic.Bool
+	defer func() {
+		if !isTaken.Swap(true) {
+			first.Close()
+		}
+	}()
+	return c.upload(ctx, path, opener(func() (io.ReadCloser, error) {
+		if isTaken.Swap(true) {
+			return open()
+		}
+		return first, nil
+	}), s)
 }
 
 func (c *Client) upload(

@@ -1,7 +1,7 @@
 /** Exit code 0 means that all was done as it was asked. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
-import { chmod, mkdir, readFile, readlink, stat, symlink, writeFile } from "node:fs/promises";
+import { createReadStream } from "node:fs";
+import { chmod, link, mkdir, readFile, readlink, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
@@ -29,29 +29,99 @@ async function plant(root: string, modes: Readonly<Record<string, number>>): Pro
 }
 
 async function modesIn(root: string, names: readonly string[]): Promise<Record<string, number>> {
-  const modes = names.map(async (name) => [name, (await stat(path.join(root, name))).mode & 0o777]);
+  const modes = names.map(async (name) => [name, (await stat(path.join(root, name))).mode & 0o7777]);
   return Object.fromEntries(await Promise.all(modes));
 }
 
 test("directories keep their modes through put -r and get -r: the root, nested and empty ones", async () => {
-  const modes = { "./": 0o700, "a/": 0o755, "a/b/": 0o710, "a/b/c/": 0o775, "a/b/c/key": 0o644, "empty/": 0o755 };
+  const modes = { "./": 0o700, "a/": 0o755, "a/b/": 0o710, "a/b/c/": 0o775, "a/b/c/key": 0o644, "empty/": 0o1777 };
   await plant(`${dir}/modes`, modes);
-  await exits(0, "put", "-r", `${dir}/modes`, "deep/modes");
+  assert.doesNotMatch(await exits(0, "put", "-r", `${dir}/modes`, "deep/modes"), /not copied/);
   assert.deepEqual(await modesIn(`${volume}/deep/modes`, Object.keys(modes)), modes);
-  await exits(0, "get", "-r", "deep/modes", `${dir}/back/modes`);
+  assert.doesNotMatch(await exits(0, "get", "-r", "deep/modes", `${dir}/back/modes`), /not copied/);
   assert.deepEqual(await modesIn(`${dir}/back/modes`, Object.keys(modes)), modes);
   await plant(`${dir}/back/modes`, { "a/": 0o700, "a/b/": 0o755 });
   await exits(0, "get", "-r", "deep/modes", `${dir}/back/modes`);
-  assert.deepEqual(await modesIn(`${dir}/back/modes`, ["a/", "a/b/"]), { "a/": 0o700, "a/b/": 0o710 });
+  assert.deepEqual(await modesIn(`${dir}/back/modes`, ["a/", "a/b/"]), { "a/": 0o700, "a/b/": 0o755 });
 });
 
-test("put -r leaves out the files that an open directory of the volume would expose", async () => {
-  const files = { "private/open": 0o644, "private/shut": 0o600, "private/in/open": 0o644, public: 0o644 };
-  await plant(`${dir}/wide`, { "./": 0o700, "private/": 0o700, "private/in/": 0o755, ...files });
-  await plant(`${volume}/wide`, { "./": 0o755, "private/": 0o755 });
-  assert.match(await exits(7, "put", "-r", `${dir}/wide`, "wide"), /has mode 0755 on the volume, and 0700 here/);
-  const written = Object.keys(files).filter((name) => existsSync(`${volume}/wide/${name}`));
-  assert.deepEqual(written, ["private/shut", "public"]);
+const SOURCE = {
+  ...{ "./": 0o755, public: 0o644, "private/": 0o700, "private/open": 0o644, "private/shut": 0o600 },
+  ...{ "private/old": 0o600, "private/in/": 0o755, "private/in/open": 0o644, "team/": 0o750, "team/plan": 0o664 },
+};
+const TARGET = { "./": 0o755, "private/": 0o755, "private/old": 0o644, "team/": 0o775 };
+const NARROWED = { "private/open": 0o600, "private/old": 0o600, "private/in/": 0o700, "team/plan": 0o660 };
+
+for (const [name, from, to, ...more] of [
+  ["put", dir, volume],
+  ["put", dir, volume, "--request-id=one.singly-0"],
+  ["get", volume, dir],
+  ["get", volume, dir, "--exclude=none"],
+] as const)
+  test(`${name} -r ${more} narrows what a more open directory would expose, and names it`, async () => {
+    const tree = `wide-${name}${more.length}`;
+    await plant(`${from}/${tree}`, SOURCE);
+    await plant(`${to}/${tree}`, TARGET);
+    const paths = [from, to].map((root) => (root === volume ? tree : `${dir}/${tree}`));
+    const said = await exits(0, name, "-r", ...paths, ...more);
+    const expected = { ...SOURCE, ...TARGET, ...NARROWED };
+    assert.deepEqual(await modesIn(`${to}/${tree}`, Object.keys(expected)), expected);
+    for (const entry of Object.keys(NARROWED)) assert.ok(said.includes(`${entry.replace(/\/$/, "")}: got the`), said);
+    assert.match(said, /4 entries get a narrower mode/);
+  });
+
+test("get -r makes no hard link that would expose a private file, or close a public one", async () => {
+  for (const [first, second] of [
+    ["a/file", "b/file"],
+    ["b/file", "a/file"],
+  ] as const) {
+    const tree = `names-${first[0]}`;
+    await plant(`${volume}/${tree}`, {
+      "./": 0o755,
+      "a/": 0o755,
+      "b/": 0o755,
+      [`${first[0]}/`]: 0o700,
+      [first]: 0o644,
+    });
+    await link(`${volume}/${tree}/${first}`, `${volume}/${tree}/${second}`);
+    await plant(`${dir}/${tree}`, { "./": 0o755, "a/": 0o755, "b/": 0o755 });
+    await exits(0, "get", "-r", tree, `${dir}/${tree}`);
+    assert.deepEqual(await modesIn(`${dir}/${tree}`, [first, second]), { [first]: 0o600, [second]: 0o644 });
+  }
+});
+
+test("the top of a private tree counts, unless a mode is named", async () => {
+  await plant(`${dir}/top`, { "./": 0o700, a: 0o644 });
+  await plant(`${volume}/top`, { "./": 0o755 });
+  await exits(0, "put", "-r", `${dir}/top`, "top");
+  assert.deepEqual(await modesIn(`${volume}/top`, ["./", "a"]), { "./": 0o755, a: 0o600 });
+  assert.match(await exits(0, "put", "-r", `${dir}/top`, "top", "--mode=644"), /1 existing file gets a mode that/);
+  assert.deepEqual(await modesIn(`${volume}/top`, ["a"]), { a: 0o644 });
+});
+
+test("tx, append and the library give a new file the mode of its local source, and its parents none", async () => {
+  await plant(dir, { key: 0o600 });
+  await client.write("sources/old", "old", { mode: 0o640 });
+  const steps = [
+    { action: "write", path: "sources/tx/write", file: "key" },
+    { action: "append", path: "sources/tx/append", file: "key" },
+    { action: "write", path: "sources/old", file: "key" },
+  ];
+  await writeFile(`${dir}/steps.json`, JSON.stringify(steps));
+  await exits(0, "tx", `${dir}/steps.json`);
+  await exits(0, "append", "sources/log", `${dir}/key`);
+  await client.changeTree([{ action: "write", path: "sources/tree/key", data: () => createReadStream(`${dir}/key`) }]);
+  const files = { "tx/write": 0o600, "tx/append": 0o600, old: 0o640, log: 0o600, "tree/key": 0o600 };
+  const expected = { ...files, "tx/": 0o755, "tree/": 0o755 };
+  assert.deepEqual(await modesIn(`${volume}/sources`, Object.keys(expected)), expected);
+});
+
+test("chmod takes a directory, and exits with 7 if it splits a hard link", async () => {
+  await plant(`${volume}/split`, { "./": 0o755, key: 0o644 });
+  await link(`${volume}/split/key`, `${volume}/split/other`);
+  assert.match(await exits(7, "chmod", "600", "split/key"), /hard link/);
+  await exits(0, "chmod", "700", "split");
+  assert.deepEqual(await modesIn(`${volume}/split`, ["./", "key", "other"]), { "./": 0o700, key: 0o600, other: 0o644 });
 });
 
 test("put -r names a reserved directory once, and does not walk into it", async () => {

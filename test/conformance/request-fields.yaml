@@ -68,12 +68,18 @@ exceptions:
     fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
   - why: Only the console asks for a verdict without a comparison. Programs get theirs from `status`.
     fields: [ListCaptureSchedulesRequest.include_verdict, ListCaptureSchedulesRequest.comparison_tokens]
-  - why: Only the command copies as cp does. These clients name a mode or leave it, and programs can use the stubs.
+  - why: The steps of a small transaction take bytes in these clients, so they have no source with a mode.
     clients: [go, python, java, rust]
-    fields: [MutationOptions.keep_rights]
+    fields: [TransactionWrite.keep_rights, TransactionAppend.keep_rights]
+  - why: Only the command appends a local file in a transaction. Programs set it through the generated stubs.
+    clients: [python, java]
+    fields: [TransactionAppend.mode]
+  - why: These clients copy no local directories. Programs set it through the generated stubs.
+    clients: [go, java, rust]
+    fields: [MakeDirectoryRequest.sticky, TreeDirectory.sticky, TreeDirectory.keep_rights]
   - why: Only the command passes on the umask of its process. Programs set it through the generated stubs.
     clients: [go, python, java, rust]
-    fields: [StartRestoreRequest.umask]
+    fields: [MutationOptions.umask, StartRestoreRequest.umask]
   - why: Only the command passes on the umask of its process. Programs set it through the generated stubs.
     clients: [python]
     fields: [ImportHeader.umask, StartTreeJobRequest.umask]
@@ -159,6 +165,7 @@ builders:
     TreeLink: [function actionOf]
     TreeCopy: [function actionOf, function copyOf, function moveOf]
   go:
+    TreeWrite: [func (t *treeChange) measure(]
     TreeOperation: [safefilev1.TreeOperation_]
     ReadFilesRequest: [treeRequest(, tree.request(]
   python:
@@ -167,5 +174,6 @@ builders:
     ReadFilesRequest: [read(request(), reader.request()]
     StartRestoreRequest: [public RestoreOptions, given.request., static Message withLocks]
   rust:
+    TreeWrite: [async fn measure(]
     UploadFileRequest: [Part::Header(self.header]
     TreeOperation: [self.step(path]

@@ -27,7 +27,8 @@ function grow(root: string, shared: number, own: () => number, depth = 0): void 
   mkdirSync(root, { recursive: true });
   chmodSync(root, pick([0o755, 0o755, 0o700, 0o775]));
   if (pick([false, false, false, true])) {
-    writeFileSync(`${root}/x.log`, "excluded");
+    // One that others may read would keep its directory closed, unlike with rsync.
+    writeFileSync(`${root}/x.log`, "excluded", { mode: 0o600 });
     lutimesSync(`${root}/x.log`, 1, 1);
   }
   for (const name of NAMES) {

@@ -11,6 +11,8 @@ import { unsteadyLines } from "./unsteady.js";
 export interface Caveats extends Uncopied {
   readonly ownersNotKept?: number;
   readonly attributesNotKept?: number;
+  readonly modesWidened?: number;
+  readonly entriesNarrowed?: number;
   readonly filesUnsteady?: number;
   readonly hardLinksNotKept?: number;
   readonly directoryTimesNotKept?: number;
@@ -38,6 +40,8 @@ export function caveatsOf(document: Caveats): string[] {
       "ACLs, extended attributes or special bits: the volume cannot hold them, the service may not set them, " +
         "or this kind of change drops them",
     ),
+    ...line(document.modesWidened, "existing file gets", "existing files get", "a mode that admits more users"),
+    ...line(document.entriesNarrowed, "entry gets", "entries get", "a narrower mode, to stay private"),
     ...line(
       filesUnsteady,
       "file gets an unsteady revision,",

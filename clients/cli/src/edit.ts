@@ -1,11 +1,13 @@
-import type { Edit } from "@safefile/client";
+import type { Edit, MutationResult } from "@safefile/client";
 import { type AppendedLines, appendLines } from "./append-lines.js";
 import { changedLine, changeOptions } from "./change.js";
 import type { ChangeFlags } from "./change-flags.js";
 import { type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { readContent, readDocument } from "./local-content.js";
+import { sourceModeOf } from "./local-rights.js";
 import { shownName } from "./names.js";
+import type { Output } from "./output.js";
 import { resultDocument } from "./shown.js";
 import { readEdits } from "./steps.js";
 
@@ -19,7 +21,11 @@ export async function append(
   const { client, output, signal } = context;
   const { inPlace = false, mode, requestId, ifRevision, etag } = options;
   const path = filePath(typed);
-  const asked = { ...changeOptions(options), ...(mode !== undefined && { mode }), inPlace };
+  const asked = {
+    ...changeOptions(options),
+    ...(mode === undefined ? await sourceModeOf(local, signal) : { mode }),
+    inPlace,
+  };
   const appendOnce = async (): Promise<AppendedLines> => {
     const data = await readContent(local, signal);
     return { ...(await client.append(path, data, { ...asked, signal })), sizeBytes: data.length, appends: 1 };
@@ -63,7 +69,16 @@ export async function chmod(
 ): Promise<void> {
   const path = filePath(typed);
   const result = await client.setAttributes(path, { ...changeOptions(options), mode, signal });
-  await output.result(resultDocument(result), changedLine(path, result));
+  await showAttributes(output, path, result);
+}
+
+/** Prints the result of a change of attributes. Throws if another name of the file keeps the old ones. */
+async function showAttributes(output: Output, path: string, result: MutationResult): Promise<void> {
+  const line = result.revision ? changedLine(path, result) : `${path} is unchanged`;
+  await output.result(resultDocument(result), line);
+  output.warn(result.warnings);
+  if (result.hardLinksSplit > 0n)
+    throw new CliError(`${path} is now a separate file. Its other hard links are not changed.`, EXIT.partial);
 }
 
 export interface AttrFlags extends ChangeFlags {
@@ -93,5 +108,5 @@ export async function attr(
     ...(mtime === undefined ? {} : { modifiedTime: mtime }),
     signal,
   });
-  await output.result(resultDocument(result), changedLine(path, result));
+  await showAttributes(output, path, result);
 }

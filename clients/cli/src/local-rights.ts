@@ -1,10 +1,15 @@
-/** The rights of local files that the command writes. */
+/** The permissions of local files that the command reads and writes. */
 import { execFile } from "node:child_process";
 import { chmodSync, chownSync, closeSync, fstatSync, lstatSync, openSync, type Stats, unlinkSync } from "node:fs";
+import { realpath, stat } from "node:fs/promises";
 import { promisify } from "node:util";
+import type { SourceMode } from "@safefile/client/internal/source-mode";
+import type { Chain } from "@safefile/client/internal/sync/chain";
 import { localAttributesOf } from "@safefile/client/internal/sync/local-attributes";
+import { fileOf, type LocalFile } from "@safefile/client/internal/sync/local-tree";
 import { modeWithoutGroup } from "#services/model/attributes/acl-text.js";
 import { keptMode, shutOutBy } from "#services/model/attributes/umask.js";
+import { rawTextOf } from "#services/model/paths/spelling.js";
 import { onDisk } from "./names.js";
 import { stagedBeside } from "./staged-names.js";
 
@@ -14,6 +19,22 @@ export const UMASK = process.umask();
 
 /** The mode of a new copy: that of its source, but nothing for users whom the umask or `denied` denies reading. */
 export const newModeOf = (copied: number, denied = 0): number => copied & ~shutOutBy(UMASK | denied);
+
+/** The mode that a copy of a local file gets, which is narrower if the file has an ACL, and what the copy lacks. */
+export async function copiedModeOf(file: Omit<LocalFile, "relative">, signal: AbortSignal) {
+  // Resolve symbolic links, so that the attributes are read from the target. That fails for a deleted file behind
+  // /dev/fd, so fall back to the given path.
+  const real = await realpath(onDisk(file.local), "buffer").then(rawTextOf, () => file.local);
+  const { plainModes, uncopied } = await localAttributesOf([{ ...file, local: real }], signal);
+  return { mode: plainModes.get(real) ?? file.mode, uncopied };
+}
+
+/** The options that pass on the mode of `local`. Empty unless that is a regular file. */
+export async function sourceModeOf(local: string, signal: AbortSignal): Promise<SourceMode> {
+  const found = local === "-" ? undefined : await stat(onDisk(local), { bigint: true });
+  if (!found?.isFile()) return {};
+  return { mode: (await copiedModeOf(fileOf(local, "", found), signal)).mode, keepRights: true };
+}
 
 /**
  * The bits that the kernel denies a new file in the place of `file`. They depend on the directory's default ACL, which
@@ -35,6 +56,8 @@ export interface Replacement {
   readonly staged: string;
   readonly file: string;
   readonly mode: number;
+  /** For a file of a tree. */
+  readonly chain?: Chain;
 }
 
 /** The plain file at `local`, if there is one. */
@@ -52,22 +75,31 @@ export function haveSameRights(local: string, other: string): boolean {
 /**
  * Reads the ACLs of many files at once, and returns a function that gives a temporary file the owner, mode and ACL of
  * the file that it replaces. Where one of them cannot be kept, the mode is narrowed, so that nobody gains a right.
+ * The function returns the mode if `chain` has narrowed it.
  */
-export async function rightsKeeperFor(all: readonly Replacement[]): Promise<(one: Replacement) => Promise<void>> {
+export async function rightsKeeperFor(all: readonly Replacement[]) {
   // The temporary file may have inherited an ACL that the old one lacks.
   const entries = all.flatMap(({ staged, file }) => [staged, file].map((local) => ({ local, mode: 0o777 })));
   const { plainModes } = await localAttributesOf(entries, new AbortController().signal);
-  return async ({ staged, file, mode }) => {
+  return async ({ staged, file, mode, chain }: Replacement): Promise<number | undefined> => {
     const old = plainFileAt(file);
-    if (!old) return chmodSync(onDisk(staged), newModeOf(mode, deniedBeside(file)));
+    const wanted = old ? keptMode(old.mode & 0o777, mode) : newModeOf(mode, deniedBeside(file));
+    let bits = chain?.narrowed(wanted, "file") ?? wanted;
+    const isNarrowed = bits !== wanted;
+    if (!old) {
+      chmodSync(onDisk(staged), bits);
+      return isNarrowed ? bits : undefined;
+    }
     const made = lstatSync(onDisk(staged));
     const hasGroup = made.gid === old.gid || gives(staged, -1, old.gid);
-    let bits = keptMode(old.mode & 0o777, mode);
     const mayHaveAcl = plainModes.has(file) || plainModes.has(staged);
-    if (mayHaveAcl && !(hasGroup && (await copiesAcl(file, staged))))
+    // A copy of the ACL brings the old mode with it, which would expose the new content for a moment.
+    if (mayHaveAcl && !(hasGroup && !isNarrowed && (await copiesAcl(file, staged))))
       bits = modeWithoutGroup(bits & (plainModes.get(file) ?? 0o777));
-    chmodSync(onDisk(staged), hasGroup ? bits : modeWithoutGroup(bits));
+    if (!hasGroup) bits = modeWithoutGroup(bits);
+    chmodSync(onDisk(staged), bits);
     if (made.uid !== old.uid) gives(staged, old.uid, -1);
+    return isNarrowed ? bits : undefined;
   };
 }
 

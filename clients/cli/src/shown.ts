@@ -34,6 +34,7 @@ export function fileDocument(file: FileInfo) {
     type: nameOf(FileType, file.type),
     sizeBytes: Number(file.sizeBytes),
     mode: modeText(file.mode),
+    ...(file.sticky && { sticky: true }),
     uid: file.uid ?? null,
     gid: file.gid ?? null,
     updateTime: timeText(file.updateTime),
@@ -122,19 +123,24 @@ export function authorText({
 
 const moveEndDocument = ({ path, revision }: MoveEnd) => ({ path, revision: Number(revision) });
 
-type Counted = Pick<MutationResult, "ownersNotKept" | "attributesNotKept"> & { readonly warnings?: readonly string[] };
+type Counted = Pick<MutationResult, "ownersNotKept" | "attributesNotKept"> & {
+  readonly modesWidened?: bigint;
+  readonly warnings?: readonly string[];
+};
 
 /**
- * Sums up, over several results, the entries whose owner or other attributes could not be preserved, and collects the
- * warnings. `Output` prints a warning for each count that is present.
+ * Sums up, over several results, the entries whose owner or other attributes could not be preserved and the files
+ * that were opened, and collects the warnings. `Output` prints a warning for each count that is present.
  */
 export function ownersDocument(...counted: readonly (Counted | undefined)[]) {
   const attributesNotKept = counted.reduce((sum, each) => sum + Number(each?.attributesNotKept ?? 0), 0);
   const ownersNotKept = counted.reduce((sum, each) => sum + Number(each?.ownersNotKept ?? 0), 0);
+  const modesWidened = counted.reduce((sum, each) => sum + Number(each?.modesWidened ?? 0), 0);
   const warnings = counted.flatMap((each) => each?.warnings ?? []);
   return {
     ...(ownersNotKept > 0 && { ownersNotKept }),
     ...(attributesNotKept > 0 && { attributesNotKept }),
+    ...(modesWidened > 0 && { modesWidened }),
     ...(warnings.length > 0 && { warnings }),
   };
 }
@@ -149,6 +155,7 @@ export function resultDocument(result: MutationResult) {
     traceId: result.traceId,
     replayed: result.replayed,
     validatedOnly: result.validatedOnly,
+    ...(result.hardLinksSplit > 0n && { hardLinksSplit: Number(result.hardLinksSplit) }),
     ...ownersDocument(result),
   };
 }
@@ -195,6 +202,7 @@ const restoreSpaceDocument = ({ room, contentsDropped, bytesDropped, filesPossib
 export function caveatsDocument(progress: RestoreProgress) {
   return {
     ...ownersDocument(progress),
+    ...(progress.entriesNarrowed > 0n && { entriesNarrowed: Number(progress.entriesNarrowed) }),
     ...(progress.filesUnsteady > 0n && { filesUnsteady: Number(progress.filesUnsteady) }),
     ...(progress.hardLinksNotKept > 0n && { hardLinksNotKept: Number(progress.hardLinksNotKept) }),
     ...(progress.directoryTimesNotKept > 0n && {
@@ -203,6 +211,11 @@ export function caveatsDocument(progress: RestoreProgress) {
     }),
   };
 }
+
+export const permissionsDocument = ({ narrowed, opened }: RestoreItem) => ({
+  ...(narrowed && { narrowed }),
+  ...(opened && { opened }),
+});
 
 export function itemDocument(item: RestoreItem) {
   const error = item.error === undefined ? undefined : SafefileError.fromStatus(item.error);
@@ -213,6 +226,7 @@ export function itemDocument(item: RestoreItem) {
     sourceRevision: Number(item.sourceRevision),
     sizeBytes: Number(item.sizeBytes),
     ...(item.replaces && { replaces: true }),
+    ...permissionsDocument(item),
     ...unsteadyDocument(item),
     ...(item.note === "" ? {} : { note: item.note }),
     ...(error === undefined ? {} : { error: { message: error.message, reason: error.reason, code: error.status } }),

@@ -3,6 +3,7 @@ import path from "node:path";
 import type { Attributes, Condition, Edit, TargetOptions, TransactionStep } from "@safefile/client";
 import { filePath } from "./command-context.js";
 import { Fields, wrong } from "./fields.js";
+import { sourceModeOf } from "./local-rights.js";
 import { parseWhen } from "./when.js";
 
 /** Reads the edits of a patch: `[{"offset": 0, "length": 3, "text": "new"}]`. Binary data is in "base64". */
@@ -34,9 +35,9 @@ export async function readSteps(document: unknown, dir: string, now: Date): Prom
 async function actionOf(action: string, fields: Fields, dir: string, now: Date) {
   switch (action) {
     case "write":
-      return { action, data: await contentOf(fields, dir), ...modeOf(fields) } as const;
+      return { action, ...(await contentOf(fields, dir, modeOf(fields))) } as const;
     case "append":
-      return { action, data: await contentOf(fields, dir) } as const;
+      return { action, ...(await contentOf(fields, dir, {})) } as const;
     case "patch":
       return { action, edits: readEdits(fields.list("edits"), `${fields.location}.edits`) } as const;
     case "remove":
@@ -112,14 +113,17 @@ function pathOf(fields: Fields, name: string): string {
   return filePath(fields.text(name));
 }
 
-/** The content of a step, from exactly one of "text", "base64" and "file". */
-async function contentOf(fields: Fields, dir: string): Promise<Uint8Array> {
+/** The content of a step, from exactly one of "text", "base64" and "file". A file has a mode, unless one is named. */
+async function contentOf(fields: Fields, dir: string, named: { mode?: number }) {
   const file = fields.filledIf("file");
   const bytes = bytesIf(fields);
   if ((file === undefined) === (bytes === undefined)) {
     throw wrong(fields.location, 'needs its content as one of "text", "base64" and "file"');
   }
-  return bytes ?? readFile(path.resolve(dir, file!));
+  if (bytes) return { data: bytes, ...named };
+  const local = path.resolve(dir, file!);
+  const mode = named.mode === undefined ? await sourceModeOf(local, new AbortController().signal) : named;
+  return { data: await readFile(local), ...mode };
 }
 
 function bytesIf(fields: Fields): Uint8Array | undefined {

@@ -20,7 +20,7 @@ from safefile.keywords import checks_keywords
 from safefile.options import CallOptions, ChangeOptions, plan_of
 from safefile.path import StrPath, path_of
 from safefile.settings import WHOLE_BYTES_MAX
-from safefile.source import Source, UploadSource, umask_of
+from safefile.source import Source, UploadSource, mode_of
 from safefile.trees import Trees
 from safefile.upload import upload
 from safefile.upload_state import UploadState
@@ -99,8 +99,7 @@ class Contents(Trees):
         holds; of an iterable or a file that cannot seek, it keeps up to 16 MiB for that. With `size_bytes` and
         `sha256` of the whole the server refuses anything else.
 
-        Without `mode`, if the source is a path or a named file that the group or others may not read, a new file is
-        closed to them, too.
+        Without `mode`, if the source is a path or a named file, a new file gets its mode.
 
         `upload_id` is the name under which the service keeps the bytes when the stream breaks: give one to go on with
         an upload of an earlier process. `on_progress` is told how many bytes were sent, `on_resumed` from where the
@@ -110,9 +109,9 @@ class Contents(Trees):
             size_bytes = memoryview(source).nbytes if size_bytes is None else size_bytes
             sha256 = hashlib.sha256(source).digest() if sha256 is None else sha256
         opened = Source(source, is_steady=True)
-        umask = umask_of(source) if mode is None else 0
+        copied = mode_of(source) if mode is None else None
         header = requests.upload_header(
-            self._volume(options), path, mode, update_time, size_bytes, sha256, options, umask
+            self._volume(options), path, mode, update_time, size_bytes, sha256, options, copied
         )
         claim = self._connection.own_locks.claim(header)
         state = UploadState(

@@ -297,11 +297,11 @@ def request_id_of(given: str | None) -> str:
     return guard("request_id", given) or new_id()
 
 
-def mutation_options(options: ChangeOptions | TransactionOptions, umask: int = 0) -> MutationOptions:
+def mutation_options(options: ChangeOptions | TransactionOptions, keep_rights: bool = False) -> MutationOptions:
     condition = condition_of(options.get("etag"), options.get("if_revision"))  # type: ignore[arg-type]
     lock_wait = options.get("lock_wait")
     return MutationOptions(
-        umask=umask,
+        keep_rights=keep_rights,
         request_id=request_id_of(options.get("request_id")),
         validate_only=options.get("validate_only", False),
         precondition=condition,

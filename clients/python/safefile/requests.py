@@ -92,13 +92,14 @@ def upload_header(
     size_bytes: int | None,
     sha256: bytes | None,
     options: ChangeOptions,
-    umask: int = 0,
+    copied: int | None = None,
 ) -> UploadHeader:
+    """`copied` is the mode of a local source, for an upload without `mode`."""
     return UploadHeader(
         volume=volume,
         path=path_of(path),
-        options=mutation_options(options, umask),
-        mode=mode,
+        options=mutation_options(options, copied is not None),
+        mode=mode if copied is None else copied,
         update_time=None if update_time is None else timestamp_of(update_time),
         size_bytes=size_bytes,
         sha256=sha256 or b"",
@@ -193,10 +194,21 @@ def copy(
 
 
 def make_directory(
-    volume: str, path: StrPath, mode: int | None, allow_existing: bool, options: ChangeOptions
+    volume: str,
+    path: StrPath,
+    mode: int | None,
+    sticky: bool,
+    keep_rights: bool,
+    allow_existing: bool,
+    options: ChangeOptions,
 ) -> MakeDirectoryRequest:
     return MakeDirectoryRequest(
-        volume=volume, path=path_of(path), options=mutation_options(options), mode=mode, allow_existing=allow_existing
+        volume=volume,
+        path=path_of(path),
+        options=mutation_options(options, keep_rights),
+        mode=mode,
+        sticky=sticky,
+        allow_existing=allow_existing,
     )
 
 

@@ -44,20 +44,15 @@ def spend(source: object) -> None:
             _spent[id(source)] = source
 
 
-def shut_out_by(mode: int) -> int:
-    """All permission bits of the group and of others, as far as `mode` denies them reading."""
-    return (0 if mode & 0o040 else 0o070) | (0 if mode & 0o004 else 0o007)
-
-
-def umask_of(source: object) -> int:
-    """The umask that shuts out those who may not read a local file. If it is missing, opening it reports so."""
-    # The mode of a temporary file without a name says nothing about its content.
+def mode_of(source: object) -> int | None:
+    """The permission bits of a local file. None for any other source. If the file is missing, opening it reports so."""
+    # The mode of a temporary file without a name says nothing about its content. Windows has no modes.
     path = source if isinstance(source, os.PathLike) else getattr(source, "name", None)
     with contextlib.suppress(OSError, ValueError, AttributeError):
-        if isinstance(path, str | os.PathLike):
+        if isinstance(path, str | os.PathLike) and os.name == "posix":
             mode = os.stat(path if path is source else cast(IO[bytes], source).fileno()).st_mode
-            return shut_out_by(mode) if stat.S_ISREG(mode) or stat.S_ISDIR(mode) else 0
-    return 0
+            return mode & 0o777 if stat.S_ISREG(mode) else None
+    return None
 
 
 class Source:

@@ -12,6 +12,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from safefile.keywords import checks_keywords
 from safefile.options import condition_of
 from safefile.path import StrPath, path_of
+from safefile.source import mode_of
 from safefile.transaction import timestamp_of
 from safefile.v1.file_ops_service_pb2 import TransactionAttributes, TransactionMove
 from safefile.v1.tree_service_pb2 import TreeCopy, TreeDelete, TreeDirectory, TreeLink, TreeOperation, TreeWrite
@@ -72,16 +73,18 @@ class TreeTransaction:
 
         With `size_bytes` and `sha256` the content is read only to send it. Otherwise it is read once more, before.
         `delta_base_path` names a similar file, such as this one in the release before. The history stores only what
-        differs from it.
+        differs from it. Without `mode`, if the content is a path or a named file, a new file gets its mode.
         """
         if (size_bytes is None) != (sha256 is None):
             raise ValueError("give both size_bytes and sha256, or neither")
         if isinstance(content, str):
             content = content.encode()
+        copied = mode_of(content) if mode is None else None
         write = TreeWrite(
             size_bytes=size_bytes or 0,
             sha256=sha256 or b"",
-            mode=mode,
+            mode=mode if copied is None else copied,
+            keep_rights=copied is not None,
             update_time=_time_of(update_time),
             delta_base_path="" if delta_base_path is None else path_of(delta_base_path),
         )
@@ -92,11 +95,21 @@ class TreeTransaction:
         return self._add(TreeOperation(path=path_of(path), delete=TreeDelete(recursive=recursive)), condition)
 
     def make_directory(
-        self, path: StrPath, *, mode: int | None = None, replace_type: bool = False, **condition: Unpack[Condition]
+        self,
+        path: StrPath,
+        *,
+        mode: int | None = None,
+        sticky: bool | None = None,
+        keep_rights: bool = False,
+        replace_type: bool = False,
+        **condition: Unpack[Condition],
     ) -> Self:
-        """Makes a directory unless it exists, and gives it the mode."""
-        step = TreeOperation(path=path_of(path), directory=TreeDirectory(mode=mode), replace_type=replace_type)
-        return self._add(step, condition)
+        """Makes a directory unless it exists, and gives it the mode and the sticky bit.
+
+        `keep_rights` takes them as those of a source that is copied, so a directory that exists keeps its own.
+        """
+        directory = TreeDirectory(mode=mode, sticky=sticky, keep_rights=keep_rights)
+        return self._add(TreeOperation(path=path_of(path), directory=directory, replace_type=replace_type), condition)
 
     def link(
         self,

@@ -60,7 +60,22 @@ def test_a_private_tree_stays_private_on_its_way_there_and_back(fs: Any, folder:
         assert (tmp_path / "got" / name).stat().st_mode & 0o777 == mode
     with fs.transaction:
         fs.put_file(str(tmp_path / "sent" / "key"), f"{folder}/copy")
-    assert fs.info(f"{folder}/copy")["mode"] == 0o600
+        fs.pipe_file(f"{folder}/piped", b"")
+    assert [fs.info(f"{folder}/{name}")["mode"] for name in ("copy", "piped")] == [0o600, 0o644]
+
+
+def test_a_tree_gets_the_modes_of_its_source_after_a_private_one(fs: Any, folder: str, tmp_path: Path) -> None:
+    site, target = tmp_path / "site", f"{folder}/above/site"
+    site.mkdir(0o700)
+    (site / "page").touch(0o600)
+    fs.put(str(site), target, recursive=True)
+    assert fs.info(f"{folder}/above")["mode"] == 0o755
+    fs.rm(target, recursive=True)
+    site.chmod(0o1755)
+    (site / "page").chmod(0o644)
+    fs.put(str(site), target, recursive=True)
+    fs.get(target, str(tmp_path / "got"), recursive=True)
+    assert [(tmp_path / "got" / name).stat().st_mode & 0o7777 for name in ("", "page")] == [0o1755, 0o644]
 
 
 def test_get_replaces_a_local_file_as_a_whole(fs: Any, folder: str, tmp_path: Path) -> None:

@@ -106,10 +106,14 @@ fn paths_of(steps: &[Step]) -> Vec<&str> {
     steps.iter().map(|step| &step.operation.path).chain(targets).map(String::as_str).collect()
 }
 
-/// Gives each write its size and digest.
+/// Gives each write its size and digest, and the mode of a local file.
 async fn measure(steps: &mut [Step]) -> Result<()> {
     for Step { operation, content } in steps {
         let (Some(Action::Write(write)), Some(content)) = (&mut operation.action, content) else { continue };
+        if write.mode.is_none() {
+            write.mode = content.mode().await;
+            write.keep_rights = write.mode.is_some();
+        }
         if !write.sha256.is_empty() {
             continue;
         }

@@ -220,15 +220,15 @@ impl Client {
     ) -> Result<v1::MutationResult> {
         check_guards(&options.change)?;
         let mut source = source.into();
-        let umask = if options.mode.is_none() { source.umask().await } else { 0 };
+        let copied = if options.mode.is_none() { source.mode().await } else { None };
         let size_bytes = options.size_bytes.or(source.bytes().map(|bytes| bytes.len() as u64));
         let digest = options.sha256.clone().or_else(|| source.bytes().map(|bytes| sha256(bytes)));
         let Carried { volume, options: carried, sent } = Carried::new(self, &options.change, &[path]);
         let header = v1::UploadHeader {
             volume,
             path: path.into(),
-            options: carried.map(|carried| v1::MutationOptions { umask, ..carried }),
-            mode: options.mode,
+            options: carried.map(|carried| v1::MutationOptions { keep_rights: copied.is_some(), ..carried }),
+            mode: options.mode.or(copied),
             update_time: extras.modified_time.map(timestamp),
             size_bytes: size_bytes.map(number),
             sha256: digest.unwrap_or_default(),
@@ -343,7 +343,8 @@ impl Client {
     pub async fn make_directory(&self, path: &str, options: MakeDirectoryOptions) -> Result<v1::MutationResult> {
         let MakeDirectoryOptions { change, mode, allow_existing } = options;
         let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
-        let request = v1::MakeDirectoryRequest { volume, path: path.into(), options, mode, allow_existing };
+        let request =
+            v1::MakeDirectoryRequest { volume, path: path.into(), options, mode, allow_existing, ..Default::default() };
         let stub = |channel, request| async move { files(channel).make_directory(request).await };
         result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }

@@ -135,7 +135,7 @@ pub struct ReadOptions {
 pub struct WriteOptions {
     /// Options of every change.
     pub change: ChangeOptions,
-    /// The permission bits. Default: those of the file, even if deleted, or else by the umask.
+    /// The permission bits. Default: those of the file, or else by the umask.
     pub mode: Option<u32>,
 }
 
@@ -171,7 +171,7 @@ type Told = Arc<dyn Fn(u64) + Send + Sync>;
 pub struct UploadOptions {
     /// Options of every change.
     pub change: ChangeOptions,
-    /// The permission bits. Default: those of the file, even if deleted, or else by the umask.
+    /// The permission bits. Default: those of the file, or of a local source, or else by the umask.
     pub mode: Option<u32>,
     /// The size of the whole content, when known. A source that ends early is then an error and not a shorter file.
     pub size_bytes: Option<u64>,
@@ -267,7 +267,7 @@ pub struct CopyOptions {
 pub struct MakeDirectoryOptions {
     /// Options of every change.
     pub change: ChangeOptions,
-    /// The permission bits. Default: the last ones if it is made again, or else by the umask.
+    /// The permission bits. Default: by the umask.
     pub mode: Option<u32>,
     /// Succeed without a change when the directory exists already. Without it the call fails with `ALREADY_EXISTS`.
     pub allow_existing: bool,

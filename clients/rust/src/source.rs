@@ -47,8 +47,7 @@ impl Source {
         )
     }
 
-    /// A local file. If its group or others may not read it, they get no rights to a new file that is uploaded
-    /// without a mode.
+    /// A local file. A new file that is written from it without a mode gets its mode.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         let path = path.into();
         let opened = path.clone();
@@ -66,15 +65,15 @@ impl Source {
         Source(Kind::Once(Box::new(reader), BytesMut::new()), None)
     }
 
-    /// The umask that shuts out those who may not read the local file. If that is missing, opening it reports so.
-    pub(crate) async fn umask(&mut self) -> u32 {
+    /// The permission bits of a local file. If that is missing, opening it reports so.
+    pub(crate) async fn mode(&mut self) -> Option<u32> {
         #[cfg(unix)]
         if let Some(path) = &self.1 {
             use std::os::unix::fs::MetadataExt;
-            let mode = tokio::fs::metadata(path).await.map_or(0, |found| found.mode());
-            return (if mode & 0o040 == 0 { 0o070 } else { 0 }) | (if mode & 0o004 == 0 { 0o007 } else { 0 });
+            let found = tokio::fs::metadata(path).await;
+            return found.map_or(Some(0o600), |found| found.is_file().then(|| found.mode() & 0o777));
         }
-        0
+        None
     }
 
     pub(crate) fn is_replayable(&self) -> bool {

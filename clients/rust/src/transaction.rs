@@ -45,12 +45,12 @@ impl Transaction {
         let update_time = extras.modified_time.map(timestamp);
         let data = data.into();
         let sha256 = sha256(&data);
-        self.step(path, Action::Write(v1::TransactionWrite { data, mode, sha256, update_time }))
+        self.step(path, Action::Write(v1::TransactionWrite { data, mode, sha256, update_time, ..Default::default() }))
     }
 
     /// Adds bytes at the end of a file, and creates the file when it is missing.
     pub fn append(self, path: impl Into<String>, data: impl Into<Bytes>) -> Self {
-        self.step(path, Action::Append(v1::TransactionAppend { data: data.into() }))
+        self.step(path, Action::Append(v1::TransactionAppend { data: data.into(), ..Default::default() }))
     }
 
     /// Replaces parts of a file, as [`Client::patch`](crate::Client::patch) does.

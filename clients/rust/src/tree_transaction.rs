@@ -55,7 +55,7 @@ impl TreeTransaction {
 
     /// Makes a directory unless it exists, and gives it the [`mode`](Self::mode).
     pub fn make_directory(self, path: impl Into<String>) -> Self {
-        self.step(path, Some(Action::Directory(v1::TreeDirectory { mode: None })), None)
+        self.step(path, Some(Action::Directory(v1::TreeDirectory::default())), None)
     }
 
     /// Makes a symbolic link.

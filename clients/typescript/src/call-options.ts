@@ -57,8 +57,8 @@ export interface ChangeOptions extends CallOptions, Condition {
   /** The bits that new files, directories and missing parents without a `mode` do not get. Default: the client's. */
   readonly umask?: number | undefined;
   /**
-   * Takes each `mode` as that of a source that is copied: an existing file keeps its rights, and a path that is made
-   * again gets its last ones.
+   * Takes each `mode` as that of a source that is copied: an existing file keeps its permissions, and a new one
+   * obeys the umask or a default ACL.
    */
   readonly keepRights?: boolean | undefined;
 }

@@ -32,7 +32,7 @@ import {
   makeDirectory,
   move,
 } from "./moves.js";
-import { withSourceUmask } from "./source-umask.js";
+import { type SourceMode, withSourceMode } from "./source-mode.js";
 import { type Transacted, type TransactionOptions, type TransactionSource, transaction } from "./transaction.js";
 import { type UploadOptions, upload } from "./upload.js";
 import { type WriteAnswer, WriteMany, type WriteManyOptions, type WriteSource } from "./write-many.js";
@@ -64,28 +64,27 @@ export abstract class ChangeCalls extends HistoryCalls {
    * connection breaks, the upload resumes at the last byte that the server holds. For that, the client keeps up to
    * 16 MiB of a source that cannot be read again.
    *
-   * Without `mode`, if the source is the stream of a local file that the group or others may not read, a file that the
-   * upload creates is closed to them, too.
+   * Without `mode`, if the source is the stream of a local file, a file that the upload creates gets that file's mode.
    */
   async upload(path: string, source: UploadSource, options: UploadOptions = {}): Promise<MutationResult> {
     const isWhole = types.isUint8Array(source);
     const size = options.sizeBytes ?? (isWhole ? source.length : undefined);
     const sha256 = options.sha256 ?? (isWhole ? createHash("sha256").update(source).digest() : undefined);
     const { channel, volume, chunkBytes, idleMsMax, answerMsMax } = this.calling(options);
-    const send = (from: UploadSource, closed: number) =>
+    const send = (from: UploadSource, copied: SourceMode) =>
       channel.locks.under({ volume, paths: [path] }, options, (fencing) => {
         const header = {
           volume,
           path,
-          options: mutationOptions({ ...options, ...fencing }, (channel.umask ?? 0) | closed),
-          ...(options.mode === undefined ? {} : { mode: options.mode }),
+          options: mutationOptions({ ...options, ...fencing, ...copied }, channel.umask),
+          mode: options.mode ?? copied.mode,
           ...updateTimeOf(options.modifiedTime),
           ...(size === undefined ? {} : { sizeBytes: BigInt(size) }),
           ...(sha256 === undefined ? {} : { sha256 }),
         };
         return upload(from, options, { channel, chunkBytes, idleMsMax, answerMsMax, sizeBytes: size, header });
       });
-    return isWhole || options.mode !== undefined ? send(source, 0) : withSourceUmask(source, send);
+    return isWhole || options.mode !== undefined ? send(source, {}) : withSourceMode(source, send);
   }
 
   /**
@@ -125,7 +124,7 @@ export abstract class ChangeCalls extends HistoryCalls {
     return patch(this.calling(options).change, path, edits, options);
   }
 
-  /** Changes mode, time or extended attributes of a file, as one revision. */
+  /** Changes mode, time or extended attributes of a file, as one revision. A directory takes no time. */
   setAttributes(path: string, options: AttributeOptions): Promise<MutationResult> {
     return setAttributes(this.calling(options).change, path, options);
   }

@@ -104,7 +104,7 @@ export interface WholeReadOptions extends ReadOptions {
 }
 
 export interface WriteOptions extends ChangeOptions {
-  /** The permission bits. Default: those of the file, also if it is made again. A new one obeys the umask. */
+  /** The permission bits. Default: those of the file. A new one obeys the umask. */
   readonly mode?: number;
   /** The modification time to give the file, as `cp -p` does. Default: the time of the change. */
   readonly modifiedTime?: ModifiedTime;

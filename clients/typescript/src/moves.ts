@@ -30,8 +30,10 @@ export interface AdoptOptions extends Omit<ChangeOptions, keyof Condition> {
 }
 
 export interface MakeDirectoryOptions extends ChangeOptions {
-  /** The permission bits, 0 to 0o777. Default: the last ones if it is made again, or else by the umask. */
+  /** The permission bits, 0 to 0o777. Default: by the umask. */
   readonly mode?: number;
+  /** Gives a new directory the sticky bit. */
+  readonly sticky?: boolean;
   /** Succeed without a change when the directory exists already. Without it the call fails with ALREADY_EXISTS. */
   readonly allowExisting?: boolean;
 }
@@ -92,6 +94,7 @@ export async function makeDirectory(
     ...carried,
     path,
     allowExisting,
+    sticky: options.sticky ?? false,
     ...mode,
   }));
   return present(result);

@@ -20,7 +20,7 @@ export type TransactionOptions = Omit<ChangeOptions, keyof Condition>;
 
 type Action<Data extends Content> =
   | ({ readonly action: "write"; readonly data: Data } & WriteSettings)
-  | { readonly action: "append"; readonly data: Data }
+  | ({ readonly action: "append"; readonly data: Data } & ModeSettings)
   | { readonly action: "patch"; readonly edits: readonly Edit<Data>[]; readonly sha256?: Uint8Array }
   | { readonly action: "remove" }
   | ({ readonly action: "move"; readonly target: string } & TargetOptions)
@@ -53,7 +53,9 @@ export interface Transacted {
   readonly items: readonly TransactionChange[];
 }
 
-type WriteSettings = { readonly mode?: number; readonly modifiedTime?: ModifiedTime };
+/** `keepRights` is as in the options of a change, for this step alone. An append takes `mode` only for a new file. */
+type ModeSettings = { readonly mode?: number; readonly keepRights?: boolean };
+type WriteSettings = ModeSettings & { readonly modifiedTime?: ModifiedTime };
 type PatchSettings = { readonly sha256?: Uint8Array };
 
 /**
@@ -74,7 +76,7 @@ export class Transaction {
   }
 
   /** Adds bytes at the end of a file, and creates the file when it is missing. */
-  append(path: string, data: Content, options: Condition = {}): this {
+  append(path: string, data: Content, options: Condition & ModeSettings = {}): this {
     return this.#add({ ...options, action: "append", path, data });
   }
 
@@ -188,11 +190,11 @@ function actionOf(step: TransactionStep): NonNullable<MessageInitShape<typeof Tr
   switch (step.action) {
     case "write": {
       const sha256 = createHash("sha256").update(step.data).digest();
-      const mode = step.mode === undefined ? {} : { mode: step.mode };
-      return { case: "write", value: { data: step.data, sha256, ...mode, ...updateTimeOf(step.modifiedTime) } };
+      const { data, mode, keepRights = false } = step;
+      return { case: "write", value: { data, sha256, mode, keepRights, ...updateTimeOf(step.modifiedTime) } };
     }
     case "append":
-      return { case: "append", value: { data: step.data } };
+      return { case: "append", value: { data: step.data, mode: step.mode, keepRights: step.keepRights ?? false } };
     case "patch": {
       const { path: _, ...value } = patchOf(step.path, step.edits, step);
       return { case: "patch", value };

@@ -8,6 +8,7 @@ import { type Attributes, attributesOf } from "./edits.js";
 import { type TreeOperation, TreeOperationSchema } from "./gen/safefile/v1/tree_service_pb.js";
 import { type ModifiedTime, updateTimeOf } from "./modified-time.js";
 import { copyOf, moveOf, type TargetOptions } from "./moves.js";
+import { withSourceMode } from "./source-mode.js";
 
 /** The bytes of a file. A function is called whenever they are needed, and must give the same bytes each time. */
 export type TreeContent = Uint8Array | (() => Pieces);
@@ -25,7 +26,10 @@ interface Write<Data extends Content = Uint8Array> extends Replacing {
    */
   readonly sizeBytes?: number;
   readonly sha256?: Uint8Array;
+  /** Default: as for `upload`, so the stream of a local file passes on that file's mode. */
   readonly mode?: number;
+  /** As in the options of a change, for this write alone. */
+  readonly keepRights?: boolean;
   readonly modifiedTime?: ModifiedTime;
   /** A similar file, such as this one in the release before. The history stores only what differs from it. */
   readonly deltaBasePath?: string | undefined;
@@ -35,8 +39,14 @@ type Action<Data extends Content> =
   | Write<Data>
   /** Without `recursive`, other steps must remove or move all entries of a directory. */
   | { readonly action: "remove"; readonly recursive?: boolean }
-  /** Makes the directory unless it exists, and gives it the mode. */
-  | ({ readonly action: "directory"; readonly mode?: number } & Replacing)
+  /** Makes the directory unless it exists, and gives it the mode. With `keepRights`, one that exists keeps its own. */
+  | ({
+      readonly action: "directory";
+      readonly mode?: number;
+      /** Sets or clears the sticky bit. */
+      readonly sticky?: boolean;
+      readonly keepRights?: boolean;
+    } & Replacing)
   | ({
       readonly action: "link";
       readonly target: string | Uint8Array;
@@ -72,10 +82,15 @@ export function inBytes(step: TreeStep<Content>): TreeStep {
 
 export async function measured(step: TreeStep): Promise<MeasuredStep> {
   if (step.action !== "write") return step;
+  if (step.mode !== undefined || typeof step.data !== "function") return await withDigest(step, step.data);
+  return await withSourceMode(step.data, (data, mode) => withDigest({ ...step, ...mode }, data as TreeContent));
+}
+
+async function withDigest(step: Extract<TreeStep, Write>, data: TreeContent): Promise<MeasuredWrite> {
   if (step.sizeBytes !== undefined && step.sha256 !== undefined) return step as MeasuredWrite;
   const digest = createHash("sha256");
   let sizeBytes = 0;
-  for await (const piece of piecesOf(step.data)) {
+  for await (const piece of piecesOf(data)) {
     digest.update(piece);
     sizeBytes += piece.length;
   }
@@ -100,13 +115,17 @@ function actionOf(step: MeasuredStep): NonNullable<MessageInitShape<typeof TreeO
         sizeBytes: BigInt(step.sizeBytes),
         sha256: step.sha256,
         deltaBasePath: step.deltaBasePath ?? "",
+        keepRights: step.keepRights ?? false,
       };
       return { case: "write", value: { ...content, ...modeOf(step), ...updateTimeOf(step.modifiedTime) } };
     }
     case "remove":
       return { case: "delete", value: { recursive: step.recursive ?? false } };
     case "directory":
-      return { case: "directory", value: modeOf(step) };
+      return {
+        case: "directory",
+        value: { ...modeOf(step), sticky: step.sticky, keepRights: step.keepRights ?? false },
+      };
     case "link": {
       const target = typeof step.target === "string" ? Buffer.from(step.target) : step.target;
       return { case: "link", value: { target, ...updateTimeOf(step.modifiedTime) } };

@@ -11,6 +11,8 @@ export function Caveats({ progress }: { progress: RestoreProgress }) {
     [progress.timesNotKept, "Files that get the present as their modification time"],
     [progress.filesUnsteady, "Files whose content was read while another program wrote it, and needs a check"],
     [progress.hardLinksNotKept, "Hard links that have come back as copies"],
+    [progress.entriesNarrowed, "Entries that get a narrower mode, to stay private"],
+    [progress.modesWidened, "Existing files that get a mode that admits more users"],
     [progress.ownersNotKept, "Entries that lack their owner or group, because the service does not run as root"],
     [progress.attributesNotKept, "Entries that lack an ACL, an extended attribute or a special bit"],
     [progress.directoryTimesNotKept, "Directories of other users, which did not get their times"],

@@ -32,12 +32,24 @@ import { UndoLimit } from "./undo-limit.js";
 import { Unfinished } from "./unfinished.js";
 
 const REPLACED = "replaced";
-const actionOf = ({ action, replaces }: RestoreItem) => (replaces ? REPLACED : action);
+const NARROWED = "narrowed";
+const RESTORED_NARROWED = "restored and narrowed";
+const OPENED = "opened";
+
+/** A change of who can read an entry is listed apart, so that it is not lost among the other changes. */
+function actionOf({ action, replaces, narrowed, opened }: RestoreItem) {
+  if (action === RestoreAction.FAILED || action === RestoreAction.LEFT) return action;
+  if (narrowed) return action === RestoreAction.KEPT ? NARROWED : RESTORED_NARROWED;
+  return opened ? OPENED : replaces ? REPLACED : action;
+}
 
 /** The actions that are listed, in their order. */
 const ACTIONS = new Map<ReturnType<typeof actionOf>, { done: string; planned: string; tone: Tone }>([
   [RestoreAction.FAILED, { done: "Failed", planned: "Would fail", tone: "bad" }],
   [RestoreAction.LEFT, { done: "Left alone", planned: "Leave alone", tone: "warn" }],
+  [OPENED, { done: "Opened", planned: "Open", tone: "warn" }],
+  [NARROWED, { done: "Narrowed", planned: "Narrow", tone: "warn" }],
+  [RESTORED_NARROWED, { done: "Restored and narrowed", planned: "Restore and narrow", tone: "warn" }],
   [RestoreAction.DELETED, { done: "Deleted", planned: "Delete", tone: "bad" }],
   [REPLACED, { done: "Replaced", planned: "Replace", tone: "info" }],
   [RestoreAction.RESTORED, { done: "Restored", planned: "Restore", tone: "good" }],

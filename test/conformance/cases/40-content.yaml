@@ -133,12 +133,14 @@
     - { on: UploadFile, set: { result.revision.labels: {} } }
 
 - name: upload-private-file
-  shows: the upload of a private file makes a private file, unless it names a mode or replaces one
+  shows: the upload of a private file makes a private file in open parents, unless it names a mode or replaces one
   steps:
-    - { do: upload, with: { path: a, content: { text: x }, source: file }, expect: { result: { file: { mode: 384 } } } }
+    - do: upload
+      with: { path: new/a, content: { text: x }, source: file }
+      expect: { result: { file: { mode: 384 } } }
+    - { do: stat, with: { path: new }, expect: { file: { mode: 493 } } }
     - do: upload
       with: { path: open/b, content: { text: x }, source: file, mode: 420 }
-    - { do: stat, with: { path: open }, expect: { file: { mode: 493 } } }
     - do: upload
       with: { path: open/b, content: { text: y }, source: file }
       expect: { result: { file: { mode: 420 } } }

@@ -162,10 +162,12 @@ export function addChanges(program: Command, { connected, around }: Invocation):
   changing(program.command("chmod"))
     .argument("<mode>", "octal digits, 0 to 777", octal)
     .argument("<path>")
-    .description("change the permission bits of a file, as a revision")
+    .description("change the permission bits of a file or directory, as a revision")
     .action(connected(edit.chmod));
   changing(program.command("attr <path>"))
-    .description("change extended attributes or the time of a file, as a revision; `stat` shows them")
+    .description(
+      "change extended attributes of a file or directory, or the time of a file, as a revision; `stat` shows them",
+    )
     .option("--set <name=value>", 'set an attribute, named without the "user." in front; may be repeated', pair)
     .option("--remove <name>", "remove an attribute; may be repeated", repeated)
     .option("--mtime <time>", "the modification time, as 2026-05-04T13:00:00Z, or how long ago, as 10min", (text) =>

@@ -6,7 +6,7 @@ import { localReason } from "@safefile/client/internal/sync/local-reason";
 import { unspelled } from "#services/model/paths/spelling.js";
 import { CliError } from "../failure.js";
 import { secondsOf } from "../local-file.js";
-import { haveSameRights, rightsKeeperFor } from "../local-rights.js";
+import { haveSameRights, plainFileAt, rightsKeeperFor } from "../local-rights.js";
 import { onDisk, shownName } from "../names.js";
 import { stagedBeside } from "../staged-names.js";
 import type { Entry, WithLocalPath } from "./entry.js";
@@ -63,6 +63,8 @@ export class Copy {
   /** Local directories that could not be created. The entries below them, which arrive later, are skipped. */
   readonly #missing = new Set<string>();
   readonly #directories: Pick<WithLocalPath, "path" | "into" | "mtimeNs">[];
+  /** The modes of the files that were narrowed, by volume path. */
+  readonly #narrowed = new Map<string, number>();
   readonly #links: WithLocalPath[] = [];
   readonly #waiting: Arriving[] = [];
   #waitingBytes = 0;
@@ -126,7 +128,9 @@ export class Copy {
     const { keepTimes, hasSyncfs } = this.options;
     try {
       // A file that replaces another stays private until `settle` gives it the rights of that one.
-      const mode = replaces ? 0o600 : this.names.newModeAt(file.into, file.mode);
+      const wanted = replaces ? 0o600 : this.names.newModeAt(file.into, file.mode);
+      const mode = this.names.chainAbove(file.into).narrowed(wanted, "file");
+      if (mode !== wanted) this.#narrowed.set(file.path, mode);
       staged.finish(mode, keepTimes ? file.mtimeNs : undefined, !hasSyncfs);
     } catch (error) {
       staged.discard();
@@ -157,14 +161,13 @@ export class Copy {
     const staged = stagedBeside(file.into);
     try {
       this.names.makeParent(file.into);
-      if (this.names.isTaken(file.into)) {
-        // All names of a file have the same rights.
-        if (!haveSameRights(file.into, this.#intoOf(first))) {
-          this.report.refusedLinks.add(file.path);
-          return false;
-        }
-        await this.#flush();
+      const isTaken = this.names.isTaken(file.into);
+      // All names of a file have the same permissions.
+      if ((isTaken && !haveSameRights(file.into, this.#intoOf(first))) || !this.#mayShareMode(file, first)) {
+        this.report.refusedLinks.add(file.path);
+        return false;
       }
+      if (isTaken) await this.#flush();
     } catch (error) {
       await this.fail(file, error);
       return true;
@@ -176,8 +179,18 @@ export class Copy {
       this.report.refusedLinks.add(file.path);
       return false;
     }
+    const narrowedMode = this.#narrowed.get(first);
+    if (narrowedMode !== undefined) this.#narrowed.set(file.path, narrowedMode);
     await this.#name(staged, { ...file, sizeBytes });
     return true;
+  }
+
+  /** Whether the mode of the copy of `first` neither exposes `file`, nor is narrowed without need for it. */
+  #mayShareMode({ into }: WithLocalPath, first: string): boolean {
+    const chain = this.names.chainAbove(into);
+    if (!chain.isExposed) return !this.#narrowed.has(first);
+    const mode = plainFileAt(this.#intoOf(first))?.mode;
+    return mode !== undefined && chain.narrowed(mode, "file") === mode;
   }
 
   /** Flushes the waiting staged files, and renames them to their final names. */
@@ -201,12 +214,18 @@ export class Copy {
 
   /** Gives the files the rights of those that they replace, and returns those for which that has worked. */
   async #keepRights(waiting: readonly Arriving[]): Promise<Arriving[]> {
-    const replacementOf = ({ staged, file }: Arriving) => ({ staged: staged.name, file: file.into, mode: file.mode });
+    const replacementOf = ({ staged, file }: Arriving) => ({
+      staged: staged.name,
+      file: file.into,
+      mode: file.mode,
+      chain: this.names.chainAbove(file.into),
+    });
     const keep = await rightsKeeperFor(waiting.map(replacementOf));
     const ready: Arriving[] = [];
     for (const arriving of waiting)
       try {
-        await keep(replacementOf(arriving));
+        const narrowedMode = await keep(replacementOf(arriving));
+        if (narrowedMode !== undefined) this.#narrowed.set(arriving.file.path, narrowedMode);
         ready.push(arriving);
       } catch (error) {
         arriving.staged.discard();
@@ -260,9 +279,10 @@ export class Copy {
   }
 
   async #makeDirectory(entry: WithLocalPath): Promise<void> {
-    const { path, into, mode, mtimeNs } = entry;
+    const { path, into, mode, isSticky, mtimeNs } = entry;
     try {
-      this.names.makeDirectory(into, mode);
+      const narrowedMode = this.names.makeDirectory(into, mode, isSticky);
+      if (narrowedMode !== undefined) await this.report.narrowings.add(into, narrowedMode);
       this.report.losses.add(entry);
       this.#directories.push({ path, into, mtimeNs });
     } catch (error) {
@@ -281,6 +301,8 @@ export class Copy {
     this.names.add(file.into);
     this.#done.set(file.path, file.sizeBytes);
     await this.report.read(file);
+    const narrowedMode = this.#narrowed.get(file.path);
+    if (narrowedMode !== undefined) await this.report.narrowings.add(file.into, narrowedMode);
   }
 
   #flushEarly(moreBytes: number): void {

@@ -11,10 +11,9 @@ export interface Entry {
    * gain a permission that the ACL denied.
    */
   readonly mode: number;
-  /**
-   * Whether the entry has ACLs, extended attributes, or setuid, setgid or sticky bits. The local copy does not get
-   * these.
-   */
+  /** Whether it is a directory with the sticky bit. */
+  readonly isSticky?: boolean;
+  /** Whether the entry has ACLs, extended attributes or other special bits. The local copy does not get these. */
   readonly isStripped?: boolean;
   readonly ownership?: Pick<FileInfo, "uid" | "gid" | "selinuxType"> | undefined;
   readonly sizeBytes: number;
@@ -30,11 +29,13 @@ export type WithLocalPath<Of extends Entry = Entry> = Of & { readonly into: stri
 export const mtimeNsOf = ({ updateTime: time }: Pick<FileInfo, "updateTime">): bigint | undefined =>
   time && time.seconds * 1_000_000_000n + BigInt(time.nanos);
 
-export type Rights = Pick<Entry, "mode" | "isStripped" | "ownership">;
-type Described = Pick<FileInfo, "mode" | "plainMode" | "uid" | "gid" | "selinuxType">;
+export type Rights = Pick<Entry, "mode" | "isSticky" | "isStripped" | "ownership">;
+type Described = Pick<FileInfo, "mode" | "plainMode" | "uid" | "gid" | "selinuxType"> &
+  Partial<Pick<FileInfo, "sticky">>;
 
-export const rightsOf = ({ mode, plainMode, uid, gid, selinuxType }: Described): Rights => ({
+export const rightsOf = ({ mode, sticky = false, plainMode, uid, gid, selinuxType }: Described): Rights => ({
   mode: plainMode ?? mode,
+  isSticky: sticky,
   isStripped: plainMode !== undefined,
   ownership: { uid, gid, selinuxType },
 });

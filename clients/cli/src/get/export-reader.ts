@@ -95,12 +95,17 @@ function entryOf(extended: Buffer, header: Buffer): ExportedEntry {
   const isLink = flag === "1" || flag === "2";
   if (!type || !name || Number.isNaN(mode) || !/^\d{1,15}$/.test(text("size")) || (isLink && !link))
     throw new NoExportError();
+  const isSticky = type === "directory" && (mode & 0o1000) !== 0;
   return {
     path: spelled(type === "directory" ? name.subarray(0, -1) : name),
     type,
     mode: unpackedModeOf(mode, records),
+    isSticky,
     isStripped:
-      mode > 0o777 || records.has(ACCESS_ACL) || records.has(DEFAULT_ACL) || !xattrNamesIn(records).every(isLabel),
+      mode > (isSticky ? 0o1777 : 0o777) ||
+      records.has(ACCESS_ACL) ||
+      records.has(DEFAULT_ACL) ||
+      !xattrNamesIn(records).every(isLabel),
     ownership: {
       uid: Number(text("uid")),
       gid: Number(text("gid")),

@@ -1,5 +1,6 @@
 import { chmodSync, lstatSync, mkdirSync, statSync } from "node:fs";
 import path from "node:path";
+import { Chain } from "@safefile/client/internal/sync/chain";
 import { deniedBeside, newModeOf } from "../local-rights.js";
 import { onDisk } from "../names.js";
 import { removeAbandoned } from "../staged-names.js";
@@ -8,6 +9,7 @@ import { removeAbandoned } from "../staged-names.js";
  * The owner's rwx bits. A local directory keeps them while `get -r` writes into it, even if its final mode lacks them.
  */
 export const OWNER = 0o700;
+export const STICKY = 0o1000;
 
 /**
  * The service reports mode 0 if it has no mode for a directory. Use 0700 then, because mode 0 would lock the user out
@@ -44,6 +46,7 @@ export class LocalNames {
    * so it holds only what this command wrote.
    */
   readonly #directories = new Map<string, "new" | "found">();
+  readonly #chains = new Map<string, Chain>();
   /** A cache of `deniedBeside`, by directory. */
   readonly #denied = new Map<string, number>();
   /** The local paths that this command has written, keyed by `foldedName`. */
@@ -61,14 +64,15 @@ export class LocalNames {
 
   /**
    * `root` must exist. It must be in the form that `path.dirname` returns, because `linkAt` walks upwards until a path
-   * equals `root`.
+   * equals `root`. `sourceMode` is that of the tree's top directory, if it is known.
    */
   constructor(
     private readonly root: string,
     isNew: boolean,
-    rootMode = OWNER,
+    sourceMode?: number,
   ) {
-    this.#prepare(root, isNew, (now) => now & (knownMode(rootMode) | ~OWNER));
+    const known = sourceMode === undefined ? undefined : knownMode(sourceMode);
+    this.#prepare(root, isNew, known, (now) => (isNew && known ? now & (known | ~OWNER) : now));
   }
 
   /** The symbolic link at or above `directory`, if any. `isAnew` bypasses the cache of known directories. */
@@ -79,18 +83,27 @@ export class LocalNames {
   }
 
   /**
-   * Creates a directory with `reportedMode`, its mode on the volume (see `newModeOf`). If the directory exists, its
-   * mode is only narrowed: each bit of 0755 that `reportedMode` lacks is cleared. So private files do not become
-   * readable through it.
+   * Creates a directory with `reportedMode`, its mode on the volume (see `newModeOf`). One that exists keeps its mode.
+   * Returns the mode if it had to be narrowed.
    */
-  makeDirectory(local: string, reportedMode: number): void {
-    const mode = knownMode(reportedMode);
+  makeDirectory(local: string, reportedMode: number, isSticky = false): number | undefined {
+    const sourceMode = knownMode(reportedMode);
+    const mode = this.chainAbove(local).narrowed(sourceMode, "directory");
+    const sticky = isSticky ? STICKY : 0;
     this.checkCollisions(local);
-    const isNew = mkdirSync(onDisk(local), { recursive: true, mode: mode | OWNER }) !== undefined;
-    this.#prepare(local, isNew, (now) =>
-      isNew ? (now & 0o7000) | newModeOf(mode, mode & ~now) : now & ~(~mode & 0o755),
+    const isNew = mkdirSync(onDisk(local), { recursive: true, mode: mode | OWNER | sticky }) !== undefined;
+    const final = this.#prepare(local, isNew, sourceMode, (now) =>
+      isNew ? (now & 0o7000) | sticky | newModeOf(mode, mode & ~now) : now,
     );
     this.add(local);
+    return isNew && newModeOf(mode) !== newModeOf(sourceMode) ? final & 0o777 : undefined;
+  }
+
+  /** Who can reach `local`, on the volume and here. */
+  chainAbove(local: string): Chain {
+    if (local === this.root) return Chain.OPEN;
+    const parent = path.dirname(local);
+    return this.#chains.get(parent) ?? this.chainAbove(parent);
   }
 
   /**
@@ -143,18 +156,20 @@ export class LocalNames {
   /**
    * Prepares a directory for writing. `finalModeOf` computes its final mode from its current mode. The bits for group
    * and others are applied at once. If this user owns the directory, the owner's bits are rwx until the copy ends (see
-   * `finalModes`); otherwise they are left unchanged.
+   * `finalModes`); otherwise they are left unchanged. Returns the final mode.
    */
-  #prepare(directory: string, isNew: boolean, finalModeOf = (now: number) => now): void {
+  #prepare(directory: string, isNew: boolean, sourceMode?: number, finalModeOf = (now: number) => now): number {
     const { dev, mode, uid } = statSync(onDisk(directory));
     this.#directories.set(directory, isNew ? "new" : "found");
     if (!this.fileSystems.has(dev)) this.fileSystems.set(dev, directory);
     const now = mode & 0o7777;
     const final = finalModeOf(this.finalModes.get(directory) ?? now);
+    this.#chains.set(directory, this.chainAbove(directory).into(sourceMode, final));
     const isOwn = isNew || uid === process.geteuid?.();
     const meanwhile = (final & ~OWNER) | (isOwn ? OWNER : now & OWNER);
     if (meanwhile !== now) chmodSync(onDisk(directory), meanwhile);
     if (isOwn && final !== meanwhile) this.finalModes.set(directory, final);
     if (!isNew) removeAbandoned(directory);
+    return final;
   }
 }

@@ -2,6 +2,7 @@ import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "../left-out.js";
+import { Narrowings } from "../narrowings.js";
 import { Progress } from "../progress.js";
 import { Reasons } from "../reasons.js";
 import { linkDocument } from "../shown.js";
@@ -17,6 +18,7 @@ export class Report {
   /** The hard links that were written as copies, because the local file system refused to link them. */
   readonly refusedLinks = new Set<string>();
   readonly progress: Progress;
+  readonly narrowings: Narrowings;
   /** The files to download that are known so far. */
   readonly files = new Set<string>();
   filesRead = 0;
@@ -36,6 +38,7 @@ export class Report {
     from: string,
     private readonly takesLinks: boolean,
   ) {
+    this.narrowings = new Narrowings(context.output);
     this.progress = new Progress(context.output, `get ${from || "."}`, context.progress);
   }
 
@@ -112,6 +115,7 @@ export class Report {
         leftOut,
         ...(this.takesLinks && { links }),
         ...this.losses.counts,
+        ...this.narrowings.end(),
         skipped,
         skippedPaths: this.#skipped.sort(),
         interrupted: signal.aborted,

@@ -11,7 +11,7 @@ import { Copy } from "./copy.js";
 import { mtimeNsOf, rightsOf } from "./entry.js";
 import { fromExport, NO_EXPORT } from "./from-export.js";
 import { fromListing } from "./from-listing.js";
-import { LocalNames, OWNER } from "./local-names.js";
+import { LocalNames, OWNER, STICKY } from "./local-names.js";
 import { Report } from "./report.js";
 import { canSyncfs } from "./syncfs.js";
 
@@ -40,9 +40,8 @@ export async function getTree(
   // A new directory gets the tree's mode, less the umask. An existing one keeps its mode, since the user chose it.
   const isDirectory = top?.type === FileType.DIRECTORY;
   await mkdir(onDisk(path.dirname(local)), { recursive: true });
-  const isNew =
-    (await mkdir(onDisk(local), { recursive: true, mode: isDirectory ? rightsOf(top).mode | OWNER : 0o777 })) !==
-    undefined;
+  const mode = isDirectory ? rightsOf(top).mode | OWNER | (top.sticky ? STICKY : 0) : 0o777;
+  const isNew = (await mkdir(onDisk(local), { recursive: true, mode })) !== undefined;
   // Normalize `local` by the same functions that later compute the parents of entries, because LocalNames compares
   // those parents with `root` as strings. `path.join` removes ".." textually, so for `link/../out` the result is not
   // the directory that mkdir has just created. `isNewRoot` below is therefore false for any path with "..".
@@ -52,7 +51,7 @@ export async function getTree(
   const rootMtimeNs = isNew && top ? mtimeNsOf(top) : undefined;
   const isExcluded = matcherOf(patterns);
   const isNewRoot = isNew && !local.split(path.sep).includes("..");
-  const names = new LocalNames(root, isNewRoot, isNewRoot && isDirectory ? top.mode : OWNER);
+  const names = new LocalNames(root, isNewRoot, isDirectory ? rightsOf(top).mode : undefined);
   const copy = new Copy(names, report, {
     from,
     root,

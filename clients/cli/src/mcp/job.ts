@@ -20,6 +20,10 @@ export class Job {
   /** The items that the job left unchanged or failed to restore. */
   readonly problems: RestoreItem[] = [];
   readonly counts = { restored: 0, deleted: 0, left: 0, failed: 0 };
+  /** The entries that only got a narrower mode. */
+  private readonly narrowed: RestoreItem[] = [];
+  private narrowedCount = 0;
+  private permissions: { entriesNarrowed?: number; modesWidened?: number } = {};
   /** The service's error if the job is incomplete. */
   private incomplete: SafefileError | undefined;
 
@@ -60,8 +64,8 @@ export class Job {
   }
 
   /**
-   * Builds the tool's answer: the counts, and one line per path up to the size limit. Problems come first, then changes
-   * with a remark, then the other changes.
+   * Builds the tool's answer: the counts, and one line per path up to the size limit. Problems come first, then
+   * narrowed entries and changes with a remark, then the other changes.
    */
   answer(remarks: ReadonlyMap<string, string> = new Map()): Answer {
     const remarkOf = ({ path, note, error }: RestoreItem) =>
@@ -70,6 +74,7 @@ export class Job {
     const changes = this.changes.toSorted(byPath);
     const items = [
       ...this.problems.toSorted(byPath),
+      ...this.narrowed.toSorted(byPath),
       ...changes.filter(remarkOf),
       ...changes.filter((item) => !remarkOf(item)),
     ];
@@ -80,13 +85,14 @@ export class Job {
       if (!lines.add(`${this.verbOf(item)} ${[name, remarkOf(item)].filter(Boolean).join(": ")}\n`)) break;
       listed += 1;
     }
-    const notListed = this.changeCount + this.counts.left + this.counts.failed - listed;
+    const notListed = this.changeCount + this.counts.left + this.counts.failed + this.narrowedCount - listed;
     return {
       complete: this.isComplete,
       // If the job is incomplete although no path was left unchanged or failed, the counts do not show the cause. Add
       // the service's message in that case.
       ...(this.incomplete && this.counts.left + this.counts.failed === 0 && { why: this.incomplete.message }),
       ...this.counts,
+      ...this.permissions,
       notListed: notListed || undefined,
       text: lines.text,
     };
@@ -96,6 +102,7 @@ export class Job {
     if (replaces && this.isPlan) return "would replace";
     if (action === RestoreAction.RESTORED) return this.isPlan ? "would restore" : "restored";
     if (action === RestoreAction.DELETED) return this.isPlan ? "would delete" : "deleted";
+    if (action === RestoreAction.KEPT) return this.isPlan ? "would narrow" : "narrowed";
     if (action === RestoreAction.LEFT) return this.isPlan ? "would leave" : "left";
     return this.isPlan ? "would fail at" : "failed at";
   }
@@ -103,6 +110,8 @@ export class Job {
   private async follow(): Promise<Job> {
     const { context, id, counts } = this;
     const last = await followJob({ ...context, progress: false }, id, { label: "job" }, async (item) => {
+      if (item.action === RestoreAction.KEPT && item.narrowed && ++this.narrowedCount <= ITEMS_MAX)
+        this.narrowed.push(item);
       if (item.action === RestoreAction.RESTORED) counts.restored += 1;
       else if (item.action === RestoreAction.DELETED) counts.deleted += 1;
       else if (item.action === RestoreAction.LEFT) counts.left += 1;
@@ -114,6 +123,10 @@ export class Job {
     // Take this count from the job's progress, because the service sends no item for a path that the caller may not
     // read.
     counts.failed = Number(last.filesFailed);
+    this.permissions = {
+      ...(last.entriesNarrowed > 0n && { entriesNarrowed: Number(last.entriesNarrowed) }),
+      ...(last.modesWidened > 0n && { modesWidened: Number(last.modesWidened) }),
+    };
     this.incomplete = restoreError(id, last);
     return this;
   }

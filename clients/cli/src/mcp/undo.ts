@@ -31,7 +31,12 @@ export const undo = tool({
     const move = { movedBackTo: last?.movedFrom?.path, movedBackFrom: last?.movedTo?.path };
     if (item?.action === RestoreAction.DELETED) return { path, deleted: last?.movedFrom ? undefined : true, ...move };
     if (item?.action === RestoreAction.RESTORED)
-      return { path, restoredRevision: Number(item.sourceRevision), ...move };
+      return {
+        path,
+        restoredRevision: Number(item.sourceRevision),
+        ...move,
+        ...(item.narrowed && { note: item.note }),
+      };
     const why = item?.note ? `${item.note}. Use diff and patch to remove only your part` : "it has no change of yours";
     const advice = item ? undefined : adviceFor(typed);
     throw new CliError(`${path} stays as it is: ${why}.${advice ? ` ${advice}` : ""}`);

@@ -2,12 +2,12 @@
 import { type FileInfo, FileType, SafefileError, type TreeStep } from "@safefile/client";
 import type { DigestedFile } from "@safefile/client/internal/sync/digests";
 import { localReason } from "@safefile/client/internal/sync/local-reason";
-import type { LocalFile, LocalLink } from "@safefile/client/internal/sync/local-tree";
+import type { LocalLink } from "@safefile/client/internal/sync/local-tree";
 import { isSameTime, stepOf } from "@safefile/client/internal/sync/plan";
 import { TargetTree } from "@safefile/client/internal/sync/target-tree";
 import { keptMode } from "#services/model/attributes/umask.js";
 import type { CommandContext } from "../command-context.js";
-import type { PutOptions } from "./file.js";
+import { type Fitted, modeOptionsOf, type PutOptions } from "./file.js";
 
 /**
  * The status codes with which the service may reject a transaction although most of its files could be written. After
@@ -17,11 +17,13 @@ const REFUSALS = /^(INVALID_ARGUMENT|FAILED_PRECONDITION|ALREADY_EXISTS|PERMISSI
 
 /**
  * One entry of the local tree: its transaction step, and the file or link that the step writes. For a directory,
- * `entry` is absent, and `step` is undefined if the directory need not be created explicitly.
+ * `entry` is absent, and `step` is undefined if it exists.
  */
 export interface Piece {
   readonly step: TreeStep | undefined;
-  readonly entry?: LocalFile | LocalLink;
+  readonly entry?: Fitted | LocalLink;
+  /** Set for a directory that is narrowed. */
+  readonly narrowedMode?: number | undefined;
 }
 
 /**
@@ -33,10 +35,10 @@ export const isRefusal = (error: unknown): boolean =>
     ? error.outcome !== "UNKNOWN" && REFUSALS.test(error.status)
     : localReason(error) !== undefined;
 
-export function pieceOf(path: string, entry: DigestedFile | LocalLink, options: PutOptions): Piece {
+export function pieceOf(path: string, entry: Fitted<DigestedFile> | LocalLink, options: PutOptions): Piece {
   const times = options.keepTimes ?? false;
   if ("target" in entry) return { entry, step: stepOf(path, { type: "symlink", ...entry }, times) };
-  return { entry, step: stepOf(path, { type: "file", ...entry, mode: options.mode ?? entry.mode }, times) };
+  return { entry, step: { ...stepOf(path, { type: "file", ...entry }, times), ...modeOptionsOf(entry, options) } };
 }
 
 /** For --if-changed: returns a predicate for whether the volume already has an identical file or link. */

@@ -1,51 +1,50 @@
-import { FileType, SafefileError, type TreeStep } from "@safefile/client";
+import { type FileInfo, FileType, SafefileError, type TreeStep } from "@safefile/client";
+import { Chain } from "@safefile/client/internal/sync/chain";
 import type { LocalDirectory, LocalFile } from "@safefile/client/internal/sync/local-tree";
+import { parentOf } from "@safefile/client/internal/sync/plan";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
+import { keptMode } from "#services/model/attributes/umask.js";
 import type { CommandContext } from "../command-context.js";
 import { newModeOf } from "../local-rights.js";
-import { modeText } from "../shown.js";
-import type { PutOptions } from "./file.js";
+import type { Fitted, PutOptions } from "./file.js";
 
-/** A directory of this mode protects nothing, so it is left to the service, which makes the missing parents of a file. */
+/** What the service gives a missing parent under the usual umask. */
 const USUAL_MODE = 0o755;
 /** The owner always gets these permissions, or the replica could not write into the directory. */
 const OWNER = 0o700;
 const PARALLEL = 16;
 
-/** Whether files may be written into a directory of the volume. */
+/** What is known about a directory of the volume. */
 interface State {
-  /**
-   * The mode bits that a file in this directory must not have: 0o070 for the group, 0o007 for others. They are set if
-   * an enclosing directory keeps those users out locally, but not on the volume. For example, a 0644 file in a local
-   * 0700 directory is private, but would be readable by all in a 0755 directory of the volume.
-   */
-  readonly exposed: number;
-  /**
-   * The message for a file that is not written, either because its mode has an `exposed` bit or because the directory
-   * could not be created (`isMissing`).
-   */
-  readonly reason: string;
-  readonly isMissing?: boolean;
+  readonly chain: Chain;
+  /** It did not exist, so nothing is in it. */
+  readonly isNew?: boolean;
+  /** Set if it could not be created: the message for the files in it. */
+  readonly obstacle?: string;
 }
 
-const SHIELDED: State = { exposed: 0, reason: "" };
+/** How the missing directories are made: by calls, or by the `steps` of a transaction. */
+type Way =
+  | { readonly is: "calls" }
+  /** `denied` is a directory that a policy does not let the caller make, although it may allow the files below it. */
+  | { readonly is: "steps"; readonly denied?: string | undefined };
 
 /**
- * Creates the directories for `put -r` with their local modes, before any file is written. Otherwise the service would
- * create them by its umask, and expose files that only their directory's mode protects. If a directory already exists
- * with a wider mode, `obstacleTo` rejects the files that it would expose.
+ * Creates the missing directories for `put -r` with their local modes, before any file is written. A directory that
+ * exists keeps its mode. If that is more open than its source's, the entries that come into it are narrowed.
  */
 export class PutDirectories {
-  /** If `way` is "plan": the transaction steps that create the missing directories, by path. */
+  /** The steps that create the missing directories, by path. */
   readonly steps = new Map<string, TreeStep>();
+  /** The mode of each directory that is narrowed, by relative path. */
+  readonly narrowed = new Map<string, number>();
   readonly #states = new Map<string, State>();
 
   constructor(
     private readonly context: CommandContext,
     private readonly options: PutOptions,
     private readonly pathOf: (relative: string) => string,
-    /** "plan" creates nothing, and collects `steps` for a transaction instead. */
-    private readonly way: "make" | "plan" = "make",
+    private readonly way: Way,
   ) {}
 
   async make(
@@ -64,76 +63,89 @@ export class PutDirectories {
         const path = this.pathOf(directory.relative);
         const state = await this.#stateOf(directory, path).catch(async (error: unknown) => {
           await onFailed(path, error);
-          return { exposed: 0, reason: `${path} could not be made`, isMissing: true };
+          return { chain: Chain.OPEN, obstacle: `${path} could not be made` };
         });
         this.#states.set(directory.relative, state);
       });
   }
 
-  /** Why a file must not be written. Undefined when it may. */
-  obstacleTo({ relative, mode }: Pick<LocalFile, "relative" | "mode">): string | undefined {
-    const { exposed, reason, isMissing } = this.#above(relative);
-    return isMissing || ((this.options.mode ?? mode) & exposed) !== 0 ? reason : undefined;
+  /** Why an entry cannot be written. Undefined when it can. */
+  obstacleTo(relative: string): string | undefined {
+    return this.#above(relative).obstacle;
+  }
+
+  /** Returns the files, with a narrower mode for those that more users could read here than in their source. */
+  async fit<File extends LocalFile>(files: readonly File[]): Promise<Fitted<File>[]> {
+    const fitted: Fitted<File>[] = [...files];
+    if (this.options.mode !== undefined) return fitted;
+    const exposed = [...files.entries()].filter(([, { relative }]) => this.#above(relative).chain.isExposed);
+    await eachParallel(exposed, PARALLEL, async ([at, file]) => {
+      const { chain, isNew } = this.#above(file.relative);
+      const there = isNew ? undefined : await this.#find(this.pathOf(file.relative));
+      const isReplaced = there !== "hidden" && there?.type === FileType.FILE;
+      const wanted = isReplaced ? keptMode(there.mode, file.mode) : file.mode;
+      const mode = chain.narrowed(wanted, "file");
+      // A file that is replaced would keep its own mode, so it needs a named one.
+      const namedMode = there === "hidden" ? newModeOf(mode) : isReplaced && mode !== wanted ? mode : undefined;
+      const narrowedMode = mode === wanted ? undefined : (namedMode ?? newModeOf(mode));
+      fitted[at] = { ...file, mode: chain.narrowed(file.mode, "file"), namedMode, narrowedMode };
+    });
+    return fitted;
   }
 
   #above(relative: string): State {
-    return this.#states.get(relative.slice(0, Math.max(0, relative.lastIndexOf("/")))) ?? SHIELDED;
+    return this.#states.get(parentOf(relative)) ?? { chain: Chain.OPEN };
   }
 
-  async #stateOf({ relative, mode: localMode, isEmpty }: LocalDirectory, path: string): Promise<State> {
+  async #stateOf(directory: LocalDirectory, path: string): Promise<State> {
+    const { relative, mode: localMode, isEmpty } = directory;
     const above = this.#above(relative);
-    const mode = localMode | OWNER;
-    if (path === "" || above.isMissing || (mode === USUAL_MODE && !isEmpty)) return above;
-    const there = await this.#modeAt(path, mode, isEmpty);
-    // Do not compare modes for the top directory. If it exists, the user has chosen it as the destination, so its mode
-    // is accepted as it is, as with `cp -r`.
-    if (relative === "") return above;
-    const opened = shutOutBy(mode) & ~shutOutBy(there);
-    const modes = `${path} has mode ${modeText(there)} on the volume, and ${modeText(localMode)} here`;
-    const reason = opened === 0 ? above.reason : `others could reach it: ${modes}; change one of them or the file's`;
-    return { exposed: (above.exposed & ~shutOutBy(there)) | opened, reason };
+    if (above.obstacle) return above;
+    const within = (mode?: number): Chain => above.chain.into(localMode, mode);
+    // The service does not report the mode of the volume's root.
+    if (path === "") return { chain: within() };
+    const found = above.isNew ? undefined : await this.#find(path);
+    if (found && found !== "hidden") {
+      if (found.type === FileType.DIRECTORY) return { chain: within(found.mode) };
+      // Each write below it fails, and names what is in the way.
+      if (!isEmpty) return { chain: within() };
+    }
+    const mode = above.chain.narrowed(localMode | OWNER, "directory");
+    const made = await this.#create(directory, path, mode);
+    if (made !== undefined && mode !== (localMode | OWNER)) this.narrowed.set(relative, newModeOf(mode));
+    return { chain: within(found === "hidden" ? undefined : made), isNew: found === undefined };
   }
 
-  /** Makes the directory unless it is there, and returns its mode. */
-  async #modeAt(path: string, mode: number, isEmpty: boolean): Promise<number> {
+  /** A stat needs neither a lock nor the right to write. "hidden" means that the service has refused it. */
+  async #find(path: string): Promise<FileInfo | "hidden" | undefined> {
     const { client, signal } = this.context;
-    const { label: labels, lockId } = this.options;
-    // Check by a stat whether the directory exists, because a stat needs neither a lock nor write permission. If the
-    // parent is still to be created (it is in `steps`), the directory cannot exist, so skip the stat.
-    const isInNew = this.steps.has(path.slice(0, path.lastIndexOf("/") + 1).slice(0, -1));
-    const found = isInNew
-      ? undefined
-      : await client.stat(path, { signal }).catch((error: unknown) => {
-          if (!(error instanceof SafefileError) || error.status === "UNAVAILABLE") throw error;
-        });
-    if (found?.type === FileType.DIRECTORY) return found.mode;
-    if (this.way === "plan") {
-      this.steps.set(path, { action: "directory", path, mode: newModeOf(mode) });
+    return await client.stat(path, { signal }).catch((error: unknown) => {
+      if (!(error instanceof SafefileError) || error.status === "UNAVAILABLE") throw error;
+      return ["PATH_NOT_FOUND", "PATH_INVALID"].includes(error.reason ?? "") ? undefined : "hidden";
+    });
+  }
+
+  /**
+   * Makes the directory unless it exists, and returns the widest mode that it can have. Returns undefined if a policy
+   * leaves it to the first write below it, which makes its missing parents.
+   */
+  async #create({ isEmpty, isSticky }: LocalDirectory, path: string, mode: number): Promise<number | undefined> {
+    const { context, options, way } = this;
+    const copied = { mode, keepRights: true, ...(isSticky && { sticky: true }) };
+    if (way.is === "steps") {
+      const isUsual = mode === USUAL_MODE && !isSticky;
+      if (way.denied !== undefined && !isEmpty && (isUsual || path === way.denied)) return undefined;
+      this.steps.set(path, { action: "directory", path, ...copied });
       return mode;
     }
     try {
-      const { file } = await client.makeDirectory(path, {
-        mode,
-        keepRights: true,
-        allowExisting: true,
-        labels,
-        lockId,
-        signal,
-      });
-      return file?.mode ?? mode;
+      const asked = { ...copied, allowExisting: true, labels: options.label, lockId: options.lockId };
+      const { file } = await context.client.makeDirectory(path, { ...asked, signal: context.signal });
+      // A caller that may not read it gets the mode 0.
+      return file?.mode || mode;
     } catch (error) {
-      // An access policy may allow writing files below the directory, but deny `makeDirectory`. The first write then
-      // creates the directory implicitly, with USUAL_MODE. So ignore the denial, unless the directory is empty (no
-      // write would create it) or its local mode keeps users out.
-      const isDenied = error instanceof SafefileError && error.status === "PERMISSION_DENIED";
-      if (!isDenied || isEmpty || shutOutBy(mode) !== 0) throw error;
-      return USUAL_MODE;
+      if (!(error instanceof SafefileError && error.status === "PERMISSION_DENIED") || isEmpty) throw error;
+      return undefined;
     }
   }
 }
-
-/**
- * The permission bits that a directory of this mode makes ineffective below it: 0o070 if the group may not traverse it,
- * and 0o007 if others may not.
- */
-const shutOutBy = (mode: number): number => (mode & 0o010 ? 0 : 0o070) | (mode & 0o001 ? 0 : 0o007);

@@ -37,17 +37,27 @@ export interface PutOptions extends ExcludeFlags {
 /** The largest content of one WriteFile call. A larger file is uploaded as a stream. */
 export const WRITE_BYTES_MAX = 1024 * 1024;
 
+/** A file of a tree, fitted to the directories that it comes into. */
+export type Fitted<File = LocalFile> = File & {
+  /** The mode to set also if the file exists. */
+  readonly namedMode?: number | undefined;
+  /** The mode to report, if it is narrower than the one that the file would have got. */
+  readonly narrowedMode?: number | undefined;
+};
+
 /** A local file to send. It has no mode if it only holds what came from a pipe. */
-export type SentFile = Omit<LocalFile, "mode"> & { readonly mode: number | undefined };
+export type SentFile = Fitted<Omit<LocalFile, "mode">> & { readonly mode: number | undefined };
 
 export function changeOf(file: SentFile, options: PutOptions, requestId: string) {
   const modifiedTime = options.keepTimes ? { modifiedTime: timeOf(file.mtimeNs) } : {};
-  const mode = options.mode ?? file.mode;
-  return { ...changeOptions(options), requestId, mode, keepRights: keepsRights(options), ...modifiedTime };
+  return { ...changeOptions(options), requestId, ...modeOptionsOf(file, options), ...modifiedTime };
 }
 
-/** Only `--mode` changes the rights of a file on the volume. */
-export const keepsRights = ({ mode }: PutOptions): boolean => mode === undefined;
+/** The mode of a source is only for a new file. A named one is set as it is. */
+export function modeOptionsOf<Mode>(file: Fitted<{ readonly mode: Mode }>, options: PutOptions) {
+  const named = options.mode ?? file.namedMode;
+  return { mode: named ?? file.mode, keepRights: named === undefined };
+}
 
 /** What became of one file. */
 export interface Sent {

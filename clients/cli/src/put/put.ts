@@ -1,14 +1,14 @@
 import { randomUUID } from "node:crypto";
-import { mkdtemp, realpath, rm, stat, writeFile } from "node:fs/promises";
+import { mkdtemp, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { localAttributesOf } from "@safefile/client/internal/sync/local-attributes";
 import { fileOf } from "@safefile/client/internal/sync/local-tree";
 import type { Uncopied } from "@safefile/client/internal/sync/uncopied";
-import { rawTextOf, spelled } from "#services/model/paths/spelling.js";
+import { spelled } from "#services/model/paths/spelling.js";
 import { changedLine, changeOptions } from "../change.js";
 import { baseName, type CommandContext, filePath, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
+import { copiedModeOf } from "../local-rights.js";
 import { sourceName, withPulse, withSource } from "../local-source.js";
 import { onDisk } from "../names.js";
 import { withProducer } from "../producer.js";
@@ -41,11 +41,8 @@ export async function put(context: CommandContext, local: string, target: string
     : target;
   if (!found.isFile()) return putPiped(context, local, filePath(into), options);
   const file = fileOf(local, filePath(into), found);
-  // Resolve symbolic links, so that the attributes are read from the target. That fails for a deleted file behind
-  // /dev/fd, so fall back to the given path.
-  const real = await realpath(onDisk(local), "buffer").then(rawTextOf, () => local);
-  const { plainModes, uncopied } = await localAttributesOf([{ ...file, local: real }], context.signal);
-  await putFile(context, { ...file, mode: plainModes.get(real) ?? file.mode }, options, uncopied);
+  const { mode, uncopied } = await copiedModeOf(file, context.signal);
+  await putFile(context, { ...file, mode }, options, uncopied);
 }
 
 /** `put --run COMMAND PATH` */

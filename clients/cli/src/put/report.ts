@@ -5,7 +5,9 @@ import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "../left-out.js";
 import { shellWord } from "../names.js";
+import { Narrowings } from "../narrowings.js";
 import { ownersDocument } from "../shown.js";
+import type { Fitted } from "./file.js";
 
 export const sizeOf = (entry: LocalFile | LocalLink): number => ("target" in entry ? 0 : entry.sizeBytes);
 
@@ -18,7 +20,8 @@ export class PutReport {
   /** How many calls in a row the service has not answered. */
   unanswered = 0;
   readonly operationIds: string[] = [];
-  readonly #caveats = { ownersNotKept: 0n, attributesNotKept: 0n };
+  readonly narrowings: Narrowings;
+  readonly #caveats = { ownersNotKept: 0n, attributesNotKept: 0n, modesWidened: 0n };
   readonly #counts = { written: 0, unchanged: 0, failed: 0, leftOut: 0 };
   #exitCode: number = EXIT.ok;
 
@@ -27,6 +30,7 @@ export class PutReport {
     private readonly tree: LocalTree,
     private readonly isDryRun: boolean,
   ) {
+    this.narrowings = new Narrowings(context.output, isDryRun);
     this.filesTotal = tree.files.length + tree.links.length;
     this.bytesTotal = tree.files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
@@ -51,7 +55,7 @@ export class PutReport {
 
   async succeed(
     path: string,
-    entry: LocalFile | LocalLink,
+    entry: Fitted | LocalLink,
     state: "written" | "unchanged",
     details: object = {},
   ): Promise<void> {
@@ -67,11 +71,14 @@ export class PutReport {
       ...details,
     };
     await this.context.output.item(document, isPlanned ? `would write ${path}` : undefined);
+    const narrowedMode = "target" in entry ? undefined : entry.narrowedMode;
+    if (state === "written" && narrowedMode !== undefined) await this.narrowings.add(path, narrowedMode);
   }
 
   countCaveats(result: MutationResult): void {
     this.#caveats.ownersNotKept += result.ownersNotKept;
     this.#caveats.attributesNotKept += result.attributesNotKept;
+    this.#caveats.modesWidened += result.modesWidened;
     this.context.output.warn(result.warnings);
   }
 
@@ -109,6 +116,7 @@ export class PutReport {
           operationIds: this.operationIds,
         },
         ...ownersDocument(this.#caveats),
+        ...this.narrowings.end(),
         ...this.tree.uncopied,
         ...(this.isDryRun && { dryRun: true }),
       },

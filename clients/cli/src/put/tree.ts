@@ -12,7 +12,7 @@ import { shownName } from "../names.js";
 import { observed, transfer } from "../sync/transfer.js";
 import { isRefusal, type Piece, pieceOf, sameIn, writtenIn } from "./batches.js";
 import { PutDirectories } from "./directories.js";
-import { keepsRights, type PutOptions } from "./file.js";
+import type { PutOptions } from "./file.js";
 import { againWith, PutReport } from "./report.js";
 import { putSingly } from "./singly.js";
 
@@ -53,6 +53,8 @@ class TreePut {
   /** The index of the first batch that is written file by file. Infinity if there is none. */
   #singlyFrom: number;
   #batchesDone = 0;
+  /** A directory that the caller may not make. */
+  #denied: string | undefined;
   /** What is still to be written, by relative path. */
   readonly #open: Map<string, LocalFile | LocalLink>;
 
@@ -98,14 +100,35 @@ class TreePut {
         : "the tree cannot be written in one transaction";
       context.output.note(`safefile: ${cause}, so each file is written by itself`);
     }
-    const directories = new PutDirectories(context, options, this.#pathOf);
+    const directories = new PutDirectories(context, options, this.#pathOf, { is: "calls" });
     await directories.make(this.tree.directories, (path, error) => report.fail(path, error));
-    await this.#leaveOutExposed(directories);
-    const singles = { entries: [...this.#open.values()], run: this.#run, report, pathOf: this.#pathOf };
+    for (const [relative, mode] of directories.narrowed) await report.narrowings.add(this.#pathOf(relative), mode);
+    await this.#leaveOutBlocked(directories);
+    const open = [...this.#open.values()];
+    const files = await directories.fit(open.filter((entry): entry is LocalFile => !("target" in entry)));
+    const singles = {
+      entries: [...files, ...open.filter((entry) => "target" in entry)],
+      run: this.#run,
+      report,
+      pathOf: this.#pathOf,
+    };
     await report.end(requestId, await putSingly(context, singles, options));
   }
 
+  /** A policy may allow the files of a directory, but not the directory itself. Their writes then make it. */
   async #inBatches(local: string): Promise<void> {
+    try {
+      await this.#writeBatches(local);
+    } catch (error) {
+      const path = isReason(error, "PERMISSION_DENIED") ? error.metadata.path : undefined;
+      const isImplicit = this.tree.directories.some((each) => !each.isEmpty && this.#pathOf(each.relative) === path);
+      if (!isImplicit || this.#denied !== undefined || this.#batchesDone > 0) throw error;
+      this.#denied = path;
+      await this.#writeBatches(local);
+    }
+  }
+
+  async #writeBatches(local: string): Promise<void> {
     const { context, options, report, target } = this;
     const written: Piece[] = [];
     try {
@@ -126,7 +149,8 @@ class TreePut {
     } finally {
       const isListed = context.output.json && !options.dryRun && written.length > 0;
       const files = isListed ? await writtenIn(context, target, new Set(report.operationIds)) : undefined;
-      for (const { step, entry } of written) {
+      for (const { step, entry, narrowedMode } of written) {
+        if (step && narrowedMode !== undefined) await report.narrowings.add(step.path, narrowedMode);
         if (!step || !entry) continue;
         const revision = files?.get(step.path)?.revision;
         this.#open.delete(entry.relative);
@@ -139,14 +163,11 @@ class TreePut {
     const { context, options } = this;
     const steps = batch.flatMap(({ step }) => step ?? []);
     if (steps.length === 0) return;
-    const writes = steps.filter(({ action }) => action !== "directory");
+    // A file that this run narrows needs no named mode in a rerun, which must have the same id.
+    const writes = steps.flatMap((step) => (step.action === "directory" ? [] : { ...step, keepRights: undefined }));
     const requestId = `${this.#run}.${digestOfSteps(writes.length > 0 ? writes : steps, options.label)}`;
     try {
-      const { result } = await transfer(context, `put ${this.target || "."}`, steps, {
-        ...options,
-        requestId,
-        keepRights: keepsRights(options),
-      });
+      const { result } = await transfer(context, `put ${this.target || "."}`, steps, { ...options, requestId });
       if (options.dryRun) return;
       this.report.operationIds.push(result.operationId);
       this.report.countCaveats(result);
@@ -160,9 +181,8 @@ class TreePut {
 
   async #piecesOf(local: string): Promise<Piece[]> {
     const { context, options, report, tree } = this;
-    const directories = new PutDirectories(context, options, this.#pathOf, "plan");
+    const directories = new PutDirectories(context, options, this.#pathOf, { is: "steps", denied: this.#denied });
     await directories.make(tree.directories, (_, error) => Promise.reject(error));
-    await this.#leaveOutExposed(directories);
     const files = tree.files.filter(({ relative }) => this.#open.has(relative));
     const { digested, unread, vanished, changing } = await readFiles(observed(context), local, files);
     const isSame = options.ifChanged ? await sameIn(context, this.target, digested, options) : undefined;
@@ -174,8 +194,10 @@ class TreePut {
     // directories in place, splits the list into the same batches.
     const pieces: Piece[] = tree.directories.map(({ relative }) => ({
       step: directories.steps.get(this.#pathOf(relative)),
+      narrowedMode: directories.narrowed.get(relative),
     }));
-    for (const entry of [...digested, ...tree.links.filter(({ relative }) => this.#open.has(relative))]) {
+    const links = tree.links.filter(({ relative }) => this.#open.has(relative));
+    for (const entry of [...(await directories.fit(digested)), ...links]) {
       const path = this.#pathOf(entry.relative);
       if (!isSame?.(entry)) pieces.push(pieceOf(path, entry, options));
       else if (this.#open.delete(entry.relative)) await report.succeed(path, entry, "unchanged");
@@ -183,9 +205,10 @@ class TreePut {
     return pieces;
   }
 
-  async #leaveOutExposed(directories: PutDirectories): Promise<void> {
+  /** Reports the entries whose directory could not be made. */
+  async #leaveOutBlocked(directories: PutDirectories): Promise<void> {
     for (const entry of this.#open.values()) {
-      const reason = directories.obstacleTo("target" in entry ? { ...entry, mode: 0 } : entry);
+      const reason = directories.obstacleTo(entry.relative);
       if (reason === undefined) continue;
       await this.report.leaveOut({ path: shownName(entry.local), type: "file", reason });
       this.report.pass(entry);

@@ -200,7 +200,7 @@ export async function watchRestore(
     { label: "restore", notableOnly, dryRun, savesDrops: saveTo !== undefined && !dryRun },
     async (item, seen) => {
       const isFew = item.note === "" || notes.add(item.path, shownName(item.note));
-      const isShown = dryRun ? !QUIET.has(item.action) : item.action === RestoreAction.LEFT && isFew;
+      const isShown = dryRun ? item.narrowed || !QUIET.has(item.action) : item.action === RestoreAction.LEFT && isFew;
       await output.item(
         { event: "item", cursor: seen, ...itemDocument(item) },
         isShown ? itemLine(item, dryRun) : undefined,
@@ -237,6 +237,7 @@ export async function watchRestore(
 export const HIDDEN = "Paths that you may not read are not named; the audit trail has those that were refused.";
 
 function itemLine(item: RestoreItem, dryRun: boolean): string {
+  if (item.narrowed && item.action === RestoreAction.KEPT) return `would narrow ${item.path}`;
   if (dryRun && item.replaces)
     return `would replace ${item.path}${item.sourceRevision > 0n ? ` with revision ${item.sourceRevision}` : ""}`;
   const [done, planned] = VERBS[item.action] ?? [

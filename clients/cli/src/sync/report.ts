@@ -1,6 +1,7 @@
 import type { SyncChange, SyncSummary } from "@safefile/client";
 import { sizeText } from "#services/model/size-text.js";
 import type { CommandContext } from "../command-context.js";
+import { Narrowings } from "../narrowings.js";
 
 export interface ReportFlags {
   readonly dryRun?: boolean | undefined;
@@ -17,11 +18,23 @@ export async function listChanges(
   { dryRun, verbose }: ReportFlags,
 ): Promise<void> {
   if (!output.json && !dryRun && !verbose) return;
-  const documentOf = (change: SyncChange) => ({ event: "change", ...change });
+  const documentOf = ({ narrowedMode: _, ...change }: SyncChange) => ({ event: "change", ...change });
   const lineOf = ({ action, path, type }: SyncChange): string =>
     `${dryRun ? `would ${action}` : DONE[action]} ${path}${type === "directory" ? "/" : ""}`;
   for (let at = 0; at < changes.length; at += PAGE_SIZE)
     await output.items(changes.slice(at, at + PAGE_SIZE), documentOf, lineOf);
+}
+
+/** Names the entries that got a narrower mode, and returns their count for the last document. */
+export async function listNarrowed(
+  { output }: CommandContext,
+  changes: readonly SyncChange[],
+  { dryRun }: ReportFlags,
+) {
+  const narrowings = new Narrowings(output, dryRun);
+  for (const { path, narrowedMode } of changes)
+    if (narrowedMode !== undefined) await narrowings.add(path, narrowedMode);
+  return narrowings.end();
 }
 
 /** The counts of a plan, as JSON and as text. */

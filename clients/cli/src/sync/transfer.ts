@@ -15,7 +15,6 @@ import { TransferGarbage } from "../transfer-garbage.js";
 
 export interface TransferFlags extends Pick<ChangeFlags, "requestId" | "label" | "lockId"> {
   readonly dryRun?: boolean | undefined;
-  readonly keepRights?: boolean | undefined;
 }
 
 export function observed({ client, signal, timeoutMs, output, progress: options }: CommandContext): SyncContext {

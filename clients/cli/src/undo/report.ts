@@ -5,7 +5,7 @@ import type { Output } from "../output.js";
 import { Reasons } from "../reasons.js";
 import { HIDDEN, remarksOn } from "../restore/restore.js";
 import { checkComplete } from "../restore/watch.js";
-import { caveatsDocument } from "../shown.js";
+import { caveatsDocument, permissionsDocument } from "../shown.js";
 
 /** Prints what becomes of each path of an undo, and counts it. */
 export class Report {
@@ -25,7 +25,8 @@ export class Report {
     else if (action === RestoreAction.LEFT) this.#open.push({ path, action: "left", reason: note });
     else if (action === RestoreAction.FAILED) this.#open.push({ path, action: "failed", reason: error?.message ?? "" });
     else if (action === RestoreAction.DELETED) await this.#done(item, "deleted", "delete");
-    if (action === RestoreAction.RESTORED && note) this.#notes.add(path, shownName(note));
+    else if (item.narrowed) await this.output.item({ event: "item", path, action: "kept", narrowed: true, note });
+    if (note && (action === RestoreAction.RESTORED || item.narrowed)) this.#notes.add(path, shownName(note));
   }
 
   #done(item: RestoreItem, action: "restored" | "deleted", verb: string): Promise<void> {
@@ -35,7 +36,7 @@ export class Report {
     const sourceRevision = Number(item.sourceRevision);
     const name = `${shownName(path)}${type === "directory" ? "/" : ""}`;
     return this.output.item(
-      { event: "item", path, action, type, sourceRevision },
+      { event: "item", path, action, type, sourceRevision, ...permissionsDocument(item) },
       `${this.isDryRun ? `would ${verb}` : action} ${name}${sourceRevision > 0 ? ` ${this.isDryRun && item.replaces ? "with" : "to"} revision ${sourceRevision}` : ""}`,
     );
   }

@@ -308,10 +308,22 @@ class Client(Elections):
         return (await self._connection.change(self._files.CopyFile, request, options)).result
 
     async def make_directory(
-        self, path: StrPath, *, mode: int | None = None, allow_existing: bool = False, **options: Unpack[ChangeOptions]
+        self,
+        path: StrPath,
+        *,
+        mode: int | None = None,
+        sticky: bool = False,
+        keep_rights: bool = False,
+        allow_existing: bool = False,
+        **options: Unpack[ChangeOptions],
     ) -> MutationResult:
-        """Makes a directory and its missing parents."""
-        request = requests.make_directory(self._volume(options), path, mode, allow_existing, options)
+        """Makes a directory and its missing parents.
+
+        `keep_rights` takes `mode` as that of a source that is copied, so the umask or a default ACL still applies.
+        """
+        request = requests.make_directory(
+            self._volume(options), path, mode, sticky, keep_rights, allow_existing, options
+        )
         return (await self._connection.change(self._files.MakeDirectory, request, options)).result
 
     async def remove(

@@ -22,7 +22,7 @@ from safefile.keywords import checks_keywords
 from safefile.options import CallOptions, ChangeOptions, plan_of
 from safefile.path import StrPath, path_of
 from safefile.settings import WHOLE_BYTES_MAX
-from safefile.source import umask_of
+from safefile.source import mode_of
 from safefile.upload_state import UploadState
 from safefile.v1.common_pb2 import FileInfo, MutationResult, Revision
 from safefile.v1.file_ops_service_pb2 import (
@@ -101,8 +101,7 @@ class Contents(Trees):
         holds; of an iterable or a file that cannot seek, it keeps up to 16 MiB for that. With `size_bytes` and
         `sha256` of the whole the server refuses anything else.
 
-        Without `mode`, if the source is a path or a named file that the group or others may not read, a new file is
-        closed to them, too.
+        Without `mode`, if the source is a path or a named file, a new file gets its mode.
 
         `upload_id` is the name under which the service keeps the bytes when the stream breaks: give one to go on with
         an upload of an earlier process. `on_progress` is told how many bytes were sent, `on_resumed` from where the
@@ -112,9 +111,9 @@ class Contents(Trees):
             size_bytes = memoryview(source).nbytes if size_bytes is None else size_bytes
             sha256 = hashlib.sha256(source).digest() if sha256 is None else sha256
         opened = AsyncSource(source, is_steady=True)
-        umask = umask_of(source) if mode is None else 0
+        copied = mode_of(source) if mode is None else None
         header = requests.upload_header(
-            self._volume(options), path, mode, update_time, size_bytes, sha256, options, umask
+            self._volume(options), path, mode, update_time, size_bytes, sha256, options, copied
         )
         claim = self._connection.own_locks.claim(header)
         state = UploadState(

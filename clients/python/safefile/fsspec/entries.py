@@ -17,7 +17,8 @@ _TYPES = {v1.FILE_TYPE_FILE: "file", v1.FILE_TYPE_DIRECTORY: "directory", v1.FIL
 
 def entry_of(file: v1.FileInfo) -> Entry:
     """`version_id` is None for a file that is no revision, because another program has written it."""
-    return _entry(file, _TYPES.get(file.type, "other"), file.update_time.ToNanoseconds())
+    entry = _entry(file, _TYPES.get(file.type, "other"), file.update_time.ToNanoseconds())
+    return entry | {"sticky": True} if file.sticky else entry
 
 
 def version_of(revision: v1.Revision) -> Entry:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 import errno
 import os
+import stat
 from glob import has_magic
 from pathlib import Path
 from typing import IO, Any, cast
@@ -25,7 +26,7 @@ from safefile.fsspec.transaction import SafefileTransaction, lineage_of
 from safefile.fsspec.write_cache import gives_up_half_written
 from safefile.options import ChangeOptions
 from safefile.path import path_of
-from safefile.source import umask_of
+from safefile.source import mode_of
 from safefile.tree_transaction import TreeTransaction
 from safefile.v1.common_pb2 import MutationResult
 
@@ -104,20 +105,18 @@ class SafefileFileSystem(ReadingFileSystem):
             self._link(self._live(rpath), os.readlink(lpath), options)
             return
         if os.path.isdir(lpath):
-            closed = umask_of(Path(lpath))
-            bits = 0o755 & ~closed if closed else None
-            self.makedirs(rpath, exist_ok=True, mode=bits, **given.for_directory(options))
+            # The owner may always write, or the replica could not fill the directory. Windows has no modes.
+            bits = os.stat(lpath).st_mode
+            copied = {"mode": bits & 0o777 | 0o700, "sticky": bool(bits & stat.S_ISVTX), "keep_rights": True}
+            self._make_directory(rpath, True, given.for_directory(options), copied if os.name == "posix" else {})
             return
         if gives_up_half_written(rpath):
             return
         path, size_bytes = self._live(rpath), os.path.getsize(lpath)
         callback.set_size(size_bytes)
         if self._intrans:
-            # A transaction has one umask for all its files, so a private one that is new needs a mode.
-            closed = umask_of(Path(lpath))
-            is_new = closed and (self.transaction.removes(path) or self._type_of(path) is None)
             with open(lpath, "rb") as content:
-                self.transaction.write(path, content, options, 0o644 & ~closed if is_new else None)
+                self.transaction.write(path, content, options, mode_of(content))
             callback.absolute_update(size_bytes)
         else:
             self._fenced().upload(
@@ -142,9 +141,11 @@ class SafefileFileSystem(ReadingFileSystem):
         self.makedirs(path, **options)
 
     def makedirs(self, path: str, exist_ok: bool = False, mode: int | None = None, **options: Any) -> None:
-        options = given.for_change("mkdir", options, self._intrans)
         # This is the default of os.mkdir and of pathlib, which leaves the mode to the file system.
-        options["mode"] = None if mode == 0o777 else mode
+        self._make_directory(path, exist_ok, options, {"mode": None if mode == 0o777 else mode})
+
+    def _make_directory(self, path: str, exist_ok: bool, options: given.Options, bits: given.Options) -> None:
+        options = given.for_change("mkdir", options, self._intrans) | bits
         # fsspec makes the parent of each file that it writes. Looking first needs neither a lock nor a right there.
         path = self._live(path)
         found = None if self._intrans and self.transaction.removes(path) else self._type_of(path)

@@ -21,10 +21,10 @@ _ACL = "system.posix_acl_access"
 
 
 @contextlib.contextmanager
-def replacing(path: StrPath, umask: int = 0) -> Iterator[IO[bytes]]:
+def replacing(path: StrPath, new_mode: int = 0o666) -> Iterator[IO[bytes]]:
     """The file gets all that the block writes, or stays as it is. It keeps its rights, and a link to it stays a link.
 
-    A new one lacks the bits of `umask`, besides those of the process. A pipe or a device is written to directly.
+    A new one gets `new_mode`, less the umask of the process. A pipe or a device is written to directly.
     """
     try:
         before = os.stat(path)
@@ -40,7 +40,7 @@ def replacing(path: StrPath, umask: int = 0) -> Iterator[IO[bytes]]:
     target = os.path.realpath(path)
     os.makedirs(os.path.dirname(target), exist_ok=True)
     staged = _staged_beside(target)
-    mode = 0o600 if before else 0o666 & ~umask
+    mode = 0o600 if before else new_mode
     try:
         with open(staged, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
             yield file

@@ -6,6 +6,7 @@ import contextlib
 import datetime
 import os
 import re
+import stat
 import warnings
 from collections.abc import Sequence
 from glob import has_magic
@@ -24,7 +25,6 @@ from safefile.fsspec.local_file import make_links, remove_link, replacing
 from safefile.fsspec.parquet_cleanup import spare_local_files
 from safefile.fsspec.past_tree import PastTree, point_from
 from safefile.path import path_of
-from safefile.source import shut_out_by
 
 _VERSIONED = re.compile(r"(.+)\?version_id=([0-9]+)", re.DOTALL)
 
@@ -159,14 +159,14 @@ class ReadingFileSystem(FencedFileSystem):
         if tree and kind in ("file", "directory") and os.path.abspath(lpath) not in tree.named:
             remove_link(lpath)
         if kind == "directory":
-            os.makedirs(lpath, 0o777 & ~self._closed_at(rpath, options), exist_ok=True)
+            os.makedirs(lpath, self._mode_at(rpath, options) | 0o700, exist_ok=True)
         elif tree and kind == "link":
             tree.links[lpath] = self.info(rpath, **options)["destination"]
         elif tree and kind == "other":
             warnings.warn(f"{rpath} is a special file, and was skipped.", RuntimeWarning, stacklevel=2)
         else:
             local = (
-                replacing(lpath, self._closed_at(rpath, options))
+                replacing(lpath, self._mode_at(rpath, options) & 0o777 | 0o600)
                 if outfile is None
                 else contextlib.nullcontext(outfile)
             )
@@ -176,9 +176,10 @@ class ReadingFileSystem(FencedFileSystem):
                     target.write(data)
                     callback.relative_update(len(data))
 
-    def _closed_at(self, path: str, options: given.Options) -> int:
-        """The permission bits that a new local copy must not get. The root of the volume shows no mode."""
-        return shut_out_by(self.info(path, **options).get("mode", 0)) if self._strip_protocol(path) else 0
+    def _mode_at(self, path: str, options: given.Options) -> int:
+        """The mode for a new local copy, with the sticky bit of a directory. The root of the volume shows no mode."""
+        entry = self.info(path, **options) if self._strip_protocol(path) else {"mode": 0o777}
+        return int(entry.get("mode", 0)) | (stat.S_ISVTX if entry.get("sticky") else 0)
 
     def _list(self, path: str, recursive: bool, options: given.Options) -> list[Entry]:
         """The entries of a directory. Anything else is its own only entry."""

@@ -12,6 +12,7 @@ from typing import IO, Any, Literal, NamedTuple, NoReturn, TypeAlias, cast
 from fsspec.transaction import Transaction
 
 from safefile.options import ChangeOptions
+from safefile.source import UploadSource
 from safefile.tree_transaction import Condition, TreeTransaction
 from safefile.v1.file_ops_service_pb2 import LeftOutEntry
 from safefile.v1.tree_service_pb2 import TreeResult
@@ -87,8 +88,11 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
             self.check_untouched(path)
             self._removed[path] = recursive
 
-    def write(self, path: str, content: IO[bytes], options: ChangeOptions, mode: int | None = None) -> None:
-        """Keeps the content in a temporary file, so that many need neither memory nor descriptors."""
+    def write(self, path: str, content: IO[bytes], options: ChangeOptions, copied: int | None = None) -> None:
+        """Keeps the content in a temporary file, so that many need neither memory nor descriptors.
+
+        `copied` is the mode of the local file that it comes from.
+        """
         if unknown := options.keys() - {"etag", "if_revision"}:
             raise TypeError(f"a file in a transaction takes no {min(unknown)}")
         with self._guard:
@@ -100,7 +104,12 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
         for name, value in options.items():
             if value is not None and cast(Any, condition).setdefault(name, value) != value:
                 _refuse(path)
-        self.add(path, lambda steps: steps.write(path, Path(copy.name), mode=mode, **condition), "write")
+        # A path passes on the mode of its file, and a function passes on none. The folder keeps the copy private.
+        kept = Path(copy.name)
+        if copied is not None:
+            kept.chmod(copied | 0o400)
+        source: UploadSource = (lambda: kept.open("rb")) if copied is None else kept
+        self.add(path, lambda steps: steps.write(path, source, **condition), "write")
 
     def complete(self, commit: bool = True) -> None:
         fs, unclosed = self.fs, [file for file in self.files if not file.closed]

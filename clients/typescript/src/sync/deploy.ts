@@ -217,8 +217,8 @@ function checkAdoption({ entries }: TargetTree, isExcluded: IsExcluded): void {
  * them.
  */
 function adoptionSteps({ entries }: TargetTree, root: string): TreeStep[] {
-  return [...entries].flatMap(([relative, { path, mode }]): TreeStep[] => {
-    if (relative === "") return [{ action: "directory", path: root, mode, ifRevision: 0 }];
+  return [...entries].flatMap(([relative, { path, mode, sticky }]): TreeStep[] => {
+    if (relative === "") return [{ action: "directory", path: root, mode, sticky, ifRevision: 0 }];
     return relative.includes("/") ? [] : [{ action: "move", path, target: `${root}/${relative}` }];
   });
 }

@@ -25,6 +25,7 @@ export interface LocalFile {
   readonly sizeBytes: number;
   /** Permission bits. */
   readonly mode: number;
+  /** It has a special bit that is not sent, which is any but the sticky bit of a directory. */
   readonly hasSpecialBits?: boolean;
   readonly hasChosenOwner?: boolean;
   /**
@@ -64,7 +65,9 @@ export interface WalkOptions {
   readonly isComposed?: IsComposed;
 }
 
-type EntryBase = Pick<LocalFile, "local" | "relative" | "mode" | "hasSpecialBits" | "hasChosenOwner">;
+type EntryBase = Pick<LocalFile, "local" | "relative" | "mode" | "hasSpecialBits" | "hasChosenOwner"> & {
+  readonly isSticky?: boolean;
+};
 
 /**
  * Finds all regular files below `root`, sorted. It follows no symbolic link, so it cannot loop. What cannot be read is
@@ -186,7 +189,8 @@ const ownerOf = ({ uid, gid, mode }: BigIntStats) =>
 
 const rightsOf = (stat: BigIntStats) => ({
   mode: Number(stat.mode & 0o777n),
-  ...((stat.mode & 0o7000n) !== 0n && { hasSpecialBits: true }),
+  ...((stat.mode & (stat.isDirectory() ? 0o6000n : 0o7000n)) !== 0n && { hasSpecialBits: true }),
+  ...(stat.isDirectory() && (stat.mode & 0o1000n) !== 0n && { isSticky: true }),
   ...ownerOf(stat),
 });
 

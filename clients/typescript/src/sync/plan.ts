@@ -2,6 +2,7 @@ import { type FileInfo, FileType } from "../gen/safefile/v1/common_pb.js";
 import { timeOf } from "../modified-time.js";
 import { comparable } from "../paths/spelling.js";
 import type { TreeStep } from "../tree-steps.js";
+import { Chain } from "./chain.js";
 import { contentOf } from "./digests.js";
 import type { IsExcluded } from "./excluded.js";
 import { type LeftOut, leftOutOf, relativeOfLeftOut, typeOf } from "./left-out.js";
@@ -32,6 +33,8 @@ export interface Change {
   readonly path: string;
   readonly type: string;
   readonly step: TreeStep;
+  /** Set if the entry gets this mode so that no new user can read it, although its directory is more open. */
+  readonly narrowedMode?: number;
 }
 
 export interface Plan {
@@ -48,6 +51,8 @@ export interface Plan {
   readonly leftOut: readonly LeftOut[];
   /** Whether one of `leftOut` has an invalid name. */
   readonly hasInvalidName: boolean;
+  /** The directories that stay closed, because an entry in each would become readable and cannot be narrowed. */
+  readonly keptClosed: readonly LeftOut[];
 }
 
 /** The changes that make `target` equal to `source`. Throws if an entry that must not be removed is in the way. */
@@ -55,25 +60,44 @@ export function planOf(source: SourceTree, target: TargetTree, options: PlanOpti
   const { removals, occupied, leftOut, hasInvalidName, unreadable } = extrasOf(source, target, options);
   const changes: Change[] = [];
   const replaced = new Set<string>();
+  const chains = new Map<string, Chain>();
   let unchanged = 0;
-  for (const [relative, entry] of source) {
+  for (const [relative, local] of source) {
     if (unreadable.size > 0 && [relative, ...ancestorsOf(relative)].some((each) => unreadable.has(each))) continue;
     const path = target.pathOf(relative);
     const there = target.entries.get(relative);
+    const chain = chains.get(parentOf(relative)) ?? Chain.OPEN;
+    const narrowedMode = narrowedModeOf(local, there, chain);
+    const entry = narrowedMode === undefined ? local : { ...local, mode: narrowedMode };
+    if (local.type === "directory")
+      chains.set(relative, chain.into(local.mode, path === "" ? undefined : (narrowedMode ?? local.mode)));
     if (there && typeOf(there.type) !== entry.type) {
       checkReplaceable(there, relative, occupied.has(relative), options);
       replaced.add(relative);
     }
     // Skip the root of the volume, because its mode cannot be changed.
     const change = path === "" ? undefined : changeOf(path, entry, there, options.times);
-    if (change) changes.push(change);
+    if (change) changes.push(narrowedMode === undefined ? change : { ...change, narrowedMode });
     else if (relative !== "") unchanged += 1;
   }
   const isInTheWay = ({ path }: Change): boolean =>
     ancestorsOf(target.relativeOf(path)).some((each) => replaced.has(each));
   const first = removals.filter(isInTheWay);
   const last = removals.filter((each) => !isInTheWay(each));
-  return { changes: [...first, ...changes, ...last], unchanged, leftOut, hasInvalidName };
+  return { changes: [...first, ...changes, ...last], unchanged, leftOut, hasInvalidName, keptClosed: [] };
+}
+
+/**
+ * The mode that keeps an entry as private as its source, if its own does not. Since directories get their sources' modes,
+ * that happens only below the root of the volume. The same entry keeps what it has of its source's bits, so that no
+ * directory is closed, and a second sync changes nothing.
+ */
+function narrowedModeOf(entry: SourceEntry, there: FileInfo | undefined, chain: Chain): number | undefined {
+  if (entry.type === "symlink" || !chain.isExposed) return undefined;
+  const isSame =
+    there && (entry.type === "file" ? entry.sha256.equals(there.sha256) : there.type === FileType.DIRECTORY);
+  const mode = chain.narrowed(entry.mode, entry.type) | (isSame ? entry.mode & there.mode : 0);
+  return mode === entry.mode ? undefined : mode;
 }
 
 /**
@@ -152,12 +176,15 @@ function changeOf(path: string, entry: SourceEntry, there: FileInfo | undefined,
       type,
       step: { ...stepOf(path, entry, times), ...(type !== "directory" && { ifRevision: 0 }) },
     };
-  const anew = (action: Change["action"], more?: { replaceType: true }): Change => ({
+  const anew = (action: Change["action"], more?: { replaceType: true } | { sticky: false }): Change => ({
     ...{ action, path, type },
     step: { ...stepOf(path, entry, times), ...conditionOf(there), ...more },
   });
   if (typeOf(there.type) !== type) return anew("replace", { replaceType: true });
-  if (type === "directory") return there.mode === (entry.mode | OWNER) ? undefined : anew("update");
+  if (type === "directory") {
+    if (there.mode === (entry.mode | OWNER) && there.sticky === (entry.isSticky ?? false)) return undefined;
+    return anew("update", there.sticky && !entry.isSticky ? { sticky: false } : undefined);
+  }
   if (!(type === "file" ? entry.sha256.equals(there.sha256) : entry.target.equals(there.linkTarget)))
     return anew("replace");
   const isOfTime = !times || isSameTime(entry.mtimeNs, there);
@@ -169,7 +196,8 @@ function changeOf(path: string, entry: SourceEntry, there: FileInfo | undefined,
 
 /** The step that makes `entry` at `path`, without a condition. */
 export function stepOf(path: string, entry: SourceEntry, times: boolean) {
-  if (entry.type === "directory") return { action: "directory" as const, path, mode: entry.mode | OWNER };
+  if (entry.type === "directory")
+    return { action: "directory" as const, path, mode: entry.mode | OWNER, ...(entry.isSticky && { sticky: true }) };
   const time = times && { modifiedTime: timeOf(entry.mtimeNs) };
   if (entry.type === "symlink") return { action: "link" as const, path, target: entry.target, ...time };
   const { sizeBytes, sha256, mode } = entry;
@@ -190,8 +218,10 @@ export function isSameTime(mtimeNs: bigint, { updateTime }: FileInfo): boolean {
   return lagNs <= TIME_ERROR_NS || TIME_UNITS_NS.some((unitNs) => lagNs < unitNs && thereNs % unitNs === 0n);
 }
 
+export const parentOf = (relative: string): string => relative.slice(0, Math.max(0, relative.lastIndexOf("/")));
+
 /** The directories above a relative path, without the root. */
-function ancestorsOf(relative: string): string[] {
+export function ancestorsOf(relative: string): string[] {
   const ancestors: string[] = [];
   for (let end = relative.lastIndexOf("/"); end > 0; end = relative.lastIndexOf("/", end - 1))
     ancestors.push(relative.slice(0, end));

@@ -24,7 +24,7 @@ export const summaryOf = (
   results: readonly MutationResult[],
   notices: readonly SyncNotice[],
 ): SyncSummary => ({
-  changes: changes.map(({ action, path, type, step }) => ({ action, path, type, sentBytes: bytesOf([step]) })),
+  changes: changes.map(({ step, ...change }) => ({ ...change, sentBytes: bytesOf([step]) })),
   unchanged,
   results,
   notices,

@@ -9,11 +9,13 @@ import { contextOf, type LocalTreeOptions, type RecordingContext, type SyncConte
 import { withDescendants } from "./excluded.js";
 import type { LeftOut } from "./left-out.js";
 import { againIfChanged } from "./local-change.js";
+import { Openings } from "./openings.js";
 import { type Plan, type PlanOptions, planOf } from "./plan.js";
+import type { SourceTree } from "./source-tree.js";
 import { type SyncSummary, summaryOf } from "./summary.js";
 import { SyncError } from "./sync-error.js";
 import { TargetTree } from "./target-tree.js";
-import { batchesOf, digestOfSteps, resumableId, transfer } from "./transfer.js";
+import { digestOfSteps, resumableId, transfer } from "./transfer.js";
 
 export interface SyncOptions extends LocalTreeOptions {
   /** Also delete what the local directory lacks, except what is excluded. */
@@ -23,15 +25,20 @@ export interface SyncOptions extends LocalTreeOptions {
   readonly requestId?: string | undefined;
 }
 
-/** A sync has made its changes, and could not delete or list some entries of the volume. */
+/** A sync has made its changes, and could not delete, list or open some entries of the volume. */
 export class IncompleteSyncError extends SyncError {
   constructor(
     readonly summary: SyncSummary,
     readonly leftOut: readonly LeftOut[],
     /** Whether one of `leftOut` has an invalid name. */
     readonly hasInvalidName: boolean,
+    /** The directories that stay closed, because an entry in each would become readable and cannot be narrowed. */
+    readonly keptClosed: readonly LeftOut[] = [],
   ) {
-    super("incomplete", `The sync has left out ${leftOut[0]?.path}: ${leftOut[0]?.reason}.`, "`leftOut` lists all.");
+    const [first, what, list] = leftOut[0]
+      ? [leftOut[0], "left out", "leftOut"]
+      : [keptClosed[0], "not opened", "keptClosed"];
+    super("incomplete", `The sync has ${what} ${first?.path}: ${first?.reason}.`, `\`${list}\` lists all.`);
   }
 }
 
@@ -53,7 +60,7 @@ export async function sync(
 
 async function syncOnce(context: RecordingContext, local: string, root: string, options: SyncOptions & PlanOptions) {
   const { source, target } = await readBoth(context, local, root, options.isExcluded);
-  let plan = planOf(source, target, options);
+  let plan = await guardedPlanOf(context, source, target, options);
   if (isEmpty(source) && !options.allowEmpty && plan.changes.some(({ action }) => action === "delete"))
     throw new SyncError(
       "source-empty",
@@ -69,7 +76,7 @@ async function syncOnce(context: RecordingContext, local: string, root: string, 
     // reverted since. Compare the trees again, and send what still differs.
     const now = await TargetTree.list(context, root, context.signal);
     await now.learnDigests(context, filesOf(source));
-    const left = planOf(source, now, options);
+    const left = await guardedPlanOf(context, source, now, options);
     if (left.changes.length === 0) return resultOf(context, plan, results);
     if (options.requestId && left.changes.length >= plan.changes.length)
       throw new SyncError(
@@ -80,19 +87,20 @@ async function syncOnce(context: RecordingContext, local: string, root: string, 
   }
 }
 
-async function carryOut(
+const guardedPlanOf = (
   context: SyncContext,
+  source: SourceTree,
   target: TargetTree,
-  { changes }: Plan,
-  options: SyncOptions,
-  salt: string,
-) {
+  options: SyncOptions & PlanOptions,
+) => new Openings(target, planOf(source, target, options)).guarded(context, source, options);
+
+async function carryOut(context: SyncContext, target: TargetTree, plan: Plan, options: SyncOptions, salt: string) {
   const { root } = target;
-  const batches = batchesOf(changes.map(({ step }) => step));
+  const batches = new Openings(target, plan).batches();
   if (batches.length > 1 && !options.inBatches)
     throw new SyncError(
       "too-many-changes",
-      `${changes.length} paths differ, and one transaction takes ${TREE_PATHS_MAX}.`,
+      `${plan.changes.length} paths differ, and one transaction takes ${TREE_PATHS_MAX}.`,
       "Nothing was changed; set `inBatches`. Each batch is atomic by itself.",
     );
   const results: MutationResult[] = [];
@@ -134,6 +142,8 @@ async function isTypeConflict(error: unknown, context: SyncContext, target: Targ
 
 function resultOf({ notices }: RecordingContext, plan: Plan, results: readonly MutationResult[]): SyncSummary {
   const summary = summaryOf(plan, results, notices);
-  if (plan.leftOut.length > 0) throw new IncompleteSyncError(summary, plan.leftOut, plan.hasInvalidName);
+  const { leftOut, hasInvalidName, keptClosed } = plan;
+  if (leftOut.length + keptClosed.length > 0)
+    throw new IncompleteSyncError(summary, leftOut, hasInvalidName, keptClosed);
   return summary;
 }

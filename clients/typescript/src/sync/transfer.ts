@@ -14,7 +14,6 @@ import { eachParallel } from "./pool.js";
 export interface TransferOptions extends Pick<LocalTreeOptions, "labels" | "lockId" | "dryRun"> {
   readonly requestId?: string | undefined;
   readonly umask?: number | undefined;
-  readonly keepRights?: boolean | undefined;
 }
 
 const CHECKS_PARALLEL = 8;
@@ -38,13 +37,12 @@ export async function transfer(
   steps: readonly TreeStep[],
   options: TransferOptions,
 ): Promise<TreeChanged> {
-  const { requestId, labels, lockId, umask, keepRights } = options;
+  const { requestId, labels, lockId, umask } = options;
   const sent = {
     ...(requestId !== undefined && { requestId }),
     ...(labels && { labels }),
     ...(lockId !== undefined && { lockId }),
     umask,
-    keepRights,
     validateOnly: options.dryRun ?? false,
     signal,
   };

@@ -109,15 +109,17 @@ final class Contents {
             String path, String volume, UploadSource source, MutationOptions change, UploadOptions given) {
         String uploadId =
                 given.uploadId != null ? given.uploadId : UUID.randomUUID().toString();
+        MutationOptions copying = change.toBuilder().setKeepRights(true).build();
         UploadHeader.Builder header = UploadHeader.newBuilder()
                 .setVolume(volume)
                 .setPath(path)
-                .setOptions(change.toBuilder().setUmask(given.mode == null ? source.umask() : 0))
+                .setOptions(change)
                 .setUploadId(uploadId)
                 .setExplicitEnd(true);
         // With replay_bytes the service keeps a broken upload for minutes, and a caller that names one expects a day.
         if (!source.isReplayable() && given.uploadId == null) header.setReplayBytes(ReplayWindow.BYTES);
         if (given.mode != null) header.setMode(given.mode);
+        else source.mode().ifPresent(bits -> header.setMode(bits).setOptions(copying));
         if (given.updateTime != null) header.setUpdateTime(Protos.timestamp(given.updateTime));
         // For bytes in memory, size and digest are always known, so the server can check them.
         byte[] whole = source instanceof UploadSource.Bytes known ? known.bytes : null;

@@ -7,7 +7,7 @@ public final class DirectoryOptions extends AbstractChangeOptions<DirectoryOptio
 
     DirectoryOptions() {}
 
-    /** The permission bits, 0 to 0777. Default: the last ones if it is made again, or else by the umask. */
+    /** The permission bits, 0 to 0777. Default: by the umask. */
     public DirectoryOptions mode(int bits) {
         mode = bits;
         return this;

@@ -44,6 +44,7 @@ public final class TreeTransaction {
                 TreeWrite.newBuilder().setSizeBytes(given.sizeBytes).setSha256(given.sha256);
         write.setDeltaBasePath(given.deltaBasePath);
         if (given.mode != null) write.setMode(given.mode);
+        else content.mode().ifPresent(bits -> write.setMode(bits).setKeepRights(true));
         if (given.updateTime != null) write.setUpdateTime(Protos.timestamp(given.updateTime));
         return add(path, given, TreeOperation.newBuilder().setWrite(write), content);
     }

@@ -16,7 +16,7 @@ public final class UploadOptions extends AbstractChangeOptions<UploadOptions> {
 
     UploadOptions() {}
 
-    /** The permission bits, 0 to 0777. Default: those of the file, even if deleted, or else by the umask. */
+    /** The permission bits, 0 to 0777. Default: those of the file, or of a local source, or else by the umask. */
     public UploadOptions mode(int bits) {
         mode = bits;
         return this;

@@ -5,8 +5,9 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
-import java.util.Set;
+import java.util.OptionalInt;
 
 /** The source of an upload. */
 public abstract sealed class UploadSource {
@@ -23,10 +24,7 @@ public abstract sealed class UploadSource {
         return new Bytes(bytes);
     }
 
-    /**
-     * A local file. If its group or others may not read it, they get no rights to a new file that is uploaded
-     * without a mode.
-     */
+    /** A local file. A new file that is written from it without a mode gets its mode. */
     public static UploadSource of(Path file) {
         return new LocalFile(file);
     }
@@ -51,9 +49,9 @@ public abstract sealed class UploadSource {
         return true;
     }
 
-    /** The umask that shuts out those who may not read the source. */
-    int umask() {
-        return 0;
+    /** The permission bits of a local file. Empty for any other source. */
+    OptionalInt mode() {
+        return OptionalInt.empty();
     }
 
     private static final class LocalFile extends UploadSource {
@@ -69,15 +67,18 @@ public abstract sealed class UploadSource {
         }
 
         @Override
-        int umask() {
+        OptionalInt mode() {
             try {
-                Set<PosixFilePermission> granted = Files.getPosixFilePermissions(file);
-                return (granted.contains(PosixFilePermission.GROUP_READ) ? 0 : 070)
-                        | (granted.contains(PosixFilePermission.OTHERS_READ) ? 0 : 07);
+                PosixFileAttributes found = Files.readAttributes(file, PosixFileAttributes.class);
+                if (!found.isRegularFile()) return OptionalInt.empty();
+                int bits = 0;
+                // The constants are declared in the order of the bits.
+                for (PosixFilePermission granted : found.permissions()) bits |= 0400 >> granted.ordinal();
+                return OptionalInt.of(bits);
             } catch (UnsupportedOperationException withoutModes) {
-                return 0;
+                return OptionalInt.empty();
             } catch (IOException reportedByOpen) {
-                return 077;
+                return OptionalInt.of(0600);
             }
         }
     }

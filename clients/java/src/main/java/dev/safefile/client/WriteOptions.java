@@ -10,7 +10,7 @@ public final class WriteOptions extends AbstractChangeOptions<WriteOptions> {
 
     WriteOptions() {}
 
-    /** The permission bits, 0 to 0777. Default: those of the file, even if deleted, or else by the umask. */
+    /** The permission bits, 0 to 0777. Default: those of the file, or else by the umask. */
     public WriteOptions mode(int bits) {
         mode = bits;
         return this;
