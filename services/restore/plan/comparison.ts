@@ -7,6 +7,7 @@ import {
   lacksAttributes,
   NO_ATTRIBUTES,
   sameMetadata,
+  widensMode,
   withoutPrivileges,
 } from "../../model/attributes/file-metadata.js";
 import { withoutGroup } from "../../model/attributes/lost-group.js";
@@ -25,6 +26,7 @@ import type { RestoreDependencies } from "../dependencies.js";
 import { hasRights } from "../directory.js";
 import type { RestoreIntents } from "../intents.js";
 import type { RestoreJob } from "../job.js";
+import { kindOf } from "../kinds.js";
 import { REOPENED, reopens } from "../reopening.js";
 import { failed, left, marked, type RestoreStep, type StepChange, seenOf, unowned } from "../step.js";
 import type { HardLinks } from "./hard-links.js";
@@ -42,6 +44,8 @@ export class RestoreComparison {
     private readonly directories: FoundDirectories,
     private readonly hardLinks: HardLinks,
     private readonly stop: AbortSignal,
+    /** Without it, the planner adds `sourceAudiences` later. */
+    private readonly audiencesOf?: (source: SourceRevision) => Promise<RestoreStep["sourceAudiences"]>,
   ) {}
 
   async stepsOf(batch: readonly SelectedPath[]): Promise<RestoreStep[]> {
@@ -147,14 +151,14 @@ export class RestoreComparison {
       : knowsHardLinks === true;
   }
 
-  /** Restores the recorded rights of an existing directory. For an import or another path, see `OpenDirectories`. */
+  /** Restores the recorded rights of an existing directory. An import and a copy leave it as it is. */
   private async withRights(
     { mode, rights, mtimeNs }: SourceRevision,
     live: FileInfo,
     idle: RestoreStep,
   ): Promise<RestoreStep> {
-    const { overwrite, target, archive } = this.job.request;
-    if (target !== undefined || archive || !rights) return idle;
+    const { overwrite } = this.job.request;
+    if (!kindOf(this.job.request).isInPlace || !rights) return idle;
     if (await hasRights(this.dependencies.volume, live, { mode, rights }))
       return live.owner && isUnowned(rights.owner, live.owner) ? unowned(idle) : idle;
     if (overwrite !== "always") return { ...idle, action: "KEPT" };
@@ -174,7 +178,15 @@ export class RestoreComparison {
     if (action === "unowned") return unowned(idle);
     if (action !== "RESTORED") return { ...idle, action };
     const stripped = source.isStripped && { isStripped: source.isStripped };
-    return marked({ ...idle, ...stripped, action, change: this.changeTo(source, idle.path) }, source);
+    const sourceAudiences = await this.audiencesOf?.(source);
+    const opened = source.type === "file" && live?.type === "file" && widensMode(live.mode, source.mode);
+    const step = {
+      ...idle,
+      ...stripped,
+      ...(opened && { isOpened: true }),
+      ...(sourceAudiences && { sourceAudiences }),
+    };
+    return marked({ ...step, action, change: this.changeTo(source, idle.path) }, source);
   }
 
   private async byPolicy(
@@ -224,8 +236,8 @@ export class RestoreComparison {
   }
 
   /**
-   * Whether the live file has the owner and extended attributes that its archive entry specifies. Other attributes are
-   * not compared, since an import leaves them alone.
+   * Whether the live file has the owner and extended attributes that its archive entry specifies. ACLs and system
+   * attributes are not compared, since an import leaves them alone.
    */
   private async hasEntryAttributes({ at }: SourceRevision, live: FileInfo): Promise<boolean> {
     const path = live.path as FilePath;
@@ -233,7 +245,7 @@ export class RestoreComparison {
     const { content: now } = await this.intents.revision(path, live.revision, live.operation);
     if (!wanted || !now) return false;
     const { owner = now.owner, xattrs } = wanted;
-    return sameMetadata(now, { ...now, owner, xattrs: { ...now.xattrs, ...xattrs?.set } });
+    return sameMetadata(now, { ...now, owner, xattrs: { ...xattrs?.set } });
   }
 
   /**
