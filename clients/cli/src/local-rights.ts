@@ -7,6 +7,7 @@ import type { SourceMode } from "@safefile/client/internal/source-mode";
 import type { Chain } from "@safefile/client/internal/sync/chain";
 import { localAttributesOf } from "@safefile/client/internal/sync/local-attributes";
 import { fileOf, type LocalFile } from "@safefile/client/internal/sync/local-tree";
+import { asHint } from "#services/model/async/hint.js";
 import { modeWithoutGroup } from "#services/model/attributes/acl-text.js";
 import { keptMode, shutOutBy } from "#services/model/attributes/umask.js";
 import { rawTextOf } from "#services/model/paths/spelling.js";
@@ -24,7 +25,7 @@ export const newModeOf = (copied: number, denied = 0): number => copied & ~shutO
 export async function copiedModeOf(file: Omit<LocalFile, "relative">, signal: AbortSignal) {
   // Resolve symbolic links, so that the attributes are read from the target. That fails for a deleted file behind
   // /dev/fd, so fall back to the given path.
-  const real = await realpath(onDisk(file.local), "buffer").then(rawTextOf, () => file.local);
+  const real = (await asHint(realpath(onDisk(file.local), "buffer").then(rawTextOf))) ?? file.local;
   const { plainModes, uncopied } = await localAttributesOf([{ ...file, local: real }], signal);
   return { mode: plainModes.get(real) ?? file.mode, uncopied };
 }
