@@ -100,7 +100,7 @@ export class Story {
     this.told.push(said.trim().replaceAll("\n", "\n    "));
     await this.settle(kind);
     assert(codes.includes(code ?? -1) && !/stays closed/.test(said), `left out: the command has ended with ${code}`);
-    const cause = isLabelled ? `/ --label ${label}` : /undo (--restore \w+)/.exec(said)?.[1];
+    const cause = isLabelled ? `/ --label ${label}` : /safefile undo (--restore \w+)/.exec(said)?.[1];
     if (cause) this.calls.push({ cause, before, after: this.state, at: this.told.length });
     return code as number;
   }
@@ -241,10 +241,10 @@ export class Story {
       const [call] = this.calls.splice(this.random() < 0.5 ? -1 : Math.floor(this.random() * this.calls.length), 1);
       if (!call) return;
       const isLast = call.at === this.told.length;
-      // The undo of an earlier call leaves what has changed since, and then ends with 7.
-      const code = await this.call("guarded", `undo ${call.cause}`, [0, 7]);
+      // The undo of an earlier call leaves what has changed since, and then ends with 7. Without a change it ends with 3.
+      const code = await this.call("guarded", `undo ${call.cause}`, [0, 3, 7]);
       if (!isLast) return;
-      assert(code === 0 || /Nothing to take back/.test(this.told.at(-1) ?? ""), "left out: the undo has failed");
+      assert(code !== 7, "left out: the undo has failed");
       this.assertBack(call.before.texts);
       this.assertReadable(call.before, () => true);
     },

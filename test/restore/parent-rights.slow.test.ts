@@ -260,8 +260,8 @@ test("a migrated volume records the directories that exist, and others come back
   assert.deepEqual([named.lines, modeOf(`${root}/named`)], [["LEFT named", "RESTORED named/x"], "700"]);
   fs.mkdirSync(`${root}/open/tree`, { recursive: true, mode: 0o755 });
   const { items } = await run(client, { path: "later", tree: true, point, targetPath: "open" });
-  assert.deepEqual([modeOf(`${root}/open/tree`), fs.existsSync(`${root}/open/tree/x`)], ["700", true]);
-  assert.match(items.find(({ path }) => path === "open/tree")?.note ?? "", /history does not say who could enter/);
+  assert.deepEqual([modeOf(`${root}/open/tree`), modeOf(`${root}/open/tree/x`)], ["755", "600"]);
+  assert(items.find(({ path }) => path === "open/tree/x")?.narrowed);
   const { warnings } = await client.undelete("later/tree/x");
   assert.match(warnings.join(), /^later\/tree is closed to other users/);
   assert.equal(modeOf(`${root}/later/tree`), "700");
