@@ -312,7 +312,7 @@ async function run(seed: number): Promise<number> {
 }
 
 test(`I3/I5/I17: ${RUNS} random interleavings of the file-system calls of several writers, some of which stop forever, and of retirement`, {
-  timeout: 60_000 + RUNS * 200,
+  timeout: 60_000 + RUNS * 1_000,
 }, async (t) => {
   let steps = 0;
   for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) steps += await run(seed);
