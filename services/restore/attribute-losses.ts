@@ -14,7 +14,9 @@ export async function withLosses(
   step: RestoreStep,
   receipt: Receipt,
 ): Promise<RestoreStep> {
-  const done = receipt.unowned?.has(step.path) ? unowned(step) : step;
+  // A file that has lost its group may have got a narrower mode than planned.
+  const given = step.isOpened && step.type === "file" && receipt.modesWidened === 0 ? { ...step, isOpened: false } : step;
+  const done = receipt.unowned?.has(step.path) ? unowned(given) : given;
   const isStripped = receipt.stripped?.has(step.path) || (await hasOtherAttributes(volume, step));
   return isStripped ? { ...done, isStripped: true } : done;
 }

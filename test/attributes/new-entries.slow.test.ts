@@ -65,6 +65,7 @@ for (const [way, write] of Object.entries(WAYS)) {
       [{ umask: 0o027 }, "750 750 640"],
       [{ umask: 0o077, mode: 0o644 }, "700 700 644"],
       [{ umask: 0o022, mode: 0o775, keepRights: true }, "755 755 775"],
+      [{ mode: 0o666, keepRights: true }, "755 755 664"],
       [{ umask: 0o077, mode: 0o775, keepRights: true }, "700 700 700"],
     ];
     for (const [at, [options, expected]] of cases.entries()) {

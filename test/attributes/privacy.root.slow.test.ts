@@ -211,6 +211,21 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
         assert(said.includes("to/d/1"), said);
       });
 
+  test("an import from a private directory leaves a public file public if it has the same bytes", async () => {
+    site.locally("mkdir -m 700 same; echo page >same/page; touch -d 2020-01-01 same/page; tar cf same.tar -C same .");
+    await site.client.write("same/page", "page\n");
+    await run("import same.tar same");
+    assert.equal(site.modeOf("same/page"), "644");
+  });
+
+  test("a deploy that replaces a directory does not turn the mask of its ACL into rights of the group", async () => {
+    for (const shell of [site.locally, site.outside]) shell("mkdir -m 700 served; echo page >served/page");
+    const entries = [["owner", 7], ["user", 5, COLLEAGUE], ["group", 0], ["mask", 5], ["others", 0]] as const;
+    await setAcl(`${site.volume}/served`, "access", entries);
+    await run("deploy served served --replace-directory");
+    assert.equal(site.modeOf("served.releases/1"), "700");
+  });
+
   test("a plan narrows the files of a directory that was opened since the dry run", async () => {
     site.outside("mkdir -p since/{from,to}/d; echo secret >since/from/d/key; chmod 700 since/*/d");
     await run("snapshot create since/from since");

@@ -128,7 +128,7 @@ export interface DirectoryRights {
 /**
  * The permissions of a new entry in a directory, the same as if a program had created it there directly. A chosen mode
  * counts like a chmod(2) afterwards. A copy loses only the rights of users whom a umask shuts out, so that it has the
- * mode of its source under the usual umasks.
+ * mode of its source under the usual umasks. But others may not write to a copied file.
  */
 export function permissionsIn(
   { defaultAcl }: Pick<DirectoryRights, "defaultAcl">,
@@ -137,7 +137,8 @@ export function permissionsIn(
   { copied, umask = 0, closed = 0 }: Omit<ModeRequest, "chosen"> = {},
 ): Permissions {
   const asked = copied ?? ASKED[type] & ~closed;
-  const denied = copied === undefined ? umask | REPLICA_UMASK : shutOutBy(umask | REPLICA_UMASK);
+  const deniedToCopy = shutOutBy(umask | REPLICA_UMASK) | (type === "file" ? 0o002 : 0);
+  const denied = copied === undefined ? umask | REPLICA_UMASK : deniedToCopy;
   const made = hasEntries(defaultAcl) ? inherited(defaultAcl, asked) : { mode: asked & ~denied, acl: NO_ACL };
   return chosen === undefined ? made : { mode: chosen, acl: withMode(made.acl, chosen) };
 }

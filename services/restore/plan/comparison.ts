@@ -1,3 +1,4 @@
+import { isNoWider } from "../../model/attributes/directory-access.js";
 import { allOf } from "../../model/async/each.js";
 import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import {
@@ -178,7 +179,9 @@ export class RestoreComparison {
     if (action === "unowned") return unowned(idle);
     if (action !== "RESTORED") return { ...idle, action };
     const stripped = source.isStripped && { isStripped: source.isStripped };
-    const sourceAudiences = await this.audiencesOf?.(source);
+    // A copy shows nothing new if the file that it replaces has the same bytes, and is no more private.
+    const isShown = live?.sha256 && source.sha256 && sameBytes(live.sha256, source.sha256) && isNoWider(source.mode, live.mode);
+    const sourceAudiences = isShown && !kindOf(this.job.request).isInPlace ? [[]] : await this.audiencesOf?.(source);
     const opened = source.type === "file" && live?.type === "file" && widensMode(live.mode, source.mode);
     const step = {
       ...idle,

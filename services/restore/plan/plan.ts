@@ -320,7 +320,7 @@ export class Planner {
 function withArchivedAudiences(steps: Items<RestoreStep>, modes: SpillMap<FilePath, number>): Items<RestoreStep> {
   let last: { readonly parent: string; readonly audience: Audience } | undefined;
   return mapped(steps, async (step) => {
-    if (!step.change) return step;
+    if (!step.change || step.sourceAudiences) return step;
     if (last?.parent !== parentOf(step.path)) {
       const above = await allOf(ancestorsOf(step.path).map((each) => modes.get(each)));
       const audience = above.flatMap((mode) => (mode === undefined ? [] : audienceOf(byModeAlone({ mode }))));

@@ -117,8 +117,10 @@ async function deployOnce(
   const release = releases.next + Number(isAdopted);
   const steps = [releases.markStep(release), ...buildSteps(source, target, releases.pathOf(release), options)];
   const switching = [releases.linkStep(release), releases.noteStep(release, previous)];
-  if (isAdopted)
-    switching.push(...adoptionSteps(target, releases.pathOf(previous!)), releases.noteStep(previous!, undefined));
+  if (isAdopted) {
+    const { plainMode } = await context.client.stat(path, { signal: context.signal });
+    switching.push(...adoptionSteps(target, releases.pathOf(previous!), plainMode), releases.noteStep(previous!, undefined));
+  }
   const results: MutationResult[] = [];
   try {
     // Dry-run the steps of the switch first, so that a missing permission fails the deploy before any content is sent.
@@ -214,11 +216,11 @@ function checkAdoption({ entries }: TargetTree, isExcluded: IsExcluded): void {
 
 /**
  * The steps that move the contents of a plain directory into their own release, so that the user can switch back to
- * them.
+ * them. The release's directory lacks the ACL of the plain one, so it gets `plainMode`, with which nobody gains a right.
  */
-function adoptionSteps({ entries }: TargetTree, root: string): TreeStep[] {
+function adoptionSteps({ entries }: TargetTree, root: string, plainMode: number | undefined): TreeStep[] {
   return [...entries].flatMap(([relative, { path, mode, sticky }]): TreeStep[] => {
-    if (relative === "") return [{ action: "directory", path: root, mode, sticky, ifRevision: 0 }];
+    if (relative === "") return [{ action: "directory", path: root, mode: plainMode ?? mode, sticky, ifRevision: 0 }];
     return relative.includes("/") ? [] : [{ action: "move", path, target: `${root}/${relative}` }];
   });
 }
