@@ -110,7 +110,7 @@ export class Mutations {
    */
   async inTrees<T>(
     trees: readonly FilePath[],
-    { validateOnly, lockWaitMs, priority, underLock, fencingLocks, requestId }: Options,
+    { validateOnly, lockWaitMs, priority, underLock, fencingLocks, releasableLocks, requestId }: Options,
     { caller, traceId, signal, deadlineMs }: CallContext,
     work: (standing: Lease | undefined) => Promise<T>,
     whole?: WholeChange,
@@ -119,7 +119,7 @@ export class Mutations {
     if (validateOnly) return await work(undefined);
     const waitMs = beforeDeadline(lockWaitMs, deadlineMs);
     const leasing = this.locks
-      .using({ underLock, fencingLocks, identity: caller.identity }, trees[0] ?? "")
+      .using({ underLock, fencingLocks, releasableLocks, identity: caller.identity }, trees[0] ?? "")
       .then((lock) => {
         const wanted = { waitMs, priority, traceId, signal, lock };
         if (!whole) return leaseTrees(this.leases, trees, wanted);
@@ -191,7 +191,7 @@ export class Mutations {
 
   /** As `assertLocks`, before a job starts. */
   assertLocksOfJob(
-    locks: Pick<JobRequest, "lockId" | "fencingLocks">,
+    locks: Pick<JobRequest, "lockId" | "fencingLocks" | "releasableLocks">,
     { caller, facts }: Pick<CallContext, "caller" | "facts">,
   ): Promise<void> {
     return this.locks.admitJob(locksOfJob({ ...locks, identity: caller.identity }), facts.get("path") ?? "");

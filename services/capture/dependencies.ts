@@ -7,7 +7,7 @@ import type { RestorePoints } from "./restore-points.js";
 /** What capture jobs work with. */
 export interface CaptureJobDependencies extends JobsDependencies<CaptureJobRequest, CaptureEntry> {
   readonly captures: Pick<Captures, "differences">;
-  readonly captureGuard: Pick<CaptureGuard, "capture" | "judge">;
+  readonly captureGuard: Pick<CaptureGuard, "capture" | "judge" | "steadinessOf">;
   readonly restorePoints: Pick<RestorePoints, "add">;
   readonly limits: { readonly capturesMax: number };
 }

@@ -1,4 +1,5 @@
 import type { History } from "../history/history.js";
+import type { SnapshotSteps } from "../history/snapshots/snapshots.js";
 import { shownOf } from "../model/paths/release.js";
 import { keptBy } from "../model/restore-points.js";
 import { datedName, type Snapshot } from "../model/snapshot.js";
@@ -25,7 +26,7 @@ export class RestorePoints {
   async add(
     job: CaptureJob,
     left: Pick<Snapshot, "uncaptured" | "leftOut" | "unsteady">,
-    signal: AbortSignal,
+    steps: SnapshotSteps,
   ): Promise<void> {
     const { path, exclude, keep: keptAtStart, deployed } = job.request;
     const scheduled = scheduledPathOf(job.request);
@@ -40,6 +41,6 @@ export class RestorePoints {
     // The name is derived from the job, so this is idempotent if another replica takes the job over.
     const name = datedName(deployed ? OF_RELEASE : "auto", job.createTimeMs, job.id);
     const point = { name, path, exclude, hasCapture: true, ...left, role: { is: "restore point" } as const };
-    await this.history.snapshotting.createOwn(point, thin, signal);
+    await this.history.snapshotting.createOwn(point, thin, steps);
   }
 }

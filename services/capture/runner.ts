@@ -20,7 +20,7 @@ const RETRY_MS = 1_000;
  *     count       walks the tree without opening files, to find the totals and the space needed
  *     judge       `CaptureGuard` opens an alarm if the walk has found mass deletion or damage
  *     capture     stores what differs. It walks again only if the first walk's result was too large to keep
- *     keep        a scheduled capture takes a snapshot as a restore point
+ *     keep        a scheduled capture takes a snapshot as a restore point, and first repeats while the tree changes
  *
  * A capture is idempotent and needs no checkpoint: a runner that takes over walks again, and stores what still differs.
  */
@@ -76,8 +76,7 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
     const { recorder, job } = this;
     const { identity, labels } = job.request;
     const before = { ...recorder.progress };
-    const problems = new Problems();
-    this.problems = problems;
+    this.problems = new Problems();
     const onProgress = ({ seen, added, changed, deleted, bytes }: CaptureProgress): void => {
       const entriesDone = before.entriesDone + added + changed + deleted;
       const bytesDone = before.bytesDone + bytes;
@@ -86,19 +85,28 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
         entriesNew: before.entriesNew + added,
         entriesChanged: before.entriesChanged + changed,
         entriesDeleted: before.entriesDeleted + deleted,
-        entriesFailed: problems.failed,
-        entriesSkipped: problems.skipped,
+        entriesFailed: this.problems.failed,
+        entriesSkipped: this.problems.skipped,
         // Raise the totals to at least the work done, because the tree may have grown since it was counted.
         ...{ entriesDone, entriesTotal: entriesDone, bytesDone, bytesTotal: bytesDone },
       });
     };
-    const onItem = (each: CaptureDifference) => each.state === "left out" && problems.add(problemOf(each));
+    const onItem = (each: CaptureDifference) => each.state === "left out" && this.problems.add(problemOf(each));
     // In a deployment, a symlink points to the served release. Capture the symlink too, so that the history shows which
     // release was served even if another program has switched the link.
     const tree = job.request.deployed?.link;
     if (tree) await this.dependencies.captureGuard.capture({ tree, identity, labels, onItem, signal: this.stop });
+    const ofLink = [...this.problems.first];
+    const onRepeat = (): void => {
+      this.problems = new Problems();
+      for (const each of ofLink) this.problems.add(each);
+    };
+    const makesPoint = job.request.isScheduled && job.request.keep !== undefined;
+    using steadiness = makesPoint ? this.dependencies.captureGuard.steadinessOf(this.scope) : undefined;
     const summary = await this.dependencies.captureGuard.capture({
       ...this.scope,
+      steadiness,
+      onRepeat,
       identity,
       labels,
       onEstimate: recorder.progress.counting ? (estimate) => this.count(estimate) : undefined,
@@ -118,7 +126,8 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
     // The deletions are recorded by now. If the whole tree is gone, fail instead of adding a restore point, because
     // empty restore points would push the useful ones out of retention.
     await refuseGone(this.dependencies.volume, job.request.path);
-    await this.dependencies.restorePoints.add(job, { ...left, unsteady: unsteady.count || undefined }, this.stop);
+    const steps = { signal: this.stop, unsteadyDirectories: steadiness?.directories };
+    await this.dependencies.restorePoints.add(job, { ...left, unsteady: unsteady.count || undefined }, steps);
   }
 
   /**

@@ -19,6 +19,8 @@ export interface JobRequest {
   readonly lockId?: LeaseId | undefined;
   /** Further locks of the caller. The job fails when one is lost, and with `lockId` also when one is released. */
   readonly fencingLocks?: readonly LeaseId[] | undefined;
+  /** Further locks of the caller. The job fails when one is lost. */
+  readonly releasableLocks?: readonly LeaseId[] | undefined;
   /** The caller's umask, for the missing parents that the job makes. */
   readonly umask?: number | undefined;
 }
@@ -27,10 +29,12 @@ export interface JobRequest {
 export const locksOfJob = ({
   lockId,
   fencingLocks,
+  releasableLocks,
   identity,
-}: Pick<JobRequest, "lockId" | "fencingLocks" | "identity">) => ({
+}: Pick<JobRequest, "lockId" | "fencingLocks" | "releasableLocks" | "identity">) => ({
   underLock: lockId,
   fencingLocks,
+  releasableLocks,
   outlastsRelease: lockId === undefined,
   identity,
 });

@@ -236,6 +236,8 @@ export interface Operation extends ModeOptions {
   readonly under?: LeaseId | undefined;
   /** A lease of the caller that covers all paths of the operation. The operation then takes none of its own. */
   readonly standing?: Lease | undefined;
+  /** The operation changes no live file, so client locks do not keep it out. */
+  readonly passesLocks?: boolean | undefined;
   /** A lock that the client has acquired through the API. It lets the operation change the paths that it covers. */
   readonly underLock?: LeaseId | undefined;
   /**
@@ -243,6 +245,8 @@ export interface Operation extends ModeOptions {
    * operation change the paths that they lock.
    */
   readonly fencingLocks?: readonly LeaseId[] | undefined;
+  /** Like `fencingLocks`, but the operation fails only if one was lost, and does not count to their sessions. */
+  readonly releasableLocks?: readonly LeaseId[] | undefined;
   /** A step of a job that its caller has left to run. It fails if one of `fencingLocks` was lost, but not if released. */
   readonly outlastsRelease?: boolean | undefined;
   /** Without these rights, the operation cannot create a symbolic link. */
@@ -277,7 +281,7 @@ const makesLink = ({ source, isLink }: Intent): boolean => isLink === true || so
 const stagesLink = (intent: Intent): boolean =>
   makesLink(intent) || intent.hardLink?.of !== undefined || intent.source?.from === "base";
 
-/** The most locks in `Operation.fencingLocks`. */
+/** The most locks in `Operation.fencingLocks`, and in `releasableLocks`. */
 export const FENCING_LOCKS_MAX = 64;
 
 /** After this many disturbances, a file counts as one that never rests. */

@@ -47,7 +47,12 @@ export interface Captured {
    * revision, but the tree still counts as unchanged.
    */
   readonly isMinor?: true | undefined;
+  /** The etag that the file had when it was captured, or ETAG_OF_STAT. Undefined means that of the operation. */
+  readonly etag?: string | undefined;
 }
+
+/** Stands for the etag that consists of the inode, size and mtime which are stored beside it. */
+export const ETAG_OF_STAT = "x";
 
 /** The live file as an append in place found it. All changes of a group commit have the same values. */
 export interface InPlace {

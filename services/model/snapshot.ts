@@ -36,6 +36,11 @@ export interface Snapshot {
   /** The number of files that changed while the capture read them. */
   readonly unsteady?: number | undefined;
   /**
+   * Where other programs kept changing files while the tree was captured. The tree may never have had these directories
+   * together with the rest. Never empty. A snapshot of one file names that file.
+   */
+  readonly unsteadyDirectories?: readonly string[] | undefined;
+  /**
    * True if the capture also recorded unusual names, such as those that are not UTF-8. Without this flag,
    * `uncaptured` does not list them either, so a missing file with such a name may have existed.
    */
@@ -96,6 +101,10 @@ export function restoreCommandOf({ path, name }: { path: string; name: string })
 /** The name of a snapshot that the service makes. The end of the ULID `id` makes it unique within a second. */
 export const datedName = (prefix: string, timeMs: number, id: string): string =>
   `${prefix}-${new Date(timeMs).toISOString().replace(/[-:]|\.\d+/g, "")}-${id.slice(-6).toLowerCase()}`;
+
+/** What lies in `tree` of the subtrees `paths`. */
+export const partsIn = (tree: string, paths: readonly string[]): string[] =>
+  paths.flatMap((each) => (isWithin(each, tree) ? each : isWithin(tree, each) ? tree : []));
 
 export const isCaptured = ({ uncaptured }: UncapturedPaths, path: string): boolean =>
   !uncaptured.some((tree) => isWithin(path, tree));

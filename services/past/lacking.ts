@@ -4,8 +4,7 @@
  * warnings for the user.
  */
 import type { CapturedTree, UncapturedPaths } from "../model/captured-state.js";
-import { isWithin } from "../model/paths/path.js";
-import { isWhole } from "../model/snapshot.js";
+import { isWhole, partsIn } from "../model/snapshot.js";
 import { type LastCapture, PointCaptures } from "../read/query/point-captures.js";
 import type { Point } from "../read/query/timeline.js";
 
@@ -30,8 +29,7 @@ export const isWholeAt = (point: Point | undefined): boolean =>
 /** The paths in `tree` that were not captured; `tree` itself if it lies below such a path. */
 export async function uncapturedIn(tree: string, point: Point | undefined): Promise<string[]> {
   const { snapshot, captures } = point ?? {};
-  const near = ({ uncaptured }: UncapturedPaths): string[] =>
-    uncaptured.flatMap((each) => (isWithin(each, tree) ? each : isWithin(tree, each) ? tree : []));
+  const near = ({ uncaptured }: UncapturedPaths): string[] => partsIn(tree, uncaptured);
   const paths = new Set(snapshot && near(snapshot));
   for (const last of captures?.all ?? [])
     for (const path of near(last)) if ((await captures?.of(path)) === last) paths.add(path);
@@ -45,8 +43,30 @@ export async function uncapturedIn(tree: string, point: Point | undefined): Prom
 export const leftOutIn = async (tree: string, point: Point | undefined): Promise<string[]> =>
   point?.snapshot?.hasCapture === false ? [] : await uncapturedIn(tree, point);
 
-/** A one-line caveat for the whole result, or "". It names no path, so it needs no permission check. */
-export function noteOn(point: Point | undefined): string {
+/** The tree that a caller reads, and which paths it may be told of. */
+export interface NoteScope {
+  readonly tree: string;
+  mayRead(path: string): boolean;
+}
+
+const UNSTEADY_NAMED_MAX = 10;
+
+/** A one-line caveat for the whole result, or "". */
+export const noteOn = (point: Point | undefined, scope: NoteScope): string =>
+  [unsteadyNoteOn(point, scope), captureNoteOn(point)].filter(Boolean).join(" ");
+
+function unsteadyNoteOn(point: Point | undefined, { tree, mayRead }: NoteScope): string {
+  const { name, unsteadyDirectories = [] } = point?.snapshot ?? {};
+  const parts = partsIn(tree, unsteadyDirectories);
+  if (parts.length === 0) return "";
+  const names = parts.filter((each) => mayRead(each)).map((each) => JSON.stringify(each || "."));
+  const more = names.length > UNSTEADY_NAMED_MAX ? ` and ${names.length - UNSTEADY_NAMED_MAX} more` : "";
+  const where = names.length > 0 ? `${names.slice(0, UNSTEADY_NAMED_MAX).join(", ")}${more}` : "the tree";
+  return `The snapshot ${name} is unsteady: other programs kept changing ${where} while it was taken, so its files there may not belong together.`;
+}
+
+/** The part of that caveat about what captures have missed. It names no path, so it needs no permission check. */
+export function captureNoteOn(point: Point | undefined): string {
   const { snapshot, captures } = point ?? {};
   // A stored snapshot may have the number of names that it could not store, but not their paths. So only a general
   // warning is possible.

@@ -1,7 +1,7 @@
 import { metadataOf } from "../model/attributes/file-metadata.js";
 import type { FilePath } from "../model/paths/path.js";
 import { readHandle } from "../storage/objects/store.js";
-import { outsideEtagOf } from "../storage/protocol/heads.js";
+import { outsideEtagOf, withoutHead } from "../storage/protocol/heads.js";
 import { isStale } from "../volume/network/stale-names.js";
 import { type Stat, unless, type Volume } from "../volume/volume.js";
 
@@ -9,7 +9,7 @@ import { type Stat, unless, type Volume } from "../volume/volume.js";
  * A fingerprint for detecting changes of a file that has no revision. The etag alone is not enough: it relies on the
  * mtime, which a program can set back. So the stamp adds the ctime.
  */
-export const liveStampOf = (etag: string, ctimeNs: bigint): string => `${etag}${ctimeNs}`;
+export const liveStampOf = (etag: string, ctimeNs: bigint): string => `${withoutHead(etag)}${ctimeNs}`;
 
 /** The ctime in a stamp, in milliseconds. */
 export const stampedMs = (stamp: string): number =>

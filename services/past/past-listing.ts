@@ -4,7 +4,7 @@ import type { Point } from "../read/query/timeline.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { isObstacle, type PathNode, type WalkObstacle } from "./directory-merge.js";
 import { NothingThenError } from "./errors.js";
-import { noteOn } from "./lacking.js";
+import { captureNoteOn } from "./lacking.js";
 import { PackedHeads } from "./packed-heads.js";
 import { PastTree } from "./past-tree.js";
 import { hasEntries } from "./reader-walk.js";
@@ -104,7 +104,7 @@ export class PastListing {
       isFound ||= run.some(({ states }) => states.some(({ path }) => path === walk.tree));
       yield run;
     }
-    if (!isFound) throw new NothingThenError(walk.tree, noteOn(this.point));
+    if (!isFound) throw new NothingThenError(walk.tree, captureNoteOn(this.point));
   }
 
   private async *visit(

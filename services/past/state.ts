@@ -4,7 +4,7 @@ import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { storedHardLinkId } from "../model/hard-link.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
-import { etagOf, externalEtagOf } from "../storage/protocol/heads.js";
+import { etagOfRevision } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
 import type { Volume } from "../volume/volume.js";
 import type { SourceRevision } from "./past-content.js";
@@ -93,17 +93,8 @@ export function pastStateOf({ path, held, live, revision }: PastPath): PastState
 }
 
 /** Describes a revision with content as the live entry that it once was. */
-function fileOf({
-  path,
-  revision,
-  kind,
-  operation,
-  sizeBytes,
-  mode,
-  mtimeNs,
-  sha256,
-  content,
-}: RevisionInfo): FileInfo {
+function fileOf(info: RevisionInfo): FileInfo {
+  const { path, revision, operation, sizeBytes, mode, mtimeNs, sha256, content } = info;
   return {
     path,
     type: typeOfContent(content ?? {}),
@@ -111,7 +102,7 @@ function fileOf({
     mode,
     mtimeNs: mtimeNs ?? 0n,
     owner: content?.owner,
-    etag: kind === "EXTERNAL" ? externalEtagOf(operation) : etagOf(operation),
+    etag: etagOfRevision(info),
     revision,
     operation,
     sha256,

@@ -189,7 +189,7 @@ export class Bases {
       await using live = found?.live;
       const stat = found?.stat;
       if (stat && head && equalsHead(entry, head, stat)) return { path, entry, head, stat, isHead: true };
-      const needsProof = !isOnlyRead || (stat && etag === outsideEtagOf(stat));
+      const needsProof = !isOnlyRead || (stat && etag === outsideEtagOf(stat, head));
       const isHead = hadContent
         ? Boolean(live && head && (await heads.isLive(head, live, stat, needsProof)))
         : isStillEmpty(stat);

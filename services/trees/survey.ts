@@ -17,7 +17,7 @@ import { hasContent } from "../model/link.js";
 import type { Check, Intent } from "../model/operation-request.js";
 import { type FilePath, parentOf } from "../model/paths/path.js";
 import { peekAnew } from "../read/query/tree.js";
-import { etagOf } from "../storage/protocol/heads.js";
+import { etagOf, etagOfEntry, isOutsideEtag } from "../storage/protocol/heads.js";
 import { isProven } from "../volume/unchanged.js";
 import type { RestoredEntry, Stat, Volume } from "../volume/volume.js";
 import { checkCondition, checkPreconditions, foundOf } from "../write/pipeline/preconditions.js";
@@ -230,9 +230,13 @@ export class TreeSurvey {
  * What a precondition is compared with. If the head's record is lost, listings still take its etag from the head table,
  * while other reads show a file from outside. Both etags hold for as long as the file is untouched.
  */
-function foundFor(base: TreeBase, { precondition }: Pick<Check, "precondition">): ReturnType<typeof foundOf> {
+function foundFor(base: TreeBase, intent: Pick<TreeIntent, "precondition" | "discards">): ReturnType<typeof foundOf> {
   const { entry, head, stat } = base;
-  if (head || !entry || !stat || precondition.etag !== etagOf(entry.operation) || !isProven(entry, stat))
-    return foundOf(base);
-  return { type: stat.type, etag: precondition.etag, revision: entry.revision };
+  const { precondition, discards } = intent;
+  // A file that a capture has stored since it was listed can no longer be discarded, so its listed etag must fail.
+  if (discards && head && stat && base.isHead && isOutsideEtag(precondition.etag ?? ""))
+    return { type: stat.type, etag: etagOf(head.record.operation), revision: head.change.revision };
+  if (head || !entry || !stat || !isProven(entry, stat)) return foundOf(base);
+  const etag = [etagOfEntry(entry), etagOf(entry.operation)].find((each) => each === precondition.etag);
+  return etag ? { type: stat.type, etag, revision: entry.revision } : foundOf(base);
 }

@@ -2,6 +2,14 @@
 
 # Fields that a client's code does not set, each with the reason. `Message` stands for all of its fields.
 exceptions:
+  - why: Tasks inherit their locks, so no lock fences a change outside its scope.
+    clients: [typescript, go]
+    fields:
+      - AcquireLockRequest.releasable
+      - MutationOptions.releasable_lock_ids
+      - StartRestoreRequest.releasable_lock_ids
+      - ImportHeader.releasable_lock_ids
+      - StartTreeJobRequest.releasable_lock_ids
   - why: The caller fills in the generated message, so it can set every field.
     fields: [RetentionPolicy]
   - why: The caller fills in the generated message.
@@ -164,8 +172,10 @@ builders:
   python:
     StartRestoreRequest: [requests.start_restore(]
   java:
+    AcquireLockRequest: [Acquisition releasable()]
     ReadFilesRequest: [read(request(), reader.request()]
     StartRestoreRequest: [public RestoreOptions, given.request., static Message withLocks]
   rust:
+    StartRestoreRequest: ["macro_rules! lock_ids"]
     UploadFileRequest: [Part::Header(self.header]
     TreeOperation: [self.step(path]

@@ -58,7 +58,7 @@ test("a year costs what the manual says", { timeout: 600_000 }, async (t) => {
     // To save time, the background runs only at the end of each month, until the days that the mirror still has.
     if (day < days - 32 && new Date(Date.now() + DAY_MS).getUTCDate() !== 1) continue;
     const job = { id: `day-${day}`, createTimeMs: Date.now(), request } as unknown as CaptureJob;
-    await points.add(job, { uncaptured: [], leftOut: 0 }, NEVER);
+    await points.add(job, { uncaptured: [], leftOut: 0 }, { signal: NEVER });
     pass(DAY_MS / 4);
     await history.runPeriodic();
     await one.ship();

@@ -77,16 +77,18 @@ test("a file of another program does not block the export of a snapshot without 
   assert.match(stderr, /bare\/added was written by another program/);
 });
 
-test("under the caller's own lock a snapshot is whole; under another's it says what it lacks, and so do its uses", async () => {
+test("under a client's lock a snapshot is whole; one that lacks files says so, and so do its uses", async () => {
   for (const name of ["locked/changed", "locked/gone"]) await client.write(name, Buffer.from("own"));
   await client.remove("locked/gone");
   await client.captures.run("locked");
   await using lock = await client.locks.hold([{ path: "locked", subtree: true }]);
   await plant({ "locked/changed": "outside", "locked/gone": "outside" });
+  shell("chmod 0 locked/changed locked/gone");
   const partly = await run("--json", "snapshot", "create", "locked", "partly");
   const [made] = jsonLines(partly.stdout);
   assert.deepEqual([partly.code, made?.uncapturedPaths, made?.leftOutCount], [7, ["locked/changed", "locked/gone"], 2]);
-  await succeeds("snapshot", "create", "locked", "whole", "--lock-id", lock.lockId);
+  shell("chmod 644 locked/changed locked/gone");
+  await succeeds("snapshot", "create", "locked", "whole");
   await lock.release();
   const asOf = { snapshot: "partly" };
   await assert.rejects(client.exportTree("locked", { asOf }), /locked\/changed could not be captured/);

@@ -66,6 +66,11 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
     ...leftOut.map(({ path, problem }) => `left out: ${shownName(path)} ${problem}`),
     ...withoutRepeats(warnings),
     ...unsteadyLines(unsteadyPaths, snapshot.unsteadyCount),
+    ...(snapshot.unsteady
+      ? [
+          `unsteady: other programs kept changing ${unsteadyPlacesOf(snapshot)} while it was read, so the files there may not belong together`,
+        ]
+      : []),
     `${replayed ? "an earlier call made" : "made"} the snapshot ${name} of ${treeOf(snapshot)}${expiry}${capture && !replayed ? captured : ""}`,
   );
   if (capture) await noteAlarms(context, volumePath(typed));
@@ -100,6 +105,9 @@ export async function deleteSnapshots({ client, output, signal }: CommandContext
 const treeOf = ({ path, pathHidden }: Snapshot): string =>
   pathHidden ? "a path that you may not read" : shownName(path || ".");
 
+const unsteadyPlacesOf = ({ unsteadyDirectories }: Snapshot): string =>
+  unsteadyDirectories.map((each) => shownName(each || ".")).join(", ") || "the tree";
+
 function documentOf(snapshot: Snapshot) {
   const { name, snapshotId, path, pathHidden, identity, exclude, captured, uncapturedPaths } = snapshot;
   const times = { createTime: timeText(snapshot.createTime), expireTime: timeText(snapshot.expireTime) };
@@ -118,6 +126,7 @@ function documentOf(snapshot: Snapshot) {
     captured,
     leftOutCount,
     ...(snapshot.unsteadyCount > 0n && { unsteadyCount: Number(snapshot.unsteadyCount) }),
+    ...(snapshot.unsteady && { unsteady: true, unsteadyDirectories: snapshot.unsteadyDirectories }),
     uncapturedPaths,
   };
 }
@@ -145,6 +154,7 @@ function lineOf(snapshot: Snapshot, width: number, ofAlarm: string | undefined):
     !captured && "without a capture",
     leftOutCount > 0n && `${leftOutCount} left out`,
     snapshot.unsteadyCount > 0n && `${snapshot.unsteadyCount} unsteady`,
+    snapshot.unsteady && `unsteady in ${unsteadyPlacesOf(snapshot)}`,
     captured && leftOutCount === 0n && uncapturedPaths.length > 0 && "may lack paths since a repair",
   ].filter(Boolean);
   return `${name.padEnd(width)}  ${timeText(createTime)}  ${treeOf(snapshot)}${notes.length > 0 ? `  (${notes.join("; ")})` : ""}`;

@@ -584,9 +584,9 @@ type FileInfo struct {
 	Mode uint32 `protobuf:"varint,5,opt,name=mode,proto3" json:"mode,omitempty"`
 	// The modification time.
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	// Identifies the content, with quotes as in HTTP. It changes whenever the content does. Give it back in
-	// Precondition.etag to change only this content. Files that the service never wrote have one, too. Empty for
-	// everything but regular files and symbolic links.
+	// Identifies the content, with quotes as in HTTP. It changes whenever the content does, and not by a capture, a
+	// compaction or a restart. Give it back in Precondition.etag to change only this content. Files that the service never
+	// wrote have one, too. Empty for everything but regular files and symbolic links.
 	Etag string `protobuf:"bytes,7,opt,name=etag,proto3" json:"etag,omitempty"`
 	// The number of the revision that the live file is. Zero when the path has none, or when another program has changed
 	// the file.
@@ -1209,6 +1209,10 @@ type MutationOptions struct {
 	// pass them. While it waits, deadlock detection counts it to the session of `lock_id`, or else to that of the first of
 	// these.
 	FencingLockIds []string `protobuf:"bytes,8,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
+	// Locks of the caller that must not be lost, at most 64. LOCK_LOST when one has expired or was broken, but not when it
+	// was released. They must have been acquired with `releasable`; any other counts as released once it has ended. The
+	// change does not pass them, and does not count to their sessions.
+	ReleasableLockIds []string `protobuf:"bytes,30,rep,name=releasable_lock_ids,json=releasableLockIds,proto3" json:"releasable_lock_ids,omitempty"`
 	// The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
 	// mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
 	// both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
@@ -1307,6 +1311,13 @@ func (x *MutationOptions) GetLockId() string {
 func (x *MutationOptions) GetFencingLockIds() []string {
 	if x != nil {
 		return x.FencingLockIds
+	}
+	return nil
+}
+
+func (x *MutationOptions) GetReleasableLockIds() []string {
+	if x != nil {
+		return x.ReleasableLockIds
 	}
 	return nil
 }
@@ -2670,7 +2681,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x04etag\x18\x01 \x01(\tR\x04etag\x12$\n" +
 	"\vif_revision\x18\x02 \x01(\x03H\x00R\n" +
 	"ifRevision\x88\x01\x01B\x0e\n" +
-	"\f_if_revision\"\xdf\x03\n" +
+	"\f_if_revision\"\x8f\x04\n" +
 	"\x0fMutationOptions\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12#\n" +
@@ -2680,7 +2691,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\bpriority\x18\x05 \x01(\x05R\bpriority\x12@\n" +
 	"\x06labels\x18\x06 \x03(\v2(.safefile.v1.MutationOptions.LabelsEntryR\x06labels\x12\x17\n" +
 	"\alock_id\x18\a \x01(\tR\x06lockId\x12(\n" +
-	"\x10fencing_lock_ids\x18\b \x03(\tR\x0efencingLockIds\x12\x14\n" +
+	"\x10fencing_lock_ids\x18\b \x03(\tR\x0efencingLockIds\x12.\n" +
+	"\x13releasable_lock_ids\x18\x1e \x03(\tR\x11releasableLockIds\x12\x14\n" +
 	"\x05umask\x18\t \x01(\rR\x05umask\x12\x1f\n" +
 	"\vkeep_rights\x18\n" +
 	" \x01(\bR\n" +

@@ -709,8 +709,11 @@ type AcquireLockRequest struct {
 	// Set this if you release the lock by its `request_id` when this call ends without an answer. Then `first_ttl` holds
 	// only if the call had to wait, and any other lock needs no renewal at once. Use that request id for no other lock.
 	ReleasesUnanswered bool `protobuf:"varint,12,opt,name=releases_unanswered,json=releasesUnanswered,proto3" json:"releases_unanswered,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Set this if changes will name the lock in `releasable_lock_ids`. The service then keeps, for 30 days from the grant,
+	// whether the lock was released or lost.
+	Releasable    bool `protobuf:"varint,13,opt,name=releasable,proto3" json:"releasable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AcquireLockRequest) Reset() {
@@ -823,6 +826,13 @@ func (x *AcquireLockRequest) GetFirstTtl() *durationpb.Duration {
 func (x *AcquireLockRequest) GetReleasesUnanswered() bool {
 	if x != nil {
 		return x.ReleasesUnanswered
+	}
+	return false
+}
+
+func (x *AcquireLockRequest) GetReleasable() bool {
+	if x != nil {
+		return x.Releasable
 	}
 	return false
 }
@@ -1986,7 +1996,7 @@ const file_safefile_v1_lock_service_proto_rawDesc = "" +
 	"\bpriority\x18\x05 \x01(\x05R\bpriority\x12B\n" +
 	"\x0fwait_start_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\rwaitStartTime\x12\x1a\n" +
 	"\bposition\x18\a \x01(\x05R\bposition\x12(\n" +
-	"\x10targets_left_out\x18\b \x01(\x05R\x0etargetsLeftOut\"\xc4\x04\n" +
+	"\x10targets_left_out\x18\b \x01(\x05R\x0etargetsLeftOut\"\xe4\x04\n" +
 	"\x12AcquireLockRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x121\n" +
 	"\atargets\x18\x02 \x03(\v2\x17.safefile.v1.LockTargetR\atargets\x12+\n" +
@@ -2002,7 +2012,10 @@ const file_safefile_v1_lock_service_proto_rawDesc = "" +
 	"\fprocess_name\x18\n" +
 	" \x01(\tR\vprocessName\x126\n" +
 	"\tfirst_ttl\x18\v \x01(\v2\x19.google.protobuf.DurationR\bfirstTtl\x12/\n" +
-	"\x13releases_unanswered\x18\f \x01(\bR\x12releasesUnanswered\x1a9\n" +
+	"\x13releases_unanswered\x18\f \x01(\bR\x12releasesUnanswered\x12\x1e\n" +
+	"\n" +
+	"releasable\x18\r \x01(\bR\n" +
+	"releasable\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x01\n" +

@@ -1587,6 +1587,8 @@ type StartRestoreRequest struct {
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
 	// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
 	FencingLockIds []string `protobuf:"bytes,21,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
+	// As in MutationOptions, for each change of the job.
+	ReleasableLockIds []string `protobuf:"bytes,30,rep,name=releasable_lock_ids,json=releasableLockIds,proto3" json:"releasable_lock_ids,omitempty"`
 	// For the missing parents of `target_path`, as in MutationOptions. Also allowed with `plan_id`.
 	Umask uint32 `protobuf:"varint,22,opt,name=umask,proto3" json:"umask,omitempty"`
 	// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
@@ -1806,6 +1808,13 @@ func (x *StartRestoreRequest) GetLockId() string {
 func (x *StartRestoreRequest) GetFencingLockIds() []string {
 	if x != nil {
 		return x.FencingLockIds
+	}
+	return nil
+}
+
+func (x *StartRestoreRequest) GetReleasableLockIds() []string {
+	if x != nil {
+		return x.ReleasableLockIds
 	}
 	return nil
 }
@@ -5112,6 +5121,8 @@ type ImportHeader struct {
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
 	// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
 	FencingLockIds []string `protobuf:"bytes,12,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
+	// As in MutationOptions, for each change of the job.
+	ReleasableLockIds []string `protobuf:"bytes,30,rep,name=releasable_lock_ids,json=releasableLockIds,proto3" json:"releasable_lock_ids,omitempty"`
 	// For the missing directories that the archive does not list, as in MutationOptions.
 	Umask         uint32 `protobuf:"varint,13,opt,name=umask,proto3" json:"umask,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5228,6 +5239,13 @@ func (x *ImportHeader) GetLockId() string {
 func (x *ImportHeader) GetFencingLockIds() []string {
 	if x != nil {
 		return x.FencingLockIds
+	}
+	return nil
+}
+
+func (x *ImportHeader) GetReleasableLockIds() []string {
+	if x != nil {
+		return x.ReleasableLockIds
 	}
 	return nil
 }
@@ -6764,7 +6782,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"until_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tuntilTime\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf1\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\b\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -6792,7 +6810,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"keep_times\x18\x0f \x01(\bR\tkeepTimes\x12#\n" +
 	"\rallow_writers\x18\x12 \x01(\bR\fallowWriters\x12\x17\n" +
 	"\alock_id\x18\x13 \x01(\tR\x06lockId\x12(\n" +
-	"\x10fencing_lock_ids\x18\x15 \x03(\tR\x0efencingLockIds\x12\x14\n" +
+	"\x10fencing_lock_ids\x18\x15 \x03(\tR\x0efencingLockIds\x12.\n" +
+	"\x13releasable_lock_ids\x18\x1e \x03(\tR\x11releasableLockIds\x12\x14\n" +
 	"\x05umask\x18\x16 \x01(\rR\x05umask\x12\x1b\n" +
 	"\tmake_room\x18< \x01(\bR\bmakeRoom\x12#\n" +
 	"\runsaved_paths\x18= \x03(\tR\funsavedPaths\x12\x16\n" +
@@ -7085,7 +7104,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
-	"\x04part\"\xa1\x04\n" +
+	"\x04part\"\xd1\x04\n" +
 	"\fImportHeader\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12G\n" +
@@ -7101,7 +7120,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x06labels\x18\n" +
 	" \x03(\v2%.safefile.v1.ImportHeader.LabelsEntryR\x06labels\x12\x17\n" +
 	"\alock_id\x18\v \x01(\tR\x06lockId\x12(\n" +
-	"\x10fencing_lock_ids\x18\f \x03(\tR\x0efencingLockIds\x12\x14\n" +
+	"\x10fencing_lock_ids\x18\f \x03(\tR\x0efencingLockIds\x12.\n" +
+	"\x13releasable_lock_ids\x18\x1e \x03(\tR\x11releasableLockIds\x12\x14\n" +
 	"\x05umask\x18\r \x01(\rR\x05umask\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

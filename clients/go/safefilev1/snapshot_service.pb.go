@@ -123,9 +123,15 @@ type Snapshot struct {
 	// this is the end of the capture before. Otherwise it equals `create_time`.
 	ContentTime *timestamppb.Timestamp `protobuf:"bytes,31,opt,name=content_time,json=contentTime,proto3" json:"content_time,omitempty"`
 	// When a purge last took paths out of it. Unset if none has. Those paths are no part of it, like excluded ones.
-	EditTime      *timestamppb.Timestamp `protobuf:"bytes,41,opt,name=edit_time,json=editTime,proto3" json:"edit_time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	EditTime *timestamppb.Timestamp `protobuf:"bytes,41,opt,name=edit_time,json=editTime,proto3" json:"edit_time,omitempty"`
+	// True if other programs kept changing the tree while it was captured, so that the tree may never have had this state.
+	// It counts only the directories in which the caller may read something.
+	Unsteady bool `protobuf:"varint,42,opt,name=unsteady,proto3" json:"unsteady,omitempty"`
+	// Where they did, with all below. Empty is the root of the volume, and a snapshot of one file names that file. Many
+	// directories are folded into their parents. Only paths that the caller may read.
+	UnsteadyDirectories []string `protobuf:"bytes,43,rep,name=unsteady_directories,json=unsteadyDirectories,proto3" json:"unsteady_directories,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
@@ -270,6 +276,20 @@ func (x *Snapshot) GetEditTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Snapshot) GetUnsteady() bool {
+	if x != nil {
+		return x.Unsteady
+	}
+	return false
+}
+
+func (x *Snapshot) GetUnsteadyDirectories() []string {
+	if x != nil {
+		return x.UnsteadyDirectories
+	}
+	return nil
+}
+
 // What to make a snapshot of.
 type CreateSnapshotRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -288,8 +308,8 @@ type CreateSnapshotRequest struct {
 	SkipCapture bool `protobuf:"varint,6,opt,name=skip_capture,json=skipCapture,proto3" json:"skip_capture,omitempty"`
 	// As in MutationOptions. While the snapshot exists, a second call with the same id and contents returns it.
 	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// A lock of the caller, under which the capture acts. A capture needs a lease for a large or lately written file that
-	// another program has changed, and leaves it out when that is locked. LOCK_LOST when the lock has ended.
+	// A lock of the caller that must be held when the call begins. LOCK_LOST when it has ended. No client's lock keeps a
+	// file out of the capture.
 	LockId        string `protobuf:"bytes,8,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1053,7 +1073,7 @@ var File_safefile_v1_snapshot_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\n" +
-	"\"safefile/v1/snapshot_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf9\x04\n" +
+	"\"safefile/v1/snapshot_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc8\x05\n" +
 	"\bSnapshot\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vsnapshot_id\x18\x02 \x01(\tR\n" +
@@ -1075,7 +1095,9 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\x0eunsteady_count\x18( \x01(\x03R\runsteadyCount\x12\x18\n" +
 	"\asuspect\x18\x1e \x01(\bR\asuspect\x12=\n" +
 	"\fcontent_time\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampR\vcontentTime\x127\n" +
-	"\tedit_time\x18) \x01(\v2\x1a.google.protobuf.TimestampR\beditTime\"\x83\x02\n" +
+	"\tedit_time\x18) \x01(\v2\x1a.google.protobuf.TimestampR\beditTime\x12\x1a\n" +
+	"\bunsteady\x18* \x01(\bR\bunsteady\x121\n" +
+	"\x14unsteady_directories\x18+ \x03(\tR\x13unsteadyDirectories\"\x83\x02\n" +
 	"\x15CreateSnapshotRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +

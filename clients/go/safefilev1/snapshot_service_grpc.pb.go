@@ -37,6 +37,9 @@ type SnapshotServiceClient interface {
 	// all or none of each transaction, and never a change without one that was acknowledged before that change began. Writers
 	// go on meanwhile. It needs the rights `read` and `write` for the tree.
 	//
+	// If other programs change the tree during the capture, that is repeated a few times. If the tree never rests, the call
+	// still succeeds, and the snapshot is marked `unsteady`.
+	//
 	// A first capture of a large tree takes long, so the call sends its progress every second. It ends with the snapshot.
 	// A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
 	// there.
@@ -121,6 +124,9 @@ type SnapshotServiceServer interface {
 	// Captures a tree, then gives its state a name. The snapshot has every change that was acknowledged before the call,
 	// all or none of each transaction, and never a change without one that was acknowledged before that change began. Writers
 	// go on meanwhile. It needs the rights `read` and `write` for the tree.
+	//
+	// If other programs change the tree during the capture, that is repeated a few times. If the tree never rests, the call
+	// still succeeds, and the snapshot is marked `unsteady`.
 	//
 	// A first capture of a large tree takes long, so the call sends its progress every second. It ends with the snapshot.
 	// A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from

@@ -1244,6 +1244,8 @@ type StartTreeJobRequest struct {
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
 	// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
 	FencingLockIds []string `protobuf:"bytes,10,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
+	// As in MutationOptions, for each change of the job.
+	ReleasableLockIds []string `protobuf:"bytes,30,rep,name=releasable_lock_ids,json=releasableLockIds,proto3" json:"releasable_lock_ids,omitempty"`
 	// For the missing parents of `target_path`, as in MutationOptions.
 	Umask         uint32 `protobuf:"varint,11,opt,name=umask,proto3" json:"umask,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1346,6 +1348,13 @@ func (x *StartTreeJobRequest) GetLabels() map[string]string {
 func (x *StartTreeJobRequest) GetFencingLockIds() []string {
 	if x != nil {
 		return x.FencingLockIds
+	}
+	return nil
+}
+
+func (x *StartTreeJobRequest) GetReleasableLockIds() []string {
+	if x != nil {
+		return x.ReleasableLockIds
 	}
 	return nil
 }
@@ -2146,7 +2155,7 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\x05ready\x18\x01 \x01(\v2\x16.safefile.v1.TreeReadyH\x00R\x05ready\x127\n" +
 	"\bprogress\x18\x02 \x01(\v2\x19.safefile.v1.TreeProgressH\x00R\bprogress\x121\n" +
 	"\x06result\x18\x03 \x01(\v2\x17.safefile.v1.TreeResultH\x00R\x06resultB\a\n" +
-	"\x05event\"\xc1\x03\n" +
+	"\x05event\"\xf1\x03\n" +
 	"\x13StartTreeJobRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x122\n" +
@@ -2160,7 +2169,8 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\bpriority\x18\b \x01(\x05R\bpriority\x12D\n" +
 	"\x06labels\x18\t \x03(\v2,.safefile.v1.StartTreeJobRequest.LabelsEntryR\x06labels\x12(\n" +
 	"\x10fencing_lock_ids\x18\n" +
-	" \x03(\tR\x0efencingLockIds\x12\x14\n" +
+	" \x03(\tR\x0efencingLockIds\x12.\n" +
+	"\x13releasable_lock_ids\x18\x1e \x03(\tR\x11releasableLockIds\x12\x14\n" +
 	"\x05umask\x18\v \x01(\rR\x05umask\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -157,8 +157,9 @@ class Locks:
                 client.write("reports/a", data)
 
         The lock fences each change that the block makes through this client, whatever its path: after its loss they
-        fail with LOCK_LOST. Other threads and tasks do not get it, except tasks that the block starts. Without a block,
-        pass `lock_id` to each change, and call `release`.
+        fail with LOCK_LOST. Other threads and tasks wait for the lock, except tasks that the block starts. Once it is
+        lost, their changes through this client fail, too, until the block ends. Without a block, pass `lock_id` to
+        each change, and call `release`.
         """
 
         def hold() -> HeldLock:
@@ -167,6 +168,8 @@ class Locks:
         return hold()
 
     def _hold(self, request: AcquireLockRequest, options: LockOptions, *, is_once: bool = False) -> HeldLock:
+        # A lead (`is_once`) fences other threads also by its release.
+        request.releasable = not is_once
         lock, renewal = self._acquire(request, options, is_once=is_once)
 
         def renew(timeout: float, cancel: Cancellation | None = None) -> object:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import os
 import threading
 import time
 import warnings
@@ -26,12 +27,20 @@ _FENCED_BY_LEAD = (
     "That was the lock of a lead of this client. While a lead's work runs, it fences all changes of the client that "
     "name no lock, because any thread may be part of that work. Give unrelated work a client of its own."
 )
+_FENCED_BY_BLOCK = (
+    "That was the lock of a block of this client. Until that block ends, its lost lock fences all changes of the "
+    "client that name no lock, because any thread may be part of it. Give unrelated work a client of its own."
+)
+# The service takes this many `releasable_lock_ids`.
+_BLOCKS_MAX = 64
 # The innermost lock comes first.
 _SCOPES: ContextVar[tuple[Scope, ...]] = ContextVar("safefile_lock_scopes", default=())
 # The `lock_id` that the library itself has put into the options of the running call.
 _CHOSEN_ID: ContextVar[str] = ContextVar("safefile_chosen_lock_id", default="")
 # The locks of the leads whose work runs, of all clients. Each operation on it is atomic, so a fork needs no care.
 _LEADS: list[Scope] = []
+# The locks whose blocks run, oldest first, each with its process. A forked child would never see a block end.
+_BLOCKS: dict[Scope, int] = {}
 
 
 @dataclasses.dataclass(eq=False)
@@ -66,12 +75,14 @@ class Scope:
             self.on_loss = None
 
     def enter(self) -> None:
+        _BLOCKS[self] = os.getpid()
         # A task that outlives a lost lock may take a new one. Within that, the old lock no longer fences it.
         outer = [each for each in _SCOPES.get() if each.fences]
         self._replaced = [each for each in outer if each.owner is self.owner and each.is_released]
         _SCOPES.set((self, *(each for each in outer if each not in self._replaced)))
 
     def exit(self) -> None:
+        _BLOCKS.pop(self, None)
         # Not `reset`: blocks in generators may end out of order, or in another context.
         if self in _SCOPES.get():
             _SCOPES.set((*(each for each in _SCOPES.get() if each is not self), *self._replaced))
@@ -137,6 +148,18 @@ class OwnLocks:
             return []
         return [each for each in leads if volume in ("", each.lock.volume)]
 
+    def fencing_blocks(self, volume: str = "") -> list[Scope]:
+        """The blocks of this client whose lost lock fences the running code although they do not enclose it.
+
+        Any code may be part of a block, unless it is in the scope of one. Locks that are known to be lost come first.
+        """
+        pid = os.getpid()
+        blocks = [each for each, owner in _BLOCKS.copy().items() if owner == pid and self._has(each) and each.fences]
+        if any(each in blocks for each in _SCOPES.get()):
+            return []
+        near = (each for each in blocks if volume in ("", each.lock.volume))
+        return sorted(near, key=lambda each: not each.is_lost)[:_BLOCKS_MAX]
+
     def _has(self, scope: Scope) -> bool:
         own, other = self._identity, scope.owner._identity
         return scope.owner is self or (self.adopts and own is not None and other is not None and own.matches(other))
@@ -171,10 +194,16 @@ class OwnLocks:
     def fence(
         self, volume: str, message: MutationOptions | StartRestoreRequest | ImportHeader | trees.StartTreeJobRequest
     ) -> None:
-        """Makes a request depend on the enclosing locks that it does not pass. If it names no lock, also on leads."""
-        leads = self.fencing_leads(volume) if message.lock_id in ("", _CHOSEN_ID.get()) else []
+        """Makes a request depend on the enclosing locks that it does not pass.
+
+        If it names no lock, it also depends on leads and on other blocks. The release of those blocks does not fail it.
+        """
+        is_named = message.lock_id not in ("", _CHOSEN_ID.get())
+        leads = [] if is_named else self.fencing_leads(volume)
         ids = [each.lock.lock_id for each in (*self.enclosing(volume), *leads)]
         message.fencing_lock_ids.extend(each for each in ids if each != message.lock_id)
+        blocks = [] if is_named else [each.lock.lock_id for each in self.fencing_blocks(volume)]
+        message.releasable_lock_ids.extend(each for each in blocks if each not in ids)
 
     def claim(self, request: Change, paths: Sequence[str] = ()) -> AbstractContextManager[None]:
         """Gives a change the enclosing locks. Send it in the block that this returns."""
@@ -201,7 +230,7 @@ class OwnLocks:
     @contextmanager
     def noticing(self) -> Iterator[None]:
         """Tells a leader's work of the loss that an error in the block shows, because the work may catch that error."""
-        leads = self.fencing_leads()
+        leads, blocks = self.fencing_leads(), self.fencing_blocks()
         try:
             yield
         except SafefileError as error:
@@ -213,9 +242,9 @@ class OwnLocks:
                 scope = own or next((each for each in known if each.lock.lock_id == lock_id), None)
                 if scope is not None and not scope.is_released and (tell := scope.on_loss):
                     tell(deposed())
-                if any(each.lock.lock_id == lock_id for each in leads):
-                    message = f"{error.message} {_FENCED_BY_LEAD}"
-                    raise SafefileError(error.code, message, error.details) from error.__cause__
+                for scopes, advice in ((leads, _FENCED_BY_LEAD), (blocks, _FENCED_BY_BLOCK)):
+                    if any(each.lock.lock_id == lock_id for each in scopes):
+                        raise SafefileError(error.code, f"{error.message} {advice}", error.details) from error.__cause__
             raise
 
     @contextmanager

@@ -10,6 +10,7 @@ use tokio::sync::mpsc::{self, Sender};
 use tokio::time::timeout;
 use tonic::{Code, Request};
 
+use crate::own_locks::lock_ids;
 use crate::call::unless_cancelled;
 use crate::change::number;
 use crate::connection::recovery;
@@ -44,7 +45,7 @@ impl Client {
         options: &CallOptions,
     ) -> Result<v1::ImportTreeResponse> {
         self.fill_volume(&mut header.volume, options);
-        self.caller.own_locks.claim(&mut header.lock_id, &mut header.fencing_lock_ids, &header.volume, &[]);
+        self.caller.own_locks.claim(lock_ids!(header), &header.volume, &[]);
         let obstacle = self.caller.own_locks.obstacle(&header.volume, &[], "");
         let mut import = Import {
             request_id: fill_request_id(&mut header.request_id),

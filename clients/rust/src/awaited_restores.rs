@@ -2,6 +2,7 @@
 
 use futures_util::TryStreamExt;
 
+use crate::own_locks::lock_ids;
 use crate::change::present;
 use crate::error::{Error, Outcome, ServiceError};
 use crate::history::undo_request;
@@ -53,7 +54,7 @@ impl Client {
     ) -> Result<v1::Restore> {
         self.fill_volume(&mut request.volume, options);
         let path = if request.target_path.is_empty() { &request.path } else { &request.target_path };
-        self.caller.own_locks.claim(&mut request.lock_id, &mut request.fencing_lock_ids, &request.volume, &[path]);
+        self.caller.own_locks.claim(lock_ids!(request), &request.volume, &[path]);
         let started = self.start_job(request, options).await?;
         self.wait_for_restore(&started.restore_id, options, on_event).await
     }

@@ -6,7 +6,7 @@ use crate::call::CallContext;
 use crate::change::{check_guards, mutation_options};
 use crate::channel::Channel;
 use crate::options::ChangeOptions;
-use crate::own_locks::Obstacle;
+use crate::own_locks::{Obstacle, lock_ids};
 use crate::{Client, Result, v1};
 
 /// The fields that every request for a change has.
@@ -26,7 +26,7 @@ impl Carried {
     /// All locks in scope fence a change of `paths`. It passes one of them, unless it names another.
     pub(crate) fn new(client: &Client, change: &ChangeOptions, paths: &[&str]) -> Self {
         let (volume, mut options) = (client.caller.volume(&change.call), mutation_options(change));
-        client.caller.own_locks.claim(&mut options.lock_id, &mut options.fencing_lock_ids, &volume, paths);
+        client.caller.own_locks.claim(lock_ids!(options), &volume, paths);
         let obstacle = client.caller.own_locks.obstacle(&volume, paths, &options.lock_id);
         Carried { volume, sent: Sent { id: options.request_id.clone(), obstacle }, options: Some(options) }
     }

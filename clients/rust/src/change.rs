@@ -42,6 +42,7 @@ pub(crate) fn mutation_options(options: &ChangeOptions) -> v1::MutationOptions {
         labels: options.labels.clone(),
         lock_id: options.lock_id.clone().unwrap_or_default(),
         fencing_lock_ids: Vec::new(),
+        releasable_lock_ids: Vec::new(),
         ..Default::default()
     }
 }

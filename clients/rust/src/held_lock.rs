@@ -13,7 +13,7 @@ use crate::error::{Error, ServiceError};
 use crate::lock_scope::{LockScope, ScopedLock};
 use crate::locks::Locks;
 use crate::options::CallOptions;
-use crate::own_locks::Leading;
+use crate::own_locks::Fencing;
 use crate::{Result, v1};
 
 /// The pause after a failed renewal. Renewals are repeated until the lock expires.
@@ -83,11 +83,16 @@ impl HeldLock {
     /// Once the lock is lost they fail with `LOCK_LOST`; once it is released in order they go on without it.
     ///
     /// A spawned task does not inherit the scope. `tokio::spawn(held.scope(work))` gives it all enclosing locks.
+    /// Once the lock is lost, the changes of other tasks through this client fail, too, until `work` ends.
     pub fn scope<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
         let (outer, scoped) = (LockScope::current(), self.scoped.clone());
         // Each layer would hold a copy of `work`, and nested locks would overflow the stack of a debug build.
         let work = Box::pin(work);
-        async move { outer.and_current().with(scoped).run(work).await }
+        let own_locks = self.locks.caller.own_locks.clone();
+        async move {
+            let _block = own_locks.in_block(scoped.clone());
+            outer.and_current().with(scoped).run(work).await
+        }
     }
 
     /// Pass this as `lock_id` to changes that are made under the lock, but outside its [`scope`](Self::scope).
@@ -131,7 +136,7 @@ impl HeldLock {
 
     /// From now on the lock is also lost when a call fails because it has ended. It fences other tasks until the result
     /// is dropped.
-    pub(crate) fn leading(&self) -> Leading {
+    pub(crate) fn leading(&self) -> Fencing {
         self.scoped.lead_lost.get_or_init(|| self.state.lost.clone());
         self.locks.caller.own_locks.leading(self.scoped.clone())
     }

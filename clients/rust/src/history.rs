@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::own_locks::lock_ids;
 use crate::call::CallContext;
 use crate::carried::Carried;
 use crate::change::{check_guard, present, request_id, result, timestamp};
@@ -207,7 +208,7 @@ impl Client {
         options: &CallOptions,
     ) -> Result<v1::StartRestoreResponse> {
         self.fill_volume(&mut request.volume, options);
-        self.caller.own_locks.claim(&mut request.lock_id, &mut request.fencing_lock_ids, &request.volume, &[]);
+        self.caller.own_locks.claim(lock_ids!(request), &request.volume, &[]);
         let obstacle = self.caller.own_locks.obstacle(&request.volume, &[], "");
         let id = fill_request_id(&mut request.request_id);
         let context = CallContext { request_id: Some(&id), ..self.caller.reading(options) };

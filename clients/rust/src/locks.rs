@@ -110,6 +110,7 @@ impl Locks {
             session,
             first_ttl: None,
             releases_unanswered: false,
+            releasable: false,
         })
     }
 
@@ -139,7 +140,8 @@ impl Locks {
         targets: impl IntoIterator<Item = T>,
         options: &LockOptions,
     ) -> Result<HeldLock> {
-        self.hold_by(self, self.request(targets, options)?, options).await
+        let request = v1::AcquireLockRequest { releasable: true, ..self.request(targets, options)? };
+        self.hold_by(self, request, options).await
     }
 
     /// Acquires with the retry policy of `acquirer`. Renewals and the release keep that of the client.

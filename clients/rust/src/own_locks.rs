@@ -16,6 +16,13 @@ const FENCED_BY_LEAD: &str = " That was the lock of a lead of this client. While
     changes of the client that name no lock, because any task may be part of that work. Give unrelated work a client \
     of its own, not a clone.";
 
+const FENCED_BY_BLOCK: &str = " That was the lock of a scope of this client. Until that scope ends, its lost lock \
+    fences all changes of the client that name no lock, because any task may be part of it. Give unrelated work a \
+    client of its own, not a clone.";
+
+/// The service takes this many `releasable_lock_ids`.
+const BLOCKS_MAX: usize = 64;
+
 tokio::task_local! {
     /// The turn lock that `update` has given to the running write. The caller has not named it.
     pub(crate) static TURN_ID: String;
@@ -27,7 +34,15 @@ pub(crate) struct OwnLocks {
     client_id: Uuid,
     by_id: Arc<Mutex<HashMap<String, OwnLock>>>,
     /// The locks of the leads whose work runs. Unlike in `by_id`, they stay when they expire.
-    leads: Arc<Mutex<Vec<Arc<ScopedLock>>>>,
+    leads: Running,
+    /// The locks whose scopes run, once for each such scope.
+    blocks: Running,
+}
+
+type Running = Arc<Mutex<Vec<Arc<ScopedLock>>>>;
+
+fn locked(running: &Running) -> MutexGuard<'_, Vec<Arc<ScopedLock>>> {
+    running.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 struct OwnLock {
@@ -39,7 +54,7 @@ struct OwnLock {
 
 impl Default for OwnLocks {
     fn default() -> Self {
-        OwnLocks { client_id: Uuid::new_v4(), by_id: Arc::default(), leads: Arc::default() }
+        OwnLocks { client_id: Uuid::new_v4(), by_id: Arc::default(), leads: Arc::default(), blocks: Arc::default() }
     }
 }
 
@@ -77,22 +92,39 @@ impl OwnLocks {
     }
 
     /// Notes that the work of a lead runs, until the result is dropped.
-    pub(crate) fn leading(&self, lock: Arc<ScopedLock>) -> Leading {
-        self.leads().push(lock.clone());
-        Leading { locks: self.clone(), lock }
+    pub(crate) fn leading(&self, lock: Arc<ScopedLock>) -> Fencing {
+        Fencing::new(&self.leads, lock)
+    }
+
+    /// Notes that a scope of the lock runs, until the result is dropped.
+    pub(crate) fn in_block(&self, lock: Arc<ScopedLock>) -> Fencing {
+        Fencing::new(&self.blocks, lock)
+    }
+
+    /// The ids of the locks whose loss fences a change although they are not in its scope. Any task may be part of a
+    /// running scope, unless it names a lock or is in a scope itself.
+    fn fencing_blocks(&self, volume: &str, lock_id: &str) -> Vec<String> {
+        let blocks = locked(&self.blocks).clone();
+        if is_named(lock_id) || self.enclosing("").iter().any(|it| blocks.iter().any(|block| Arc::ptr_eq(it, block))) {
+            return Vec::new();
+        }
+        let mut ids = Vec::new();
+        for block in blocks.iter().filter(|it| fences(it, volume)) {
+            if ids.len() < BLOCKS_MAX && !ids.contains(&block.lock.lock_id) {
+                ids.push(block.lock.lock_id.clone());
+            }
+        }
+        ids
     }
 
     /// The ids of the leads that fence a change although they are not in its scope. A spawned task inherits no scope,
     /// so any task may be part of a leader's work, unless it names a lock or is in the scope of a lead.
     fn fencing_leads(&self, volume: &str, lock_id: &str) -> Vec<String> {
-        let leads = self.leads().clone();
-        let is_named = !lock_id.is_empty() && TURN_ID.try_with(|it| it != lock_id).unwrap_or(true);
-        if is_named || leads.iter().any(|lead| self.enclosing("").iter().any(|it| Arc::ptr_eq(it, lead))) {
+        let leads = locked(&self.leads).clone();
+        if is_named(lock_id) || leads.iter().any(|lead| self.enclosing("").iter().any(|it| Arc::ptr_eq(it, lead))) {
             return Vec::new();
         }
-        let fences =
-            |it: &&Arc<ScopedLock>| !it.is_released.load(SeqCst) && (volume.is_empty() || volume == it.lock.volume);
-        leads.iter().filter(fences).map(|it| it.lock.lock_id.clone()).collect()
+        leads.iter().filter(|it| fences(it, volume)).map(|it| it.lock.lock_id.clone()).collect()
     }
 
     /// Whether a lock in scope covers the path, or lies below it.
@@ -117,12 +149,19 @@ impl OwnLocks {
 
     /// Gives a request the lock that it passes, as [`fill`](Self::fill) does, and all that fence it. A job that is only
     /// started passes no lock by itself, so it has no `paths`.
-    pub(crate) fn claim(&self, lock_id: &mut String, fencing_lock_ids: &mut Vec<String>, volume: &str, paths: &[&str]) {
+    pub(crate) fn claim(&self, ids: LockIds<'_>, volume: &str, paths: &[&str]) {
+        let LockIds { lock_id, fencing_lock_ids, releasable_lock_ids } = ids;
         let leads = self.fencing_leads(volume, lock_id);
+        let blocks = self.fencing_blocks(volume, lock_id);
         self.fill(lock_id, volume, paths);
         for id in self.enclosing(volume).iter().map(|it| &it.lock.lock_id).chain(&leads) {
             if id != lock_id && !fencing_lock_ids.contains(id) {
                 fencing_lock_ids.push(id.clone());
+            }
+        }
+        for id in blocks {
+            if !fencing_lock_ids.contains(&id) && !releasable_lock_ids.contains(&id) {
+                releasable_lock_ids.push(id);
             }
         }
     }
@@ -131,7 +170,8 @@ impl OwnLocks {
     pub(crate) fn obstacle(&self, volume: &str, paths: &[&str], used: &str) -> Obstacle {
         let is_in_the_way = |lock: &&v1::Lock| lock.lock_id != used && meeting(lock, volume, paths).next().is_some();
         let lock_id = self.lasting().values().map(|it| &it.lock).find(is_in_the_way).map(|it| it.lock_id.clone());
-        Obstacle { locks: self.clone(), lock_id, leads: self.fencing_leads(volume, "") }
+        let (leads, blocks) = (self.fencing_leads(volume, ""), self.fencing_blocks(volume, ""));
+        Obstacle { locks: self.clone(), lock_id, leads, blocks }
     }
 
     /// Returns the error of a call. If that shows the loss of a lead, the work is told first: it may ignore the error.
@@ -147,10 +187,6 @@ impl OwnLocks {
         failure
     }
 
-    fn leads(&self) -> MutexGuard<'_, Vec<Arc<ScopedLock>>> {
-        self.leads.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn lasting(&self) -> MutexGuard<'_, HashMap<String, OwnLock>> {
         let mut locks = self.by_id.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
@@ -159,27 +195,66 @@ impl OwnLocks {
     }
 }
 
-/// The time in which the work of a lead runs.
-pub(crate) struct Leading {
-    locks: OwnLocks,
+/// The fields of a request that name locks.
+pub(crate) struct LockIds<'a> {
+    pub(crate) lock_id: &'a mut String,
+    pub(crate) fencing_lock_ids: &'a mut Vec<String>,
+    pub(crate) releasable_lock_ids: &'a mut Vec<String>,
+}
+
+/// Borrows those fields of a message, and leaves its others free.
+macro_rules! lock_ids {
+    ($message:ident) => {
+        $crate::own_locks::LockIds {
+            lock_id: &mut $message.lock_id,
+            fencing_lock_ids: &mut $message.fencing_lock_ids,
+            releasable_lock_ids: &mut $message.releasable_lock_ids,
+        }
+    };
+}
+pub(crate) use lock_ids;
+
+/// Whether the caller has named this lock.
+fn is_named(lock_id: &str) -> bool {
+    !lock_id.is_empty() && TURN_ID.try_with(|it| it != lock_id).unwrap_or(true)
+}
+
+fn fences(scoped: &ScopedLock, volume: &str) -> bool {
+    !scoped.is_released.load(SeqCst) && (volume.is_empty() || volume == scoped.lock.volume)
+}
+
+/// The time in which the work of a lead or a scope runs.
+pub(crate) struct Fencing {
+    running: Running,
     lock: Arc<ScopedLock>,
 }
 
-impl Drop for Leading {
-    fn drop(&mut self) {
-        self.locks.leads().retain(|it| !Arc::ptr_eq(it, &self.lock));
+impl Fencing {
+    fn new(running: &Running, lock: Arc<ScopedLock>) -> Self {
+        locked(running).push(lock.clone());
+        Fencing { running: running.clone(), lock }
     }
 }
 
-/// The client's own locks that may fail a call: one in its way, and the leads outside its scope.
+impl Drop for Fencing {
+    fn drop(&mut self) {
+        let mut running = locked(&self.running);
+        if let Some(at) = running.iter().rposition(|it| Arc::ptr_eq(it, &self.lock)) {
+            running.remove(at);
+        }
+    }
+}
+
+/// The client's own locks that may fail a call: one in its way, and the leads and blocks outside its scope.
 pub(crate) struct Obstacle {
     locks: OwnLocks,
     lock_id: Option<String>,
     leads: Vec<String>,
+    blocks: Vec<String>,
 }
 
 impl Obstacle {
-    /// Names the lock in the error of a call that has waited in vain, or that a lead has fenced.
+    /// Names the lock in the error of a call that has waited in vain, or that a lead or a block has fenced.
     pub(crate) fn explain(&self, mut failure: Error) -> Error {
         if (failure.is_reason("LOCK_TIMEOUT") || failure.is_reason("LOCK_DEADLOCK"))
             && let Error::Service(error) = &mut failure
@@ -194,9 +269,13 @@ impl Obstacle {
         }
         if failure.is_reason("LOCK_LOST")
             && let Error::Service(error) = &mut failure
-            && error.metadata.get("lock_id").is_some_and(|id| self.leads.contains(id))
+            && let Some(id) = error.metadata.get("lock_id")
         {
-            error.message += FENCED_BY_LEAD;
+            if self.leads.contains(id) {
+                error.message += FENCED_BY_LEAD;
+            } else if self.blocks.contains(id) {
+                error.message += FENCED_BY_BLOCK;
+            }
         }
         self.locks.noticed(failure)
     }

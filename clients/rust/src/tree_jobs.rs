@@ -2,6 +2,7 @@
 
 use futures_util::{StreamExt, TryStreamExt};
 
+use crate::own_locks::lock_ids;
 use crate::call::CallContext;
 use crate::change::present;
 use crate::connection::trees;
@@ -29,7 +30,7 @@ impl TreeJobs {
     /// Starts a job. Each of its batches is atomic; the whole is not. An empty request id becomes a new UUID.
     pub async fn start(&self, mut request: v1::StartTreeJobRequest, options: &CallOptions) -> Result<v1::TreeJob> {
         self.client.fill_volume(&mut request.volume, options);
-        self.client.caller.own_locks.claim(&mut request.lock_id, &mut request.fencing_lock_ids, &request.volume, &[]);
+        self.client.caller.own_locks.claim(lock_ids!(request), &request.volume, &[]);
         let obstacle = self.client.caller.own_locks.obstacle(&request.volume, &[], "");
         let id = fill_request_id(&mut request.request_id);
         let context = CallContext { request_id: Some(&id), ..self.client.caller.reading(options) };
@@ -43,7 +44,7 @@ impl TreeJobs {
         self.client.fill_volume(&mut request.volume, options);
         let paths = [request.path.as_str(), request.target_path.as_str()];
         let paths = if request.target_path.is_empty() { &paths[..1] } else { &paths[..] };
-        self.client.caller.own_locks.claim(&mut request.lock_id, &mut request.fencing_lock_ids, &request.volume, paths);
+        self.client.caller.own_locks.claim(lock_ids!(request), &request.volume, paths);
         let started = self.start(request, options).await?;
         self.watch(&started.job_id, options).try_fold(started, |_, job| async { Ok(job) }).await
     }

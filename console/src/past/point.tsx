@@ -53,12 +53,19 @@ const GROUPS = ["Kept by an alarm", "Restore points", "Snapshots", "Captures"] a
 const textOf = (timeMs: number, tree: string, ...more: string[]): string =>
   [moment(timeMs), visible(tree), ...more].filter(Boolean).join(" · ");
 
-function snapshotOffer({ name, path, role, contentTime, suspect, editTime }: Snapshot): Offer {
+function snapshotOffer(snapshot: Snapshot): Offer {
+  const { name, path, role, contentTime, suspect, editTime, unsteady, unsteadyDirectories } = snapshot;
   const timeMs = msOf(contentTime);
   const isGood = role === SnapshotRole.GOOD_STATE || role === SnapshotRole.FORMER_GOOD_STATE;
   const group = GROUPS[isGood ? 0 : role === SnapshotRole.RESTORE_POINT ? 1 : 2];
   const title = role === SnapshotRole.RESTORE_POINT ? "restore point" : name;
-  const text = textOf(timeMs, path, title, suspect ? "may hold damage" : "", editTime ? "edited by a purge" : "");
+  const places = unsteadyDirectories.map((each) => visible(each || "/")).join(", ");
+  const marks = [
+    suspect ? "may hold damage" : "",
+    unsteady ? `unsteady${places && ` in ${places}`}` : "",
+    editTime ? "edited by a purge" : "",
+  ];
+  const text = textOf(timeMs, path, title, ...marks);
   return { point: { snapshot: name }, tree: path, timeMs, group, text };
 }
 

@@ -36,6 +36,7 @@ export interface Options extends ModeOptions {
   readonly lockWaitMs: number;
   readonly underLock: LeaseId | undefined;
   readonly fencingLocks: readonly LeaseId[];
+  readonly releasableLocks: readonly LeaseId[];
   readonly priority: number;
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -55,6 +56,7 @@ export function fromOptions(options: v1.MutationOptions | undefined, limits: Con
     lockWaitMs: checkLockWait(options?.lockWait, limits, "options.lock_wait"),
     underLock: readLockId(options?.lockId ?? "", "options.lock_id"),
     fencingLocks: readFencingLocks(options?.fencingLockIds ?? [], "options.fencing_lock_ids"),
+    releasableLocks: readFencingLocks(options?.releasableLockIds ?? [], "options.releasable_lock_ids"),
     priority: checkPriority(options?.priority ?? 0, "options.priority"),
     labels: checkLabels(options?.labels ?? {}, "options.labels"),
     umask: readUmask(options?.umask, "options.umask"),

@@ -10,7 +10,7 @@ import type { FilePath } from "../../model/paths/path.js";
 import type { StageName, StageTiming } from "../../model/receipt.js";
 import { changeOf, leavesNothing, type MoveEnd, type OperationRecord, type PathChange } from "../../model/record.js";
 import { isOutside } from "../../read/query/timeline.js";
-import { etagOf, externalEtagOf } from "../../storage/protocol/heads.js";
+import { etagOfHead, etagOfRevision } from "../../storage/protocol/heads.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
 import { SECONDS_MAX, SECONDS_MIN } from "./fields.js";
 import type { Rights } from "./rights.js";
@@ -84,7 +84,6 @@ export function toRevision(volume: string, info: RevisionInfo, rights?: Pick<Rig
   // write: it is stored in the record of the later change that detected the write. `made` is then undefined, so that
   // the revision does not show the labels and identity of that later change.
   const made = record.changes.find(({ path, revision }) => path === info.path && revision === info.revision);
-  const etag = info.kind === "EXTERNAL" && !info.isCaptured ? externalEtagOf(info.operation) : etagOf(info.operation);
   return create(v1.RevisionSchema, {
     volume,
     path: info.path,
@@ -100,7 +99,7 @@ export function toRevision(volume: string, info: RevisionInfo, rights?: Pick<Rig
     mode: info.mode,
     createTime: info.kind === "LOST" ? undefined : timestampFromMs(info.timeMs),
     updateTime: info.mtimeNs === undefined ? undefined : timestampFromNs(info.mtimeNs),
-    etag: info.sha256 ? etag : "",
+    etag: info.sha256 ? etagOfRevision(info) : "",
     labels: made ? { ...record.labels } : {},
     identity: made && !info.isCaptured ? record.identity : "",
     outside: isOutside(info) && !info.isStoredAgain,
@@ -150,7 +149,7 @@ function changed(volume: string, record: OperationRecord, change: PathChange) {
     ...plain,
     ...(!content && { mode: change.directoryMode }),
     mtimeNs: content ? change.mtimeNs : BigInt(timeMs) * 1_000_000n,
-    etag: content ? etagOf(operation) : "",
+    etag: content ? etagOfHead({ record, change }) : "",
     revision: content ? revision : 0,
     operation: content && operation,
     ...shownAttributesOf(content),

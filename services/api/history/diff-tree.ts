@@ -35,7 +35,9 @@ export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>
 
     const entries: DiffEntry[] = [];
     const pieces: Uint8Array[] = [];
-    const pointNotes = [...new Set([base, target].map(noteOn)), trees.note].filter(Boolean);
+    const mayRead = (each: string) => context.rights.mayRead(each);
+    const notes = [noteOn(base, { tree: trees.base, mayRead }), noteOn(target, { tree: trees.target, mayRead })];
+    const pointNotes = [...new Set(notes), trees.note].filter(Boolean);
     let dataBytes = 0;
     const taken = () => {
       dataBytes = 0;

@@ -73,7 +73,7 @@ export const listPast =
       [page.unknown, page.notes] = [named(lacking), named(uncaptured.filter((each) => !lacking.includes(each)))];
     if (!after && lacking.length > NOTES_MAX)
       page.unknown.push(create(PathNoteSchema, { path, note: moreLeftOut(lacking.length - NOTES_MAX) }));
-    if (!after) page.pointNote = noteOn(point);
+    if (!after) page.pointNote = noteOn(point, { tree: path, mayRead: (each) => context.rights.mayRead(each) });
     /**
      * The entries that are not yet part of `page`. The listing yields its entries in steps, and can be resumed only
      * after a step that has a `position`. So entries are buffered here until such a step, and then `take` moves them.

@@ -53,7 +53,7 @@ export async function entryAt(
   const walk = readerWalk(on.past, path, [point], context);
   const state = await new PastListing(on.past, walk, point, context, 0).stateOf(await walk.nodeAt(path));
   const doubt = (await leftOutIn(path, point)).includes(path) ? uncapturedAt(point) : undefined;
-  const pointNote = noteOn(point);
+  const pointNote = noteOn(point, { tree: path, mayRead: (each) => context.rights.mayRead(each) });
   if (!state) throw doubt ? new UnknownThenError(path, doubt) : new NothingThenError(path, pointNote);
   if (isEntry(state)) return { ...state, note: state.note ?? (doubt && sentenceOf(doubt)), pointNote };
   const { error, why } = state;

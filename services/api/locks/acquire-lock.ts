@@ -40,6 +40,7 @@ export const acquireLock =
         {
           ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, labels, traceId, signal },
           ...(firstTtlMs < ttlMs && { firstTtlMs, releasesUnanswered }),
+          isReleasable: request.releasable,
           name: name || processName,
           requestSha256: createHash("sha256").update(canonical).digest("hex"),
           identity: caller.identity,

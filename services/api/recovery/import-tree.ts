@@ -50,6 +50,7 @@ async function start(
   if (keepOwners && volumeUser().uid !== 0) refuse("header.keep_owners", "needs a service that runs as root");
   if (requestId) facts.set("request_id", requestId);
   const fencingLocks = readFencingLocks(header.fencingLockIds, "header.fencing_lock_ids");
+  const releasableLocks = readFencingLocks(header.releasableLockIds, "header.releasable_lock_ids");
   mutations.enter();
   const live = path === "" ? undefined : await mutations.files.peekAnyway(path);
   if (live && live.type !== "directory") refuse("header.path", "must be a directory, or not exist");
@@ -75,6 +76,7 @@ async function start(
       identity: caller.identity,
       lockId,
       fencingLocks,
+      releasableLocks,
       umask,
     };
     rights.confirm();
@@ -89,7 +91,7 @@ async function start(
         groups: caller.groups,
       },
       rights.permit(caller),
-      () => mutations.assertLocksOfJob({ lockId, fencingLocks }, context),
+      () => mutations.assertLocksOfJob({ lockId, fencingLocks, releasableLocks }, context),
     );
     context.audit?.starts(view);
     const { job } = view;

@@ -11,18 +11,17 @@ export const pinRevision =
     const { volumeName: volume } = mutations;
     checkVolume(request.volume, volume);
     const path = canonicalPath(request.path);
-    const { requestId, validateOnly, precondition, underLock, fencingLocks, priority, labels } = fromOptions(
-      request.options,
-      mutations.limits,
-    );
+    const options = fromOptions(request.options, mutations.limits);
+    const { requestId, validateOnly, precondition, underLock, fencingLocks, releasableLocks, priority, labels } =
+      options;
     if (isConditional(precondition) || underLock || priority || Object.keys(labels).length > 0)
-      refuse("options", "may have only request_id, validate_only, lock_wait and fencing_lock_ids");
+      refuse("options", "may have only request_id, validate_only, lock_wait, fencing_lock_ids and releasable_lock_ids");
     const number = checkPosition(request.revision, "revision");
     if (number === 0) refuse("revision", "must name a revision, from 1");
-    await mutations.assertLocks({ fencingLocks }, { caller, facts });
+    await mutations.assertLocks({ fencingLocks, releasableLocks }, { caller, facts });
     const info = await revisions.find(path, number);
     const isOwn = (other: string): boolean => rights.mayPin(other);
-    const named = { fencingLocks, identity: caller.identity };
+    const named = { fencingLocks, releasableLocks, identity: caller.identity };
     const pin = (checkLocks?: () => Promise<void>) =>
       history.pin(path, number, request.pinned, rights.permit(caller), isOwn, checkLocks);
     const hasChanged =

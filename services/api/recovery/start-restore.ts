@@ -66,8 +66,9 @@ export const startRestore =
         : { shown: sent, read: await readResolved(on, sent, context) };
     const lockId = readLockId(sent.lockId, "lock_id");
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
+    const releasableLocks = readFencingLocks(sent.releasableLockIds, "releasable_lock_ids");
     const umask = readUmask(sent.umask, "umask");
-    const request = { ...read, identity: caller.identity, lockId, fencingLocks, umask };
+    const request = { ...read, identity: caller.identity, lockId, fencingLocks, releasableLocks, umask };
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
     // If the volume hung during the steps above, the server has already answered this call with an error that says
@@ -78,6 +79,7 @@ export const startRestore =
       volume: mutations.volumeName,
       lockId: "",
       fencingLockIds: [],
+      releasableLockIds: [],
       umask: 0,
     });
     const view = await restores.start(
@@ -85,7 +87,7 @@ export const startRestore =
       rights.permit(caller),
       async () => {
         if (request.planId) await restores.assertUnapplied(request.planId, requestId);
-        await mutations.assertLocksOfJob({ lockId, fencingLocks }, context);
+        await mutations.assertLocksOfJob({ lockId, fencingLocks, releasableLocks }, context);
       },
     );
     context.audit?.starts(view);
@@ -149,6 +151,7 @@ async function readPlan(on: ApiDependencies, sent: StartRestoreRequest, planId: 
     "plan_id",
     "lock_id",
     "fencing_lock_ids",
+    "releasable_lock_ids",
     "umask",
     "make_room",
     "unsaved_paths",

@@ -42,7 +42,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const { progress, leftOut } = run;
     const stop = new AbortController();
     const signal = AbortSignal.any([context.signal, stop.signal]);
-    const making = run.run({ signal, traceId: context.traceId, underLock });
+    const making = run.run({ signal, traceId: context.traceId });
     try {
       while (!(await waitFor(making, PROGRESS_MS))) {
         // The replica is shutting down. Scanning the tree for the snapshot may take long, so abort instead of delaying

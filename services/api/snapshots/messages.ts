@@ -34,6 +34,7 @@ export function toSnapshot(
   captures?: readonly CapturedTree[],
 ): MessageInitShape<typeof SnapshotSchema> {
   const { id, name, path, timeMs, expireMs, identity, exclude, hasCapture, leftOut, uncaptured } = snapshot;
+  const { unsteadyDirectories: unsteady = [] } = snapshot;
   const mayReadAll = rights.mayReadAll(path);
   const pathHidden = path !== "" && !rights.mayRead(path);
   return {
@@ -53,6 +54,8 @@ export function toSnapshot(
     leftOutCount: BigInt(mayReadAll ? leftOut : 0),
     unsteadyCount: BigInt(mayReadAll ? (snapshot.unsteady ?? 0) : 0),
     uncapturedPaths: uncaptured.filter((each) => rights.mayRead(each)),
+    unsteady: unsteady.some((each) => rights.mayReadIn(each)),
+    unsteadyDirectories: unsteady.filter((each) => rights.mayRead(each)),
   };
 }
 

@@ -36,14 +36,16 @@ export class SnapshotRun {
     private readonly permit: Permit,
   ) {}
 
-  async run(call: Pick<CaptureRequest, "signal" | "traceId" | "underLock">): Promise<Snapshot> {
+  async run(call: Pick<CaptureRequest, "signal" | "traceId">): Promise<Snapshot> {
     const { spec, progress } = this;
     const { captureGuard, history, restores, past } = this.dependencies;
     const { path, exclude, identity } = spec;
+    using steadiness = captureGuard.steadinessOf({ tree: path, exclude, signal: call.signal });
     if (spec.hasCapture) {
       const capture = () =>
         captureGuard.capture({
-          ...{ tree: path, exclude, identity, ...call },
+          ...{ tree: path, exclude, identity, steadiness, ...call },
+          onRepeat: () => this.leftOut.splice(0),
           onProgress: (counts) => this.count(counts),
           onItem: (item) => item.state === "left out" && this.leave(item),
         });
@@ -56,7 +58,8 @@ export class SnapshotRun {
     const left = summary
       ? { ...summary.left, unsteady: summary.unsteady.count || undefined }
       : { uncaptured: [path], leftOut: 0 };
-    return await history.snapshotting.create(spec, this.permit, left, { signal: call.signal });
+    const steps = { signal: call.signal, unsteadyDirectories: steadiness.directories };
+    return await history.snapshotting.create(spec, this.permit, left, steps);
   }
 
   private count({ seen, added, changed, deleted, bytes }: CaptureProgress): void {

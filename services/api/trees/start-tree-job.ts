@@ -29,18 +29,20 @@ export const startTreeJob =
     };
     const lockId = readLockId(sent.lockId, "lock_id");
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
+    const releasableLocks = readFencingLocks(sent.releasableLockIds, "releasable_lock_ids");
     const request = {
       ...asked,
       identity: caller.identity,
       lockId,
       fencingLocks,
+      releasableLocks,
       umask: readUmask(sent.umask, "umask"),
     };
     mutations.enter();
     const view = await treeJobs.start(
       { request, asked, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
-      () => mutations.assertLocksOfJob({ lockId, fencingLocks }, { caller, facts }),
+      () => mutations.assertLocksOfJob({ lockId, fencingLocks, releasableLocks }, { caller, facts }),
     );
     audit?.starts(view);
     return { job: toTreeJob(mutations.volumeName, view, rights) };

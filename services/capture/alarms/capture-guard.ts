@@ -6,9 +6,16 @@ import { isFull, unlessFull } from "../../volume/reserve/reserve-use.js";
 import { sharesSpace } from "../../volume/store/history-root.js";
 import type { CaptureDifference } from "../engine/difference.js";
 import type { Item } from "../engine/item.js";
-import type { CaptureEstimate, CaptureRequest, CaptureSummary, CompleteState } from "../engine/outcome.js";
+import type {
+  CaptureEstimate,
+  CaptureRequest,
+  CaptureScope,
+  CaptureSummary,
+  CompleteState,
+} from "../engine/outcome.js";
 import { noSpaceForCapture } from "../engine/space.js";
 import type { ScheduleStore } from "../schedule-store.js";
+import { Steadiness, type SteadinessDependencies } from "../steadiness.js";
 import type { CaptureFilter } from "./capture-filter.js";
 import { LateLosses } from "./late-losses.js";
 import {
@@ -24,7 +31,14 @@ import { asNeededBy, provisionalSnapshotsOf } from "./provisional-snapshots.js";
 interface GuardedCaptureRequest extends Omit<CaptureRequest, "found" | "hasContents" | "filter" | "beforeCommit"> {
   /** Called before the first byte is stored. */
   readonly onEstimate?: ((estimate: CaptureEstimate) => Promise<void>) | undefined;
+  /** Repeats the capture while the tree changes under it. */
+  readonly steadiness?: Steadiness | undefined;
+  /** Called before each repeat, which reports the entries that it leaves out anew. */
+  readonly onRepeat?: (() => void) | undefined;
 }
+
+/** The step settle for each watched tree, by its path. */
+type Settlements = Map<string, () => Promise<void>>;
 
 /** The parts of a loss assessment that are still needed while the capture stores files. */
 interface AssessmentResult extends Pick<LossAssessment, "filter" | "versions" | "pendingBytes" | "beganMs"> {
@@ -44,12 +58,30 @@ interface AssessmentResult extends Pick<LossAssessment, "filter" | "versions" | 
  */
 export class CaptureGuard {
   constructor(
-    private readonly dependencies: AssessmentDependencies,
+    private readonly dependencies: AssessmentDependencies & SteadinessDependencies,
     private readonly schedules: Pick<ScheduleStore, "all">,
   ) {}
 
-  /** Runs `Captures.capture` with all four steps described above. */
-  async capture({ onEstimate, ...request }: GuardedCaptureRequest): Promise<CaptureSummary & CompleteState> {
+  /** For the capture of a snapshot. Keep it until the snapshot is made. */
+  steadinessOf(scope: CaptureScope): Steadiness {
+    return new Steadiness(this.dependencies, scope);
+  }
+
+  /** Runs `Captures.capture` with all four steps described above. Losses age by one capture, however often it repeats. */
+  async capture({ steadiness, onRepeat, ...request }: GuardedCaptureRequest): Promise<CaptureSummary & CompleteState> {
+    const settlements: Settlements = new Map();
+    let passes = 0;
+    const summary = await (steadiness?.run((total) => {
+      if (passes++ === 0) return this.pass(request, settlements);
+      onRepeat?.();
+      const onProgress: CaptureRequest["onProgress"] = (progress) => request.onProgress?.(total(progress));
+      return this.pass({ ...request, onEstimate: undefined, onProgress }, settlements);
+    }) ?? this.pass(request, settlements));
+    for (const settle of settlements.values()) await settle().catch(unlessFull);
+    return summary;
+  }
+
+  private async pass({ onEstimate, ...request }: GuardedCaptureRequest, settlements: Settlements) {
     const { captures } = this.dependencies;
     const assessed = await this.judge(request).catch((error: unknown) => {
       throw isFull(error) ? noSpaceForCapture(error) : error;
@@ -69,7 +101,8 @@ export class CaptureGuard {
     const summary = await captures.capture({ ...request, found, hasContents, ...callbacks });
     await late?.judge().catch(unlessFull);
     if (assessed)
-      for (const each of assessed.watched) await this.settle(each, request, assessed, leftOut).catch(unlessFull);
+      for (const each of assessed.watched)
+        settlements.set(each.path, this.settle.bind(this, each, request, assessed.versions, leftOut));
     return summary;
   }
 
@@ -163,7 +196,7 @@ export class CaptureGuard {
   private async settle(
     watched: WatchedTree,
     { tree, exclude = [] }: CaptureRequest,
-    { versions }: AssessmentResult,
+    versions: AssessmentResult["versions"],
     leftOut: Fingerprints,
   ) {
     const { history } = this.dependencies;

@@ -6,10 +6,10 @@ import { ulid } from "ulid";
 import type { History } from "../../history/history.js";
 import { newestState } from "../../history/snapshots/captured-states.js";
 import type { CapturedTree } from "../../model/captured-state.js";
-import { isBelow, isWithin } from "../../model/paths/path.js";
+import { isBelow } from "../../model/paths/path.js";
 import { excludesFor } from "../../model/patterns/exclude.js";
 import { bytesWithoutLongLists } from "../../model/patterns/long-excludes.js";
-import { datedName, type Snapshot } from "../../model/snapshot.js";
+import { datedName, partsIn, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { ROUNDS_MAX, UNSCHEDULED_MS } from "./rounds.js";
@@ -42,9 +42,12 @@ export async function takeProvisionalSnapshot(history: History, scope: Scope, si
   // does not know (`uncaptured`). This snapshot runs no capture, and takes that list from the last complete capture. If
   // there was none, the whole tree is listed.
   const last = await lastWhole(history, scope);
-  const inTree = (last?.uncaptured ?? [path]).flatMap((each) =>
-    isWithin(each, path) ? each : isWithin(path, each) ? path : [],
+  const inTree = partsIn(path, last?.uncaptured ?? [path]);
+  // If that capture has made a snapshot, this one has the same files, and is as unsteady.
+  const twin = (await history.snapshots()).findLast(
+    (each) => each.path === last?.path && each.timeMs >= last.lastMs && each.unsteadyDirectories,
   );
+  const unsteady = partsIn(path, twin?.unsteadyDirectories ?? []);
   const provisional = {
     name: datedName("before", Date.now(), ulid()),
     path,
@@ -52,10 +55,11 @@ export async function takeProvisionalSnapshot(history: History, scope: Scope, si
     hasCapture: last !== undefined,
     uncaptured: inTree,
     leftOut: last && (last.path === path || inTree.length > 0) ? last.leftOut : 0,
+    ...(unsteady.length > 0 && { unsteadyDirectories: unsteady }),
     role: { is: "precaution" } as const,
   };
   return await orFromReserve(() =>
-    history.snapshotting.createOwn(provisional, (all) => withinLimit(all, path), signal),
+    history.snapshotting.createOwn(provisional, (all) => withinLimit(all, path), { signal }),
   );
 }
 

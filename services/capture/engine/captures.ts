@@ -36,6 +36,8 @@ export class Captures {
   readonly notifier: WatchNotifier;
   readonly comparison: HeadComparison;
   readonly oldParents: OldParents;
+  /** Each of these gets every entry that a capture of this replica has made a revision of. */
+  readonly onStored = new Set<(item: Item) => void>();
   private running = 0;
 
   constructor(private readonly dependencies: CaptureDependencies) {
@@ -59,7 +61,8 @@ export class Captures {
       await notifier.catchUp();
       await this.retryClaims(request.tree);
       const state = new WholeState(dependencies, request);
-      const run = new CaptureRun(dependencies, comparison, state.request, notifier, () => this.running);
+      const running = () => this.running;
+      const run = new CaptureRun(dependencies, comparison, state.request, notifier, running, this.onStored);
       const summary = await tracedStage("capture.store", () => run.run());
       const recorded = await tracedStage("capture.record", () => state.record(summary));
       await notifier.captured(request.tree);

@@ -7,6 +7,7 @@ import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { timeAfter } from "../../storage/protocol/clock.js";
+import { outsideEtagOf, storedEtagOf } from "../../storage/protocol/heads.js";
 import type { Missing, ScannedEntry } from "../../volume/scan/scanner.js";
 import type { Volume } from "../../volume/volume.js";
 import { parentsFor } from "../../write/pipeline/parent-rights.js";
@@ -57,6 +58,7 @@ export function capturedChangeOf(
   const baseRevision = head?.revision ?? 0;
   const isStoredAgain =
     content && (item.record?.change.isLost || (hasLostHead(item) && sameBytes(head!.sha256, content.sha256)));
+  const etag = content && entry && keptEtagOf(item, entry, content);
   return {
     path,
     kind: content ? "WRITE" : entry ? "MAKE_DIRECTORY" : gone,
@@ -79,8 +81,16 @@ export function capturedChangeOf(
       sinceMs: sinceMsOf(item, probed),
       ctimeNs: provingCtimeNs(item),
       ...(item.isMinor && { isMinor: true }),
+      ...(etag && { etag }),
     },
   };
+}
+
+/** The etag that readers have got for the entry. Undefined after a fuzzy read, whose bytes no reader may have seen. */
+function keptEtagOf(item: Item, { stat, isUnsteady }: ScannedEntry, { sizeBytes }: Content): string | undefined {
+  if (isUnsteady && !item.etagOfHead) return undefined;
+  const etag = item.etagOfHead ?? outsideEtagOf(stat, hasLostHead(item) ? undefined : item.head);
+  return storedEtagOf(etag, { inode: stat.inode, sizeBytes, mtimeNs: stat.mtimeNs });
 }
 
 /**

@@ -23,6 +23,7 @@ import { isIncarnationId, partsOf } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
 import { waitForReplica } from "../../scheduler/waits.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import { etagOfEntry, storedEtagOf } from "../../storage/protocol/heads.js";
 import type { ScannedEntry } from "../../volume/scan/scanner.js";
 import { type CaptureBatch, type CapturedDelta, type ColdItem, PATHS_MAX } from "./batch.js";
 import { capturedChangeOf, captureRecordOf, parentsOfTree, provingCtimeNs } from "./changes.js";
@@ -302,5 +303,6 @@ interface Plan {
 /** Updates the inode and times in a head, so that the next capture sees without a read that the file is unchanged. */
 function touched(head: HeadEntry, item: Item): HeadEntry {
   const { inode, mtimeNs } = (item.probed as ScannedEntry).stat;
-  return { ...head, inode, mtimeNs, ctimeNs: provingCtimeNs(item), mayLackXattrs: undefined };
+  const etag = head.etag && storedEtagOf(etagOfEntry(head), { inode, sizeBytes: head.sizeBytes, mtimeNs });
+  return { ...head, inode, mtimeNs, etag, ctimeNs: provingCtimeNs(item), mayLackXattrs: undefined };
 }

@@ -10,7 +10,7 @@ import { hardLinkOf } from "../../model/hard-link.js";
 import { sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { onlyPath, type PathChange } from "../../model/record.js";
 import { statMember, touchMember } from "../../storage/journal/members.js";
-import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
+import { etagOfHead, type Head, ignoreDamage } from "../../storage/protocol/heads.js";
 import { scannerOf } from "../../volume/scan/call-scanner.js";
 import { missing, readConsistently } from "../../volume/scan/consistent-read.js";
 import { OldNames } from "../../volume/scan/old-names.js";
@@ -121,6 +121,7 @@ export class HeadComparison {
   /** Sets an item's verdict from a newer read of its live entry. */
   async judgeBy(item: Item, probed: ProbeResult, settledNs: bigint, examining: ExamineOptions): Promise<void> {
     if (judge(item, probed, settledNs, examining) === "open") await this.compare(item, settledNs, examining);
+    if (hasBytesOfHead(item)) await this.noteEtag(item);
   }
 
   /**
@@ -186,6 +187,13 @@ export class HeadComparison {
         doubtful.push(item);
     }
     await eachOf(doubtful, PARALLEL, (item) => this.compare(item, settledNs, examining));
+    await eachOf(open.filter(hasBytesOfHead), PARALLEL, (item) => this.noteEtag(item));
+  }
+
+  private async noteEtag(item: Item): Promise<void> {
+    const head = await this.recordOf(item);
+    if (head?.change.content && hasAttributesOf(head.change, item.probed as ScannedEntry))
+      item.etagOfHead = etagOfHead(head);
   }
 
   /**
@@ -288,6 +296,7 @@ function judge(item: Item, probed: ProbeResult, settledNs: bigint, examining: Ex
   const { head } = item;
   item.probed = probed;
   item.isMinor = false;
+  item.etagOfHead = undefined;
   if (probed.is === "missing") item.verdict = typeOfHead(head) ? "differs" : "same";
   // The walk reports this directory when it fails to list it. Use "same" here to avoid a second report.
   else if (probed.is === "unreadable" && probed.code === "EACCES" && item.walked?.stat?.type === "directory")
@@ -310,6 +319,13 @@ function judge(item: Item, probed: ProbeResult, settledNs: bigint, examining: Ex
     else item.verdict = needsNoProbe(head, stat) ? "same" : isAlike ? "open" : "differs";
   }
   return item.verdict;
+}
+
+/** Whether an entry that needs a revision has the bytes of its head. The target of a link counts as an attribute here. */
+function hasBytesOfHead({ verdict, head, probed }: Item): boolean {
+  if (verdict !== "differs" || !head || probed?.is !== "entry") return false;
+  if (probed.stat.type === "symlink") return head.type === "link";
+  return head.type === "file" && probed.sha256 !== undefined && sameBytes(probed.sha256, head.sha256);
 }
 
 function hasAttributesOf({ content, directoryMode, directoryRights }: PathChange, entry: ScannedEntry): boolean {

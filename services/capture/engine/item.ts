@@ -45,6 +45,8 @@ export interface Item {
   /** Whether the ctime in `probed` is old enough that any later write must change it. */
   isSettled?: boolean;
   isMinor?: boolean;
+  /** The etag of `head`, if the entry needs a revision although readers take it for that head. */
+  etagOfHead?: string | undefined;
   /** The inode number to record for a file with several hard links. */
   hardLink?: bigint | undefined;
   leftOut?: LeftOutEntry | undefined;

@@ -36,7 +36,7 @@ const PARALLEL = 16;
  */
 const LOCK_WAIT_MS = 3_000;
 /**
- * The upper limit of one wait for a lease. If the lease is held by a running API call rather than by a client's lock,
+ * The upper limit of one wait for a lease. If the lease is held by a running API call rather than by a job,
  * it will be released eventually. The wait is then repeated with a doubled timeout up to this limit, 13 minutes in all.
  */
 const LOCK_WAIT_MS_MAX = 384_000;
@@ -193,7 +193,7 @@ export class Journaling {
       if (!(error instanceof LockTimeoutError || error instanceof LockDeadlockError)) throw error;
     }
     const outdated = new Set<Item>();
-    if (items.length === 1) leaveOut(items[0]!, "locked", "is locked by a client or by a job");
+    if (items.length === 1) leaveOut(items[0]!, "locked", "is locked by a job");
     else
       await eachOf(items, PARALLEL, async (item) => {
         if ((await this.recordAll([item])).length > 0) outdated.add(item);
@@ -295,18 +295,17 @@ export class Journaling {
 
   /**
    * Builds an operation that changes no live file, and only takes the leases and batons of the items. `record` adds the
-   * revisions.
+   * revisions. It passes client locks. A transaction under such a lock has a lease of its own, and still keeps it out.
    */
   private operationOf(items: readonly Item[], lockWaitMs: number): Operation {
     const { identity = "", labels = {}, traceId = "", signal = new AbortController().signal } = this.request;
     const id = this.dependencies.incarnation.nextOperation();
     const checks = items.map(({ path }) => ({ path, precondition: NO_PRECONDITION }));
     const request = { requestId: id, isRepeatable: false, requestSha256: new Uint8Array(), validateOnly: false };
-    const { underLock } = this.request;
     return {
       id,
       ...request,
-      underLock,
+      passesLocks: true,
       identity,
       intents: [],
       checks,

@@ -1,6 +1,6 @@
 /** The request and result types of a capture. */
 import type { UncapturedPaths } from "../../model/captured-state.js";
-import type { LeaseId, OperationId } from "../../model/operation.js";
+import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { UnsteadyFiles } from "../../model/unsteady-files.js";
@@ -34,11 +34,6 @@ export interface CaptureRequest extends CaptureScope {
   readonly mark?: string | undefined;
   /** Called for each committed operation record. Set by `WholeState` and not by callers. */
   readonly onRecord?: ((record: OperationRecord) => void) | undefined;
-  /**
-   * A lock that the caller holds. Some paths need a lease to be captured: large files, and paths that the service has
-   * written recently. Unless the lock is passed here, it blocks those leases, and the paths are reported as "locked".
-   */
-  readonly underLock?: LeaseId | undefined;
   /**
    * The `found` of a `CaptureEstimate` for the same scope, which saves a second walk. The capture empties
    * `found.items`.

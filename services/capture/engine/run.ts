@@ -56,6 +56,7 @@ export class CaptureRun {
     notifier: WatchNotifier,
     /** How many captures this replica is running. */
     private readonly running: () => number,
+    private readonly onStored: Iterable<(item: Item) => void> = [],
   ) {
     this.position = request.after ?? "";
     this.coldCommit = new ColdCommit(dependencies, request, notifier);
@@ -133,6 +134,7 @@ export class CaptureRun {
   }
 
   private readonly count = (item: Item): void => {
+    if (item.verdict === "differs") for (const observer of this.onStored) observer(item);
     const found = differenceOf(item);
     if (!found) return;
     if (found.state === "left out") {

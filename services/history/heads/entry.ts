@@ -6,7 +6,7 @@
 import { entriesOf } from "../../index/redis/entries.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
+import { ETAG_OF_STAT, leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 
 /** The stored number of a type is its index here. */
@@ -16,6 +16,7 @@ const CHANGING = 0x20;
 const LINKED = 0x40;
 const UNSTEADY = 0x80;
 const FIXED_BYTES = 74;
+const DIGEST_BYTES = 32;
 const NS = 1_000_000_000n;
 const NO_DIGEST = new Uint8Array();
 
@@ -43,7 +44,9 @@ export const revisionOf = ({ value }: HeadRow): number => value.readDoubleLE(9);
 
 export function toRow(entry: HeadEntry, allocate: (sizeBytes: number) => Buffer = Buffer.allocUnsafe): HeadRow {
   const { operation, sha256 } = entry;
-  const value = allocate(FIXED_BYTES + operation.length + sha256.length);
+  const etag = entry.etag === ETAG_OF_STAT ? "" : (entry.etag ?? "");
+  const etagAt = FIXED_BYTES + operation.length + sha256.length;
+  const value = allocate(etagAt + etag.length);
   const bits = (entry.wasChanging ? CHANGING : 0) | (entry.isLinked ? LINKED : 0) | (entry.isUnsteady ? UNSTEADY : 0);
   value.writeUInt8(TYPES.indexOf(entry.type) | bits, 0);
   value.writeDoubleLE(entry.dueMs, 1);
@@ -52,11 +55,12 @@ export function toRow(entry: HeadEntry, allocate: (sizeBytes: number) => Buffer 
   value.writeDoubleLE(entry.timeMs - entry.firstTimeMs, 25);
   value.writeDoubleLE(entry.sizeBytes, 33);
   value.writeBigUInt64LE(entry.inode, 41);
-  writeTime(value, entry.mtimeNs, 49);
+  writeTime(value, entry.mtimeNs, 49, entry.etag === ETAG_OF_STAT);
   writeTime(value, entry.ctimeNs, 61, entry.ctimeNs > 0n && !entry.mayLackXattrs);
   value.writeUInt8(operation.length, 73);
   value.write(operation, FIXED_BYTES, "latin1");
   value.set(sha256, FIXED_BYTES + operation.length);
+  if (etag) value.write(etag, etagAt, "latin1");
   return { key: headKeyOf(entry.path), value };
 }
 
@@ -72,6 +76,7 @@ export function fromRow({ key, value }: HeadRow): HeadEntry {
   const type = TYPES[bits & ~(CHANGING | LINKED | UNSTEADY)];
   if (!type) throw new RangeError(`a head table has the type ${value[0]}, which this version does not know`);
   const digestAt = FIXED_BYTES + value.readUInt8(73);
+  const etagAt = digestAt + DIGEST_BYTES;
   const timeMs = value.readDoubleLE(17);
   const ctimeNs = readTime(value, 61);
   const entry: { -readonly [Name in keyof HeadEntry]: HeadEntry[Name] } = {
@@ -87,12 +92,14 @@ export function fromRow({ key, value }: HeadRow): HeadEntry {
     ctimeNs,
     operation: value.toString("latin1", FIXED_BYTES, digestAt) as OperationId,
     // A copy: a view would keep the whole block in memory.
-    sha256: new Uint8Array(value.subarray(digestAt)),
+    sha256: new Uint8Array(value.subarray(digestAt, etagAt)),
   };
   if (bits & CHANGING) entry.wasChanging = true;
   if (bits & LINKED) entry.isLinked = true;
   if (bits & UNSTEADY) entry.isUnsteady = true;
   if (ctimeNs > 0n && value.readInt32LE(69) < 1e9) entry.mayLackXattrs = true;
+  if (value.readInt32LE(57) >= 1e9) entry.etag = ETAG_OF_STAT;
+  else if (value.length > etagAt) entry.etag = value.toString("latin1", etagAt);
   return entry;
 }
 
@@ -100,10 +107,11 @@ export function fromRow({ key, value }: HeadRow): HeadEntry {
  * Writes seconds and nanoseconds separately, since file times can overflow 64 bits of nanoseconds.
  *
  * `isMarked` hides a flag in the time: 5.2 s is written as 4 s and 1,200,000,000 ns. `toRow` sets it on the ctime to
- * say that `mayLackXattrs` is false. A stored table may have no marked times.
+ * say that `mayLackXattrs` is false, and on the mtime for ETAG_OF_STAT. A stored table may have no marked times.
  */
 function writeTime(value: Buffer, timeNs: bigint, at: number, isMarked = false): void {
-  const seconds = timeNs / NS - (isMarked ? 1n : 0n);
+  // The division rounds towards zero, which leaves negative nanoseconds before 1970.
+  const seconds = timeNs / NS - (isMarked ? (timeNs % NS < 0n ? 2n : 1n) : 0n);
   value.writeBigInt64LE(seconds, at);
   value.writeInt32LE(Number(timeNs - seconds * NS), at + 8);
 }
@@ -136,6 +144,7 @@ export function entryOf(record: OperationRecord): HeadEntry {
     ...(content?.hardLink !== undefined && { isLinked: true }),
     ...(content?.isUnsteady && { isUnsteady: true }),
     ...(content?.isUnsteady && captured && !captured.isMinor && { wasChanging: true }),
+    ...(captured?.etag !== undefined && { etag: captured.etag }),
   };
 }
 

@@ -153,6 +153,7 @@ const StoredSnapshot = z.strictObject({
   identity: z.string(),
   requestId: z.string(),
   unsteady: whole.optional(),
+  unsteadyDirectories: z.array(z.string()).readonly().optional(),
   hasAllNames: z.literal(true).optional(),
   role: Role.optional(),
   erased: z.strictObject({ timeMs: z.number(), digests: z.array(z.string()).readonly() }).optional(),

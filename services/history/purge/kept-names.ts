@@ -55,10 +55,11 @@ function* inManifest({ snapshots = [], captures = [], policies }: Manifest, top:
   const names = (...texts: readonly string[]) => texts.some((text) => mayName(JSON.stringify(text), top));
   const excludes = (patterns: readonly string[]) => mayHaveName(JSON.stringify(patterns), top);
   const own = snapshots.filter(
-    ({ path, exclude, uncaptured }) => isWithin(path, top) || excludes(exclude) || names(...uncaptured),
+    ({ path, exclude, uncaptured, unsteadyDirectories = [] }) =>
+      isWithin(path, top) || excludes(exclude) || names(...uncaptured, ...unsteadyDirectories),
   );
   if (own.length > 0)
-    yield `These snapshots name them, as their path or as left out: ${own.map(({ name }) => name).join(", ")}.`;
+    yield `These snapshots name them, as their path, as left out or as unsteady: ${own.map(({ name }) => name).join(", ")}.`;
   if (
     captures.some(
       ({ path, exclude, states }) => excludes(exclude) || names(path, ...states.flatMap((each) => each.uncaptured)),

@@ -37,6 +37,8 @@ export class SnapshotEdit {
     // count without paths stands for unknown names.
     const uncaptured = snapshot.uncaptured.filter((each) => !isWithin(each, path));
     const leftOut = uncaptured.length === 0 && snapshot.uncaptured.length > 0 ? 0 : snapshot.leftOut;
-    return { ...snapshot, erased, uncaptured, leftOut };
+    const unsteady = snapshot.unsteadyDirectories?.filter((each) => !isWithin(each, path));
+    const unsteadyDirectories = unsteady?.length ? unsteady : undefined;
+    return { ...snapshot, erased, uncaptured, leftOut, ...(unsteady && { unsteadyDirectories }) };
   }
 }

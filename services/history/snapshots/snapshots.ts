@@ -20,6 +20,13 @@ export type SnapshotSpec = Pick<Snapshot, "name" | "path" | "exclude" | "identit
   readonly lifetimeMs: number | undefined;
 };
 
+export interface SnapshotSteps extends Pick<CutSteps, "signal"> {
+  /** Asked at the moment of the snapshot, since other captures may store files until then. */
+  readonly unsteadyDirectories?: (() => Promise<Snapshot["unsteadyDirectories"]>) | undefined;
+}
+
+type Instant = Pick<Snapshot, "id" | "generation" | "timeMs" | "hasAllNames" | "unsteadyDirectories">;
+
 type OwnSnapshot = Omit<Snapshot, "id" | "generation" | "timeMs" | "identity" | "requestId">;
 
 /** Takes all snapshots of the volume, oldest first, and returns the new list. */
@@ -60,17 +67,17 @@ export class Snapshots {
     spec: SnapshotSpec,
     permit: Permit,
     left: Pick<Snapshot, "uncaptured" | "leftOut" | "unsteady">,
-    { signal }: Pick<CutSteps, "signal"> = {},
+    steps: SnapshotSteps = {},
   ): Promise<Snapshot> {
     const { lifetimeMs, ...asked } = spec;
     const add = () =>
-      this.add(spec.name, signal, (manifest, instant) => {
+      this.add(spec.name, steps, (manifest, instant) => {
         if (earlierIn(manifest, spec)) return manifest;
         const made = { ...asked, ...left, ...instant, expireMs: lifetimeMs && instant.timeMs + lifetimeMs };
         checkQuota(manifest, made, permit);
         return withSnapshots(manifest, (all) => [...all, made]);
       });
-    return await this.turns.run(permit, signal, add);
+    return await this.turns.run(permit, steps.signal, add);
   }
 
   /**
@@ -78,8 +85,8 @@ export class Snapshots {
    * Automatic snapshots are exempt from the quota, so that they still work when users have exhausted it. The calling
    * code must therefore limit their number.
    */
-  createOwn(own: OwnSnapshot, thin: Change, signal: AbortSignal | undefined): Promise<Snapshot> {
-    return this.add(own.name, signal, (manifest, instant) =>
+  createOwn(own: OwnSnapshot, thin: Change, steps: SnapshotSteps = {}): Promise<Snapshot> {
+    return this.add(own.name, steps, (manifest, instant) =>
       withSnapshots(manifest, (all) =>
         all.some(({ name }) => name === own.name)
           ? all
@@ -90,8 +97,8 @@ export class Snapshots {
 
   private async add(
     name: string,
-    signal: AbortSignal | undefined,
-    added: (manifest: Manifest, instant: Pick<Snapshot, "id" | "generation" | "timeMs" | "hasAllNames">) => Manifest,
+    { signal, unsteadyDirectories }: SnapshotSteps,
+    added: (manifest: Manifest, instant: Instant) => Manifest,
   ): Promise<Snapshot> {
     const { volume, incarnation, time } = this.dependencies;
     // Date the snapshot by the later of the host's and the volume's clocks. Expiry uses the earlier of the two, so a
@@ -100,7 +107,9 @@ export class Snapshots {
     let made: Snapshot | undefined;
     const use = async (now: Manifest, id: number): Promise<Manifest> => {
       const instant = { id, generation: now.generation, timeMs: Math.max(Date.now(), volumeMs) };
-      const next = added(withoutExpired(now, time.nowMs), { ...instant, hasAllNames: true });
+      const unsteady = await unsteadyDirectories?.();
+      const marks = { hasAllNames: true as const, ...(unsteady && { unsteadyDirectories: unsteady }) };
+      const next = added(withoutExpired(now, time.nowMs), { ...instant, ...marks });
       const found = next.snapshots?.find((each) => each.name === name);
       // Add the paths that the manifest lists as `uncaptured` (not stored) for the newest capture. The caller's own
       // list may be outdated: a purge since that capture may have removed the history of files that still exist.

@@ -9,8 +9,8 @@ const BYTES_MAX = 2048;
 const depthOf = (path: string): number => path.split("/").length;
 
 /**
- * Collects the paths that a capture of a tree has not stored. If the list gets too large, the deepest paths are
- * replaced by their parent directories.
+ * Collects the paths that a capture of a tree has not stored, or not in a steady state. If the list gets too large, the
+ * deepest paths are replaced by their parent directories.
  */
 export class Uncaptured {
   paths: string[] = [];

@@ -20,6 +20,7 @@ import type { HeldLease, Leases } from "../leases/leases.js";
 import { formatEntry } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
 import type { OuterLock } from "../leases/tree-lease.js";
+import type { DependedLock } from "./dependent-marker.js";
 import type { Dependents } from "./dependents.js";
 import { askAll, errorPathOf, getLease, listLeases, releaseAll } from "./lease-queries.js";
 import { PassedLocks } from "./passed-locks.js";
@@ -41,6 +42,8 @@ export interface ClientLockRequest extends Pick<LockRecord, "ttlMs" | "firstTtlM
   readonly waitMs: number;
   /** Whether the caller calls `abandon` if it gets no answer. */
   readonly releasesUnanswered?: boolean;
+  /** Whether changes may name the lock in `releasableLocks`. */
+  readonly isReleasable?: boolean;
   readonly priority: number;
   /** Empty when the caller gave none: then a repeated call is a new lock. */
   readonly requestId: string;
@@ -57,13 +60,25 @@ export interface ClientLockRequest extends Pick<LockRecord, "ttlMs" | "firstTtlM
 }
 
 /**
- * The client locks that a change depends on. It fails unless all of them are still held. `underLock` also lets the
- * change write to the locked paths, while `fencingLocks` do not.
+ * The client locks that a change depends on. It fails unless all of them are still held, or are `releasableLocks` and
+ * were released. Only `underLock` lets the change write to the locked paths.
  */
-export type NamedLocks = Pick<Operation, "underLock" | "fencingLocks" | "outlastsRelease" | "identity">;
+export type NamedLocks = Pick<
+  Operation,
+  "underLock" | "fencingLocks" | "releasableLocks" | "outlastsRelease" | "identity"
+>;
 
-export const lockIdsOf = ({ underLock, fencingLocks = [] }: NamedLocks): readonly LeaseId[] =>
+const heldIdsOf = ({ underLock, fencingLocks = [] }: NamedLocks): readonly LeaseId[] =>
   underLock === undefined ? fencingLocks : [underLock, ...fencingLocks];
+
+const lockIdsOf = (named: NamedLocks): readonly LeaseId[] =>
+  named.releasableLocks?.length ? [...heldIdsOf(named), ...named.releasableLocks] : heldIdsOf(named);
+
+const mayBeReleased = (named: NamedLocks, id: LeaseId): boolean => !heldIdsOf(named).includes(id);
+
+/** The locks for which a change makes markers. */
+export const dependedOn = (named: NamedLocks): DependedLock[] =>
+  lockIdsOf(named).map((lockId) => ({ lockId, outlastsRelease: mayBeReleased(named, lockId) }));
 
 export const namesLocks = (named: NamedLocks): boolean => lockIdsOf(named).length > 0;
 
@@ -150,6 +165,7 @@ export class ClientLocks {
       return { lock: await this.establishing.run(() => this.establish(wanted, hold)), waitedMs: hold.waitedMs };
     } catch (error) {
       await this.records.remove([hold.id]).catch(() => undefined);
+      if (wanted.isReleasable) await this.records.markReleased(hold.id).catch(() => undefined);
       hold.release();
       throw error;
     }
@@ -177,7 +193,8 @@ export class ClientLocks {
     const exclusive = entry.targets.filter(({ mode }) => mode === "exclusive").map(({ path }) => path);
     const known = Promise.withResolvers<number>();
     const raised = this.fence.raiseTogether(exclusive, known.resolve);
-    const fenced = allOf([raised, this.dependents.stopOrphans(unrelated)]);
+    const marked = wanted.isReleasable ? this.records.markNew(entry.id) : Promise.resolve();
+    const fenced = allOf([raised, this.dependents.stopOrphans(unrelated), marked]);
     const coming = Promise.race([known.promise, raised]).then((token) => newRecord(wanted, hold, token));
     // The draft is not begun earlier, because its creation would block the listing of the same directory.
     const record = await this.records.add(entry.id, coming, fenced);
@@ -324,19 +341,25 @@ export class ClientLocks {
     return locks.size > 0 ? new PassedLocks(this.records.volume, [...locks]) : undefined;
   }
 
-  /** Throws LOCK_LOST unless all of the locks are held at this moment. */
+  /** Throws LOCK_LOST unless all of the locks are held at this moment, or were released and may be. */
   async assertLasts(named: NamedLocks, path: string): Promise<void> {
     for (const lockId of lockIdsOf(named)) {
       const lock = await this.find(lockId);
+      if (!lock && (await this.isReleased(named, lockId))) continue;
       if (!lock) await this.assertLossIsCertain(lockId, path);
       if (lock?.record.identity !== named.identity) throw new LockEndedError({ lockId, path });
     }
   }
 
+  /** Whether the change may go on without a lock that has ended. A release removes the mark before the lock. */
+  private async isReleased(named: NamedLocks, lockId: LeaseId): Promise<boolean> {
+    return mayBeReleased(named, lockId) && !(await this.records.isUnreleased(lockId));
+  }
+
   /** Throws LOCK_LOST unless the locks of a new job are held. Marks those that it may outlast, for `unreleased`. */
   async admitJob(named: NamedLocks, path: string): Promise<void> {
-    const { identity, fencingLocks = [] } = named;
-    await this.assertLasts({ identity, fencingLocks }, path);
+    const { identity, fencingLocks = [], releasableLocks } = named;
+    await this.assertLasts({ identity, fencingLocks, releasableLocks }, path);
     if (named.outlastsRelease) for (const id of fencingLocks) await this.records.markUnreleased(id);
   }
 
@@ -352,10 +375,10 @@ export class ClientLocks {
    * here, because the lock servers check it when they grant the change's lease.
    */
   async using(named: NamedLocks, path: string): Promise<OuterLock | undefined> {
-    const [lockId] = lockIdsOf(named);
+    const { identity, fencingLocks, releasableLocks, underLock = "" } = named;
+    await this.assertLasts({ identity, fencingLocks, releasableLocks }, path);
+    const [lockId] = heldIdsOf(named);
     if (lockId === undefined) return undefined;
-    const { identity, fencingLocks, underLock = "" } = named;
-    await this.assertLasts({ identity, fencingLocks }, path);
     // The holder need not wait for such a job, so the job's wait for one of the holder's locks is no deadlock.
     if (named.outlastsRelease) return undefined;
     const record = await this.records.recordOf(lockId);
@@ -371,7 +394,8 @@ export class ClientLocks {
     if (!namesLocks(operation)) return;
     await this.dependents.marked(operation.id);
     for (const lockId of lockIdsOf(operation))
-      if (!(await this.records.isInForce(lockId))) throw new LockSupersededError({ lockId, path });
+      if (!(await this.records.isInForce(lockId)) && !(await this.isReleased(operation, lockId)))
+        throw new LockSupersededError({ lockId, path });
   }
 
   /**
@@ -386,7 +410,7 @@ export class ClientLocks {
   ): Promise<T> {
     if (!namesLocks(named)) return await update();
     const id = nextOperation();
-    this.dependents.begin({ operation: id, decidedBy: "manifest" }, lockIdsOf(named));
+    this.dependents.begin({ operation: id, decidedBy: "manifest" }, dependedOn(named));
     try {
       return await update(() => this.assertInForce({ ...named, id }, path));
     } finally {

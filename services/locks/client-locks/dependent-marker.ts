@@ -12,19 +12,26 @@ export interface Dependent {
   readonly decidedBy: "claim" | "manifest" | PathHash;
 }
 
-/** The name of an empty file in `.safefile/dependents/`: `<lock>.<operation>.<decidedBy>`. See `Dependents`. */
-export interface DependentMarker extends Dependent {
+export interface DependedLock {
   readonly lockId: LeaseId;
+  /** The operation goes on if the lock is released, and must be stopped only if it is lost. */
+  readonly outlastsRelease: boolean;
 }
 
-const MARKER = /^([^.]+\.\d+)\.([^.]+\.\d+)\.(claim|manifest|[0-9a-f]{40})$/;
+/**
+ * The name of an empty file in `.safefile/dependents/`: `<lock>.<operation>.<decidedBy>`, and `.releasable` with
+ * `outlastsRelease`. See `Dependents`.
+ */
+export interface DependentMarker extends Dependent, DependedLock {}
 
-export const markerLeafOf = ({ lockId, operation, decidedBy }: DependentMarker): string =>
-  `${lockId}.${operation}.${decidedBy}`;
+const MARKER = /^([^.]+\.\d+)\.([^.]+\.\d+)\.(claim|manifest|[0-9a-f]{40})(\.releasable)?$/;
+
+export const markerLeafOf = ({ lockId, operation, decidedBy, outlastsRelease }: DependentMarker): string =>
+  `${lockId}.${operation}.${decidedBy}${outlastsRelease ? ".releasable" : ""}`;
 
 export const markersIn = (leaves: readonly string[]): DependentMarker[] =>
   leaves.flatMap((leaf) => {
-    const [, lockId = "", operation = "", decidedBy] = MARKER.exec(leaf) ?? [];
+    const [, lockId = "", operation = "", decidedBy, releasable] = MARKER.exec(leaf) ?? [];
     if (!isLockId(lockId) || !isOperationId(operation)) return [];
-    return { lockId, operation, decidedBy: decidedBy as Dependent["decidedBy"] };
+    return { lockId, operation, decidedBy: decidedBy as Dependent["decidedBy"], outlastsRelease: !!releasable };
   });

@@ -4,7 +4,13 @@ import { coalesced, SingleFlights } from "../../model/async/serial.js";
 import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { Resolution } from "../../storage/protocol/resolver.js";
 import { succeeded } from "../../volume/volume.js";
-import { type Dependent, type DependentMarker, markerLeafOf, markersIn } from "./dependent-marker.js";
+import {
+  type DependedLock,
+  type Dependent,
+  type DependentMarker,
+  markerLeafOf,
+  markersIn,
+} from "./dependent-marker.js";
 import { isLockId } from "./record.js";
 import type { LockRecords } from "./records.js";
 
@@ -49,8 +55,9 @@ export class Dependents {
   ) {}
 
   /** Begins to make the markers of an operation, which meanwhile gets its lease and its batons. */
-  begin(dependent: Dependent, lockIds: readonly LeaseId[]): void {
-    const leaves = [...new Set(lockIds.filter(isLockId))].map((lockId) => markerLeafOf({ lockId, ...dependent }));
+  begin(dependent: Dependent, locks: readonly DependedLock[]): void {
+    const valid = locks.filter(({ lockId }) => isLockId(lockId));
+    const leaves = [...new Set(valid.map((lock) => markerLeafOf({ ...lock, ...dependent })))];
     const made = allOf(leaves.map((leaf) => this.add(leaf)));
     // `marked` reports the failure.
     made.catch(() => undefined);
@@ -80,13 +87,18 @@ export class Dependents {
 
   /**
    * Stops or publishes the operations whose lock has no file any more. A marker does not say which paths that lock had,
-   * so this takes those of all locks but the `unrelated` ones. Each of them is due to fail with LOCK_LOST.
+   * so this takes those of all locks but the `unrelated` ones. Each of them is due to fail with LOCK_LOST, except
+   * one that outlasts the release of its lock.
    */
   async stopOrphans(unrelated: readonly LeaseId[] = []): Promise<void> {
     const byLock = Map.groupBy(await this.markers(), ({ lockId }) => lockId);
     for (const id of unrelated) byLock.delete(id);
     await eachOf(byLock, PARALLEL, async ([lockId, markers]) => {
-      if (!(await this.records.isInForce(lockId))) await this.stopAll(markers);
+      if (await this.records.isInForce(lockId)) return;
+      const isReleased = markers.some((each) => each.outlastsRelease) && !(await this.records.isUnreleased(lockId));
+      const needless = markers.filter((each) => isReleased && each.outlastsRelease);
+      await eachOf(needless, PARALLEL, (marker) => this.remove(markerLeafOf(marker)));
+      await this.stopAll(markers.filter((each) => !(isReleased && each.outlastsRelease)));
     });
   }
 

@@ -126,7 +126,7 @@ export class LockRecords {
     return (await this.leaves()).includes(leaf);
   }
 
-  /** Gives a lock a mark that only its release removes. By that a job tells a released lock from a lost one. */
+  /** Gives a lock a mark that only its release removes. By that a change tells a released lock from a lost one. */
   async markUnreleased(id: LeaseId): Promise<void> {
     const leaf = `${id}${UNRELEASED}`;
     // The age of the mark counts from the start of the newest job.
@@ -134,8 +134,14 @@ export class LockRecords {
     await this.create(leaf, Promise.resolve({ text: "" }));
   }
 
-  isUnreleased(id: LeaseId): Promise<boolean> {
-    return this.has(`${id}${UNRELEASED}`);
+  /** Gives that mark to a lock that is being granted. `add` makes it durable. */
+  async markNew(id: LeaseId): Promise<void> {
+    await this.makeDirectory();
+    await succeeded(this.volume.createWith(this.name(`${id}${UNRELEASED}`), "", false), ["EEXIST"]);
+  }
+
+  async isUnreleased(id: LeaseId): Promise<boolean> {
+    return isLockId(id) && (await this.has(`${id}${UNRELEASED}`));
   }
 
   /** Removes that mark. `remove` makes this durable. */
@@ -173,12 +179,15 @@ export class LockRecords {
     await this.syncNames();
   }
 
+  private async makeDirectory(): Promise<void> {
+    if (this.made) return;
+    await succeeded(this.volume.makeDirectory(this.volume.control(DIRECTORY)), ["EEXIST"]);
+    await this.volume.syncDirectory(this.volume.control("."));
+    this.made = true;
+  }
+
   private async writeDraft(draft: Name, coming: Promise<Draft>): Promise<void> {
-    if (!this.made) {
-      await succeeded(this.volume.makeDirectory(this.volume.control(DIRECTORY)), ["EEXIST"]);
-      await this.volume.syncDirectory(this.volume.control("."));
-      this.made = true;
-    }
+    if (!this.made) await this.makeDirectory();
     await using file = await this.volume.create(draft);
     const { text, hasFirstTerm } = await coming;
     await file.write(Buffer.from(text), 0);

@@ -21,8 +21,9 @@ export interface Owner {
   /** True for the lease of a restore or a tree job, which may last for hours. */
   readonly isJob?: true | undefined;
   /**
-   * How the change of a tree treats client locks (client-locks/passing-lease.ts). With "pass", neither a held lock nor
-   * a request that waits for one blocks it. With "drain" they do, but the wait ends by itself, and so is no deadlock.
+   * How a capture or the change of a tree (client-locks/passing-lease.ts) treats client locks. With "pass", neither a
+   * held lock nor a request that waits for one blocks it. With "drain" they do, but the wait ends by itself, and so is
+   * no deadlock.
    */
   readonly atLocks?: "pass" | "drain" | undefined;
   readonly priority: number;

@@ -23,7 +23,7 @@ export function alonePaths({
   under = "",
   owner,
 }: LeaseRequest): readonly FilePath[] | undefined {
-  if (changed.length + read.length < 2 || under !== "" || owner.party !== "") return undefined;
+  if (changed.length + read.length < 2 || under !== "" || owner.party !== "" || owner.atLocks) return undefined;
   const targets = [...changed, ...read];
   const isAlone = targets.every(({ scope, mode }) => scope === "path" && mode === "exclusive");
   return isAlone ? [...new Set(targets.map(({ path }) => path as FilePath))].sort() : undefined;

@@ -19,7 +19,14 @@ import type { HeadEntry } from "../../storage/journal/packed.js";
 import { digestOf } from "../../storage/objects/store.js";
 import { type Baton, type BatonLocation, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
-import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
+import {
+  etagOfEntry,
+  etagOfHead,
+  type Head,
+  type Heads,
+  ignoreDamage,
+  outsideEtagOf,
+} from "../../storage/protocol/heads.js";
 import { isStale } from "../../volume/network/stale-names.js";
 import { isProven, looksAlike } from "../../volume/unchanged.js";
 import {
@@ -175,7 +182,7 @@ export class Files {
     const now = await this.peek(path);
     // The file failed verification, yet `peek` may still report the same revision: if it cannot read a file, it
     // presumes a match. In that case, report the file as changed by another program.
-    return now?.operation === operation && found?.stat ? noRevisionOf(path, found.stat, true) : now;
+    return now?.operation === operation && found?.stat ? noRevisionOf(path, found.stat, true, head) : now;
   }
 
   /** Describes a file that this replica has already matched to its newest revision. Undefined for all other files. */
@@ -289,7 +296,10 @@ export class Files {
         return info;
       }
       if (origin.by === "OVERTAKEN" && attempts < READS_MAX) continue;
-      const info = noRevisionOf(path, stats, origin.by === "OVERTAKEN" || origin.isManaged);
+      const info =
+        origin.by === "OVERTAKEN"
+          ? noRevisionOf(path, stats, true)
+          : noRevisionOf(path, stats, origin.isManaged, origin.newest);
       if (type === "symlink") {
         const link = await this.volume.readLink(live as LiveName);
         const metadata = withXattrs ? metadataOf(stats, await this.volume.extended(live as LiveName)) : undefined;
@@ -316,21 +326,21 @@ export class Files {
 }
 
 /** Describes a file for which `isProven` holds. */
-export const untouchedFile = ({ path, operation, revision, sha256, isUnsteady }: HeadEntry, stat: Stat): FileInfo => ({
-  path,
+export const untouchedFile = (entry: HeadEntry, stat: Stat): FileInfo => ({
+  path: entry.path,
   type: "file",
   sizeBytes: stat.sizeBytes,
   mode: stat.mode,
   mtimeNs: stat.mtimeNs,
   owner: stat.owner,
-  etag: etagOf(operation),
-  revision,
-  operation,
-  sha256,
+  etag: etagOfEntry(entry),
+  revision: entry.revision,
+  operation: entry.operation,
+  sha256: entry.sha256,
   externallyChanged: false,
   isUntouched: true,
   hardLinkId: liveHardLinkId(stat),
-  isUnsteady,
+  isUnsteady: entry.isUnsteady,
 });
 
 export const DIRECTORY_INFO: Omit<FileInfo, "path"> = {
@@ -357,7 +367,7 @@ const plainOf = (path: FilePath, stat: Stat) => ({
 
 // Describes a file that matches no revision. It repeats the fields of `plainOf`, because an object spread would
 // dominate the time of a large listing.
-const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean): FileInfo => ({
+const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean, newest?: Head): FileInfo => ({
   path,
   type: "file",
   sizeBytes: stats.sizeBytes,
@@ -368,7 +378,7 @@ const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean): 
   operation: undefined,
   sha256: undefined,
   ctimeNs: stats.ctimeNs,
-  etag: outsideEtagOf(stats),
+  etag: outsideEtagOf(stats, newest),
   externallyChanged,
   hardLinkId: liveHardLinkId(stats),
 });
@@ -406,15 +416,18 @@ function byEntry(entry: HeadEntry | undefined, { stat, baton }: Surveyed): FileI
   return isHead && isProven(entry, stat) ? untouchedFile(entry, stat) : undefined;
 }
 
-const revisionOf = ({ change: { revision, content }, record: { operation } }: Head) => ({
-  etag: etagOf(operation),
-  revision,
-  operation,
-  sha256: content?.sha256,
-  externallyChanged: false,
-  ...(content?.isUnsteady && { isUnsteady: content.isUnsteady }),
-  ...(content?.link && { type: "symlink" as const, link: content.link }),
-});
+function revisionOf(head: Head) {
+  const { revision, content } = head.change;
+  return {
+    etag: etagOfHead(head),
+    revision,
+    operation: head.record.operation,
+    sha256: content?.sha256,
+    externallyChanged: false,
+    ...(content?.isUnsteady && { isUnsteady: content.isUnsteady }),
+    ...(content?.link && { type: "symlink" as const, link: content.link }),
+  };
+}
 
 /**
  * Asks for a retry after ESTALE: the file of a network volume was replaced between two calls. Rethrows other errors.

@@ -18,7 +18,7 @@ const CHANGES_MAX = 256;
  * Who wrote the file that a reader found:
  *
  * - SERVICE: the change `head` wrote it. `isNewest` means that this is certainly the path's newest change.
- * - OUTSIDE: another program wrote it. `isManaged` says that the path has a history.
+ * - OUTSIDE: another program wrote it. `isManaged` says that the path has a history, and `newest` is its head.
  * - OVERTAKEN: the file has been replaced meanwhile, and matches no recent change. The reader must retry.
  *
  * `whole` is set if the file was found during an append in place. It has the size and time of the state to report, and
@@ -26,7 +26,7 @@ const CHANGES_MAX = 256;
  */
 export type FileOrigin = (
   | { readonly by: "SERVICE"; readonly head: Head; readonly isNewest: boolean }
-  | { readonly by: "OUTSIDE"; readonly isManaged: boolean }
+  | { readonly by: "OUTSIDE"; readonly isManaged: boolean; readonly newest?: Head | undefined }
   | { readonly by: "OVERTAKEN" }
 ) & { readonly whole?: Pick<Stat, "sizeBytes" | "mtimeNs"> };
 
@@ -91,7 +91,9 @@ export class FileLineage {
     const found = isThere ? undefined : await this.earlier(newest, stats);
     if (found && isDuring(found, stats)) return await this.during(found, stats);
     if (found) return { by: "SERVICE", head: found, isNewest: false };
-    return isThere ? { by: "OUTSIDE", isManaged: !isFinished(baton) || baton.last !== "-" } : { by: "OVERTAKEN" };
+    if (!isThere) return { by: "OVERTAKEN" };
+    const last = newest.find(({ record }) => record.operation === baton.last);
+    return { by: "OUTSIDE", isManaged: !isFinished(baton) || baton.last !== "-", newest: last };
   }
 
   /**

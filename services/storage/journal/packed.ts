@@ -76,6 +76,8 @@ export interface HeadEntry extends PackedHead {
   readonly isUnsteady?: true | undefined;
   /** This change made the fuzzy read itself, as opposed to reusing the content of an earlier revision. */
   readonly wasChanging?: true | undefined;
+  /** As `Captured.etag`. */
+  readonly etag?: string | undefined;
 }
 
 /** Identifies the change of one path by one operation. `revision` is optional, and speeds up the lookup in packs. */

@@ -101,7 +101,9 @@ function decodeChange(fields: WireFields, operation: OperationId): PathChange {
   const captured = fields.message(CHANGE.captured);
   if (captured) {
     const times = { sinceMs: captured.number(CAPTURED.sinceMs), ctimeNs: captured.int64(CAPTURED.ctimeNs) };
-    change.captured = captured.number(CAPTURED.minor) ? { ...times, isMinor: true } : times;
+    const etag = captured.text(CAPTURED.etag);
+    const found = etag ? { ...times, etag } : times;
+    change.captured = captured.number(CAPTURED.minor) ? { ...found, isMinor: true } : found;
   }
   const inPlace = fields.message(CHANGE.inPlace);
   if (inPlace) change.inPlace = { offset: inPlace.number(IN_PLACE.offset), mtimeNs: inPlace.int64(IN_PLACE.mtimeNs) };

@@ -166,6 +166,7 @@ export const encodeChange = (change: PathChange): stored.PathChange => ({
     sinceMs: BigInt(change.captured.sinceMs),
     ctimeNs: change.captured.ctimeNs,
     minor: change.captured.isMinor ?? false,
+    etag: change.captured.etag ?? "",
   },
 });
 

@@ -6,15 +6,23 @@
 import { Cache } from "../../memory/cache.js";
 import { metadataOf, sameMetadata, sameStatFields } from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../../model/content.js";
+import type { RevisionInfo } from "../../model/file-info.js";
 import { sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
+import {
+  changeOf,
+  ETAG_OF_STAT,
+  leavesNothing,
+  type OperationRecord,
+  type PathChange,
+  withoutBytes,
+} from "../../model/record.js";
 import { untilFresh } from "../../volume/network/stale-names.js";
 import { isSameWrite } from "../../volume/unchanged.js";
 import { ignoreNotPlain, type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
-import type { ChangeKey } from "../journal/packed.js";
+import type { ChangeKey, HeadEntry } from "../journal/packed.js";
 import { type Gap, gapAt, HistoryDamagedError, type Packed, type RevisionPeriod } from "../journal/packed.js";
 import { JournalCorruptError } from "../journal/reader.js";
 import { digestOf } from "../objects/store.js";
@@ -361,7 +369,54 @@ export function outsideSinceMs(
 /** The etag of the revision that `operation` made, quoted as RFC 9110 requires. */
 export const etagOf = (operation: OperationId): string => `"${operation}"`;
 /** The etag of an EXTERNAL revision, which must differ from the etag of the operation that recorded it. */
-export const externalEtagOf = (operation: OperationId): string => `"x-${operation}"`;
-export const outsideEtagOf = (stats: Stat): string =>
-  `"x-${stats.inode.toString(36)}-${stats.sizeBytes.toString(36)}-${stats.mtimeNs.toString(36)}"`;
+const externalEtagOf = (operation: OperationId): string => `"x-${operation}"`;
+
+type Write = Pick<Stat, "inode" | "sizeBytes" | "mtimeNs">;
+
+const writeText = ({ inode, sizeBytes, mtimeNs }: Write): string =>
+  `"x-${inode.toString(36)}-${sizeBytes.toString(36)}-${mtimeNs.toString(36)}`;
+
+/**
+ * The etag of a file that is no revision. `newest` is the head of its path.
+ *
+ * A program that keeps or sets the mtime can give another content the inode, size and mtime of an earlier one. So unless
+ * the mtime is later than that of the head, the etag also names the head, which no earlier etag does.
+ */
+export function outsideEtagOf(stats: Write, newest?: Head | HeadEntry): string {
+  const base = newest && ("change" in newest ? baseOfHead(newest) : baseOfEntry(newest));
+  return base && stats.mtimeNs <= base.sinceNs ? `${writeText(stats)}.${base.operation}"` : `${writeText(stats)}"`;
+}
+
+const baseOf = (operation: OperationId, timeMs: number, mtimeNs: bigint | undefined) => ({
+  operation,
+  sinceNs: mtimeNs ?? BigInt(Math.floor(timeMs)) * 1_000_000n,
+});
+const baseOfHead = ({ record, change }: Head) =>
+  change.isLost ? undefined : baseOf(record.operation, record.timeMs, change.content && change.mtimeNs);
+const baseOfEntry = ({ operation, timeMs, type, mtimeNs }: HeadEntry) =>
+  baseOf(operation, timeMs, type === "file" || type === "link" ? mtimeNs : undefined);
+
 export const isOutsideEtag = (etag: string): boolean => etag.startsWith('"x-');
+/** Reduces the etag of a file that is no revision to what a stat shows. */
+export const withoutHead = (etag: string): string => etag.replace(/\..*"$/, '"');
+
+/** The etag of the live file while it is this revision. A captured revision keeps the one that its file had. */
+export const etagOfHead = ({ record, change: { captured, inode, content, mtimeNs } }: Head): string =>
+  captured?.etag === ETAG_OF_STAT
+    ? outsideEtagOf({ inode, sizeBytes: content?.sizeBytes ?? 0, mtimeNs })
+    : (captured?.etag ?? etagOf(record.operation));
+
+/** The same for an entry of the head tables. */
+export const etagOfEntry = (entry: HeadEntry): string =>
+  entry.etag === ETAG_OF_STAT ? outsideEtagOf(entry) : (entry.etag ?? etagOf(entry.operation));
+
+/** The same for any revision with a content. */
+export function etagOfRevision({ path, kind, operation, record, isCaptured }: RevisionInfo): string {
+  const change = isCaptured ? changeOf(record, path) : undefined;
+  if (change) return etagOfHead({ record, change });
+  return kind === "EXTERNAL" ? externalEtagOf(operation) : etagOf(operation);
+}
+
+/** `Captured.etag` for a record or a head entry that stores `write`. */
+export const storedEtagOf = (etag: string, write: Write): string =>
+  BigInt.asIntN(64, write.mtimeNs) === write.mtimeNs && etag === outsideEtagOf(write) ? ETAG_OF_STAT : etag;

@@ -63,7 +63,7 @@ const UNFILTERED = [
   ["captures/schedules", `[0-9a-f]{64}(\\.(\\d+|removed))?|${DRAFT}`],
   ["incidents", `${ID}(\\.resolved)?|suspects\\..+|${DRAFT}`],
   ["locks", `[\\w-]{12,32}\\.[pv]?\\d+(\\.(\\d+|broken|unreleased))?|${DRAFT}`],
-  ["dependents", `[\\w-]{12,32}\\.\\d+\\.${OPERATION}\\.(${HASH}|claim|manifest)`],
+  ["dependents", `[\\w-]{12,32}\\.\\d+\\.${OPERATION}\\.(${HASH}|claim|manifest)(\\.releasable)?`],
   ["redis", "(connected|index)\\..+"],
   ["clock", `trusted|${ID}\\.draft`],
   ["mirror", "(offered|status|tags|draft)\\..+"],

@@ -2,7 +2,9 @@
  * Small changes that queue for the same path's lease (its lock) can commit together as a group. The last member, the
  * leader, does the work. The others are its followers.
  */
+
 import type { LookUpResult } from "../../index/redis/index.js";
+import { namesLocks } from "../../locks/client-locks/client-locks.js";
 import type { Leases } from "../../locks/leases/leases.js";
 import type { OperationId } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
@@ -88,10 +90,11 @@ export class Grouping {
    * expect the same revision can succeed. Changes under a client lock may not either, because they wait in a separate
    * queue.
    */
-  private mayShare({ intents, checks, isAlone, under, underLock, fencingLocks, standing }: Operation): boolean {
+  private mayShare(operation: Operation): boolean {
+    const { intents, checks, isAlone, under, standing } = operation;
     const [intent] = intents;
     if (!intent || intents.length + checks.length > 1 || isAlone || under || standing) return false;
-    if (underLock || fencingLocks?.length) return false;
+    if (namesLocks(operation)) return false;
     const { source, kind, precondition } = intent;
     if (source?.from !== "bytes" && source?.from !== "append") return false;
     const isPlain = (kind === "WRITE" || kind === "APPEND") && !needsOwnFile(intent);

@@ -104,6 +104,7 @@ export class Lock {
       spanId: operation.spanId ?? "",
       isClientLock: false,
       priority: operation.priority,
+      ...(operation.passesLocks && { atLocks: "pass" as const }),
     };
     const { signal } = operation;
     const under: LeaseId | "" = underLock ?? operation.under ?? "";

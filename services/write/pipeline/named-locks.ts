@@ -1,5 +1,5 @@
 import { LockEndedError, LockFencedError, LockLostError, SafeOperationError } from "../../errors/index.js";
-import { type ClientLocks, lockIdsOf } from "../../locks/client-locks/client-locks.js";
+import { type ClientLocks, dependedOn } from "../../locks/client-locks/client-locks.js";
 import type { LargeChange } from "../../model/large-change.js";
 import type { Operation } from "../../model/operation-request.js";
 import { pathHash } from "../../model/paths/path.js";
@@ -18,7 +18,7 @@ export async function runMarked(
 ): Promise<Finished> {
   const first = operation.intents[0] ?? operation.checks[0];
   const decidedBy = large || !first ? "claim" : pathHash(first.path);
-  locks.dependents.begin({ operation: operation.id, decidedBy }, lockIdsOf(operation));
+  locks.dependents.begin({ operation: operation.id, decidedBy }, dependedOn(operation));
   let isSettled = false;
   try {
     const finished = await run();

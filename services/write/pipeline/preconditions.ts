@@ -1,7 +1,9 @@
 import { AlreadyExistsError, PathNotFoundError, PreconditionFailedError } from "../../errors/index.js";
 import { hasContent } from "../../model/link.js";
+import type { OperationId } from "../../model/operation.js";
 import { type Check, type Intent, isCreateOnly } from "../../model/operation-request.js";
-import { etagOf, type Head, outsideEtagOf } from "../../storage/protocol/heads.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { etagOf, etagOfHead, type Head, outsideEtagOf } from "../../storage/protocol/heads.js";
 import type { Stat } from "../../volume/volume.js";
 
 /**
@@ -12,27 +14,32 @@ export interface FoundFile {
   readonly type?: string;
   readonly etag: string;
   readonly revision: number;
+  /** The operation that made or captured `revision`. */
+  readonly operation?: OperationId | undefined;
 }
 
 /**
  * Describes the entry with `stat`; undefined if there is none. `head` is the path's newest revision, and `isHead` says
- * whether the entry still matches it.
+ * whether the entry still matches it. A large transaction knows a head without a content only by its `entry`.
  */
 export function foundOf({
   stat,
   isHead,
   head,
+  entry,
 }: {
   stat: Stat | undefined;
   isHead: boolean;
   head: Head | undefined;
+  entry?: HeadEntry | undefined;
 }): FoundFile | undefined {
   if (!stat) return undefined;
   const { type } = stat;
   if (!hasContent(type)) return { type, etag: "", revision: 0 };
-  return isHead && head
-    ? { type, etag: etagOf(head.record.operation), revision: head.change.revision }
-    : { type, etag: outsideEtagOf(stat), revision: 0 };
+  if (isHead && head)
+    return { type, etag: etagOfHead(head), revision: head.change.revision, operation: head.record.operation };
+  const newest = head ?? (entry?.sha256.length === 0 ? entry : undefined);
+  return { type, etag: outsideEtagOf(stat, newest), revision: 0 };
 }
 
 /** Whether the change needs a file or a directory at the path. */
@@ -54,6 +61,7 @@ export function checkCondition({ path, precondition }: Check, found: FoundFile |
   if (ifRevision === 0 && found) throw new AlreadyExistsError({ path, found });
   if (ifRevision !== undefined && ifRevision !== (found?.revision ?? 0))
     throw new PreconditionFailedError({ path, condition: "if_revision", wanted: String(ifRevision), found });
-  if (etag !== undefined && etag !== found?.etag)
+  // A restore names a revision by the etag of its operation, also if the revision has kept another one.
+  if (etag !== undefined && etag !== found?.etag && !(found?.operation && etag === etagOf(found.operation)))
     throw new PreconditionFailedError({ path, condition: "etag", wanted: etag, found });
 }

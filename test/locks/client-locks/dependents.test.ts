@@ -147,3 +147,28 @@ test("breaking a lock does not stop a writer that has waited for it", async (t) 
   assert.equal(await writing, "OK");
   assert.equal(await text(), "new");
 });
+
+test("I3: a change that names a releasable lock outlasts its release, and fails at its loss", async (t) => {
+  const { one, other, tamper, root } = await start(t);
+  for (const [end, outcome] of [
+    ["release", "OK"],
+    ["expiry", "LOCK_LOST"],
+    ["break", "LOCK_LOST"],
+  ] as const)
+    for (const isDue of [(call: string) => call.includes("/dependents/"), isCommit]) {
+      await one.write(FILE, "old");
+      const old = await lead(one, undefined, true);
+      const change = (text: string) =>
+        outcomeOf(one, { intents: [toWrite(FILE, text)], releasableLocks: [old.entry.id] });
+      using frozen = freeze(tamper, isDue);
+      const writing = change("new");
+      await frozen.at;
+      await ENDS[end](other, old);
+      const next = await lead(other);
+      frozen[Symbol.dispose]();
+      assert.deepEqual([await writing, await change("new")], [outcome, outcome], end);
+      assert.equal(await readFile(`${root}/${FILE}`, "utf8"), outcome === "OK" ? "new" : "old");
+      await ENDS.release(other, next);
+    }
+  await until("no marker is left", async () => (await readdir(`${root}/.safefile/dependents`)).length === 0);
+});

@@ -38,10 +38,14 @@ export function freeze(tamper: Tamper, isDue: (call: string) => boolean) {
   return { at: frozen.promise, [Symbol.dispose]: () => thawed.resolve() };
 }
 
-export async function lead({ clientLocks }: Core, target: Target = pathTarget("leader" as FilePath)) {
+export async function lead(
+  { clientLocks }: Core,
+  target: Target = pathTarget("leader" as FilePath),
+  isReleasable = false,
+) {
   const plain = { requestId: "", identity: "", requestSha256: "", name: "", party: "", traceId: "", labels: {} };
   const wanted = { ...plain, targets: [target], ttlMs: 60_000, waitMs: 10_000, priority: 0, signal: NEVER };
-  return (await clientLocks.acquire(wanted, OWN_WORK)).lock.record;
+  return (await clientLocks.acquire({ ...wanted, isReleasable }, OWN_WORK)).lock.record;
 }
 
 /** The ways in which a lock ends. An expiry leaves the same as a loss of Redis: the lock's file, and no entry. */

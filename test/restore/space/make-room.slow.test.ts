@@ -40,7 +40,7 @@ async function fixture(t: TestContext, sizesMib: Record<string, number>) {
     core.history.snapshotting.createOwn(
       { name, path, exclude: [], uncaptured: hasCapture ? [] : [path], hasCapture, leftOut: 0, role },
       (each) => each,
-      signal,
+      { signal },
     );
   fs.mkdirSync(at(""));
   const photos = new Map(Object.entries(sizesMib).map(([name, mib]) => [name, photo(mib)]));

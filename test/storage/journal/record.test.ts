@@ -108,7 +108,7 @@ test("each optional field of a record is read back, with times and names at thei
       directoryBefore: { mode: 0o700, rights },
       movedFrom: { path, revision: 4, depth: 1 },
       movedTo: { path, revision: 5, depth: 0 },
-      captured: { sinceMs: 6, ctimeNs: -7n, isMinor: true },
+      captured: { sinceMs: 6, ctimeNs: -7n, isMinor: true, etag: "x" },
       inPlace: { offset: 2 ** 33, mtimeNs: 9n },
     };
     const large = { part: 1, changeCount: 2, sizeBytes: 2 ** 40, trees: ["", "ä"] };

@@ -83,7 +83,17 @@ export const snapshots = tool({
   },
 });
 
-function factsOf({ name, path, createTime, expireTime, leftOutCount, suspect }: Snapshot) {
+/** The warning about a snapshot that may be no state which its tree has had. */
+function unsteadyWarningOf({ unsteady, unsteadyDirectories }: Snapshot): string | undefined {
+  const names = unsteadyDirectories.slice(0, NAMED_MAX).map((each) => each || ".");
+  const where = [...names, ...(unsteadyDirectories.length > NAMED_MAX ? ["others"] : [])].join(", ") || "the tree";
+  return unsteady
+    ? `Programs kept changing ${where} during the snapshot. Its files there may not belong together.`
+    : undefined;
+}
+
+function factsOf(snapshot: Snapshot) {
+  const { name, path, createTime, expireTime, leftOutCount, suspect } = snapshot;
   const times = { createTime: timeText(createTime), expireTime: timeText(expireTime) };
   return {
     snapshot: name,
@@ -91,6 +101,7 @@ function factsOf({ name, path, createTime, expireTime, leftOutCount, suspect }: 
     ...times,
     leftOutCount: Number(leftOutCount) || undefined,
     suspect: suspect || undefined,
+    unsteady: unsteadyWarningOf(snapshot),
   };
 }
 
@@ -127,7 +138,10 @@ export const restore = tool({
     const others = await othersIn(context, plan, name);
     const remarks = new Map([...others].map(([path, authors]) => [path, `changed by ${authors.join(", ")}`]));
     const unnamed = [...new Set([...others.values()].flat())].filter((each) => !alsoChangesOf.includes(each)).sort();
-    const mark = snapshot.suspect && { warning: "This snapshot may hold the damage of an alarm." };
+    const mark = {
+      ...(snapshot.suspect && { warning: "This snapshot may hold the damage of an alarm." }),
+      ...(snapshot.unsteady && { unsteady: unsteadyWarningOf(snapshot) }),
+    };
     if (dryRun)
       return { ...mark, dryRun, refusedFor: unnamed.length > 0 ? unnamed : undefined, ...plan.answer(remarks) };
     if (unnamed.length === 0) return { ...mark, ...(plan.changeCount > 0 ? await plan.apply() : plan).answer(remarks) };

@@ -154,14 +154,16 @@ class InPlace(_message.Message):
     def __init__(self, offset: _Optional[int] = ..., mtime_ns: _Optional[int] = ...) -> None: ...
 
 class Captured(_message.Message):
-    __slots__ = ("since_ms", "ctime_ns", "minor")
+    __slots__ = ("since_ms", "ctime_ns", "minor", "etag")
     SINCE_MS_FIELD_NUMBER: _ClassVar[int]
     CTIME_NS_FIELD_NUMBER: _ClassVar[int]
     MINOR_FIELD_NUMBER: _ClassVar[int]
+    ETAG_FIELD_NUMBER: _ClassVar[int]
     since_ms: int
     ctime_ns: int
     minor: bool
-    def __init__(self, since_ms: _Optional[int] = ..., ctime_ns: _Optional[int] = ..., minor: _Optional[bool] = ...) -> None: ...
+    etag: str
+    def __init__(self, since_ms: _Optional[int] = ..., ctime_ns: _Optional[int] = ..., minor: _Optional[bool] = ..., etag: _Optional[str] = ...) -> None: ...
 
 class MoveEnd(_message.Message):
     __slots__ = ("path", "revision", "depth")

@@ -283,7 +283,7 @@ class Precondition(_message.Message):
     def __init__(self, etag: _Optional[str] = ..., if_revision: _Optional[int] = ...) -> None: ...
 
 class MutationOptions(_message.Message):
-    __slots__ = ("request_id", "validate_only", "precondition", "lock_wait", "priority", "labels", "lock_id", "fencing_lock_ids", "umask", "keep_rights")
+    __slots__ = ("request_id", "validate_only", "precondition", "lock_wait", "priority", "labels", "lock_id", "fencing_lock_ids", "releasable_lock_ids", "umask", "keep_rights")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -299,6 +299,7 @@ class MutationOptions(_message.Message):
     LABELS_FIELD_NUMBER: _ClassVar[int]
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
     FENCING_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
+    RELEASABLE_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
     UMASK_FIELD_NUMBER: _ClassVar[int]
     KEEP_RIGHTS_FIELD_NUMBER: _ClassVar[int]
     request_id: str
@@ -309,9 +310,10 @@ class MutationOptions(_message.Message):
     labels: _containers.ScalarMap[str, str]
     lock_id: str
     fencing_lock_ids: _containers.RepeatedScalarFieldContainer[str]
+    releasable_lock_ids: _containers.RepeatedScalarFieldContainer[str]
     umask: int
     keep_rights: bool
-    def __init__(self, request_id: _Optional[str] = ..., validate_only: _Optional[bool] = ..., precondition: _Optional[_Union[Precondition, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ..., keep_rights: _Optional[bool] = ...) -> None: ...
+    def __init__(self, request_id: _Optional[str] = ..., validate_only: _Optional[bool] = ..., precondition: _Optional[_Union[Precondition, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., releasable_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ..., keep_rights: _Optional[bool] = ...) -> None: ...
 
 class StageTiming(_message.Message):
     __slots__ = ("stage", "duration")

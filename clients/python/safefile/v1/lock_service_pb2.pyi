@@ -143,7 +143,7 @@ class LockWaiter(_message.Message):
     def __init__(self, waiter_id: _Optional[str] = ..., volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., owner: _Optional[_Union[LockOwner, _Mapping]] = ..., priority: _Optional[int] = ..., wait_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., position: _Optional[int] = ..., targets_left_out: _Optional[int] = ...) -> None: ...
 
 class AcquireLockRequest(_message.Message):
-    __slots__ = ("volume", "targets", "ttl", "lock_wait", "priority", "request_id", "owner_name", "labels", "session", "process_name", "first_ttl", "releases_unanswered")
+    __slots__ = ("volume", "targets", "ttl", "lock_wait", "priority", "request_id", "owner_name", "labels", "session", "process_name", "first_ttl", "releases_unanswered", "releasable")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -163,6 +163,7 @@ class AcquireLockRequest(_message.Message):
     PROCESS_NAME_FIELD_NUMBER: _ClassVar[int]
     FIRST_TTL_FIELD_NUMBER: _ClassVar[int]
     RELEASES_UNANSWERED_FIELD_NUMBER: _ClassVar[int]
+    RELEASABLE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     targets: _containers.RepeatedCompositeFieldContainer[LockTarget]
     ttl: _duration_pb2.Duration
@@ -175,7 +176,8 @@ class AcquireLockRequest(_message.Message):
     process_name: str
     first_ttl: _duration_pb2.Duration
     releases_unanswered: bool
-    def __init__(self, volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., request_id: _Optional[str] = ..., owner_name: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., session: _Optional[str] = ..., process_name: _Optional[str] = ..., first_ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., releases_unanswered: _Optional[bool] = ...) -> None: ...
+    releasable: bool
+    def __init__(self, volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., request_id: _Optional[str] = ..., owner_name: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., session: _Optional[str] = ..., process_name: _Optional[str] = ..., first_ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., releases_unanswered: _Optional[bool] = ..., releasable: _Optional[bool] = ...) -> None: ...
 
 class AcquireLockResponse(_message.Message):
     __slots__ = ("lock", "waited", "request_id", "trace_id", "ttl")

@@ -280,7 +280,7 @@ class UndoSelector(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., operation_id: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_only: _Optional[bool] = ..., identity: _Optional[str] = ..., until_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class StartRestoreRequest(_message.Message):
-    __slots__ = ("volume", "path", "tree", "tree_if_directory", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "umask", "make_room", "unsaved_paths", "rescue")
+    __slots__ = ("volume", "path", "tree", "tree_if_directory", "as_of_time", "as_of_operation", "undo", "plan_id", "as_of_snapshot", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers", "lock_id", "fencing_lock_ids", "releasable_lock_ids", "umask", "make_room", "unsaved_paths", "rescue")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -310,6 +310,7 @@ class StartRestoreRequest(_message.Message):
     ALLOW_WRITERS_FIELD_NUMBER: _ClassVar[int]
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
     FENCING_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
+    RELEASABLE_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
     UMASK_FIELD_NUMBER: _ClassVar[int]
     MAKE_ROOM_FIELD_NUMBER: _ClassVar[int]
     UNSAVED_PATHS_FIELD_NUMBER: _ClassVar[int]
@@ -336,11 +337,12 @@ class StartRestoreRequest(_message.Message):
     allow_writers: bool
     lock_id: str
     fencing_lock_ids: _containers.RepeatedScalarFieldContainer[str]
+    releasable_lock_ids: _containers.RepeatedScalarFieldContainer[str]
     umask: int
     make_room: bool
     unsaved_paths: _containers.RepeatedScalarFieldContainer[str]
     rescue: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., tree_if_directory: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ..., make_room: _Optional[bool] = ..., unsaved_paths: _Optional[_Iterable[str]] = ..., rescue: _Optional[bool] = ...) -> None: ...
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., tree_if_directory: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., releasable_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ..., make_room: _Optional[bool] = ..., unsaved_paths: _Optional[_Iterable[str]] = ..., rescue: _Optional[bool] = ...) -> None: ...
 
 class StartRestoreResponse(_message.Message):
     __slots__ = ("restore_id", "restore", "request_id", "trace_id")
@@ -873,7 +875,7 @@ class ExportTreeResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ContentHeader, _Mapping]] = ..., chunk: _Optional[_Union[_common_pb2.ContentChunk, _Mapping]] = ..., trailer: _Optional[_Union[_common_pb2.ContentTrailer, _Mapping]] = ...) -> None: ...
 
 class ImportHeader(_message.Message):
-    __slots__ = ("volume", "path", "overwrite_policy", "strip_components", "keep_owners", "allow_incomplete", "dry_run", "request_id", "priority", "labels", "lock_id", "fencing_lock_ids", "umask")
+    __slots__ = ("volume", "path", "overwrite_policy", "strip_components", "keep_owners", "allow_incomplete", "dry_run", "request_id", "priority", "labels", "lock_id", "fencing_lock_ids", "releasable_lock_ids", "umask")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -893,6 +895,7 @@ class ImportHeader(_message.Message):
     LABELS_FIELD_NUMBER: _ClassVar[int]
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
     FENCING_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
+    RELEASABLE_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
     UMASK_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
@@ -906,8 +909,9 @@ class ImportHeader(_message.Message):
     labels: _containers.ScalarMap[str, str]
     lock_id: str
     fencing_lock_ids: _containers.RepeatedScalarFieldContainer[str]
+    releasable_lock_ids: _containers.RepeatedScalarFieldContainer[str]
     umask: int
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., strip_components: _Optional[int] = ..., keep_owners: _Optional[bool] = ..., allow_incomplete: _Optional[bool] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ...) -> None: ...
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., strip_components: _Optional[int] = ..., keep_owners: _Optional[bool] = ..., allow_incomplete: _Optional[bool] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., releasable_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ...) -> None: ...
 
 class ImportTreeRequest(_message.Message):
     __slots__ = ("header", "chunk", "trailer")

@@ -25,7 +25,7 @@ SNAPSHOT_ROLE_GOOD_STATE: SnapshotRole
 SNAPSHOT_ROLE_FORMER_GOOD_STATE: SnapshotRole
 
 class Snapshot(_message.Message):
-    __slots__ = ("name", "snapshot_id", "path", "create_time", "expire_time", "identity", "exclude", "captured", "left_out_count", "uncaptured_paths", "path_hidden", "role", "unsteady_count", "suspect", "content_time", "edit_time")
+    __slots__ = ("name", "snapshot_id", "path", "create_time", "expire_time", "identity", "exclude", "captured", "left_out_count", "uncaptured_paths", "path_hidden", "role", "unsteady_count", "suspect", "content_time", "edit_time", "unsteady", "unsteady_directories")
     NAME_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_ID_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
@@ -42,6 +42,8 @@ class Snapshot(_message.Message):
     SUSPECT_FIELD_NUMBER: _ClassVar[int]
     CONTENT_TIME_FIELD_NUMBER: _ClassVar[int]
     EDIT_TIME_FIELD_NUMBER: _ClassVar[int]
+    UNSTEADY_FIELD_NUMBER: _ClassVar[int]
+    UNSTEADY_DIRECTORIES_FIELD_NUMBER: _ClassVar[int]
     name: str
     snapshot_id: str
     path: str
@@ -58,7 +60,9 @@ class Snapshot(_message.Message):
     suspect: bool
     content_time: _timestamp_pb2.Timestamp
     edit_time: _timestamp_pb2.Timestamp
-    def __init__(self, name: _Optional[str] = ..., snapshot_id: _Optional[str] = ..., path: _Optional[str] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., captured: _Optional[bool] = ..., left_out_count: _Optional[int] = ..., uncaptured_paths: _Optional[_Iterable[str]] = ..., path_hidden: _Optional[bool] = ..., role: _Optional[_Union[SnapshotRole, str]] = ..., unsteady_count: _Optional[int] = ..., suspect: _Optional[bool] = ..., content_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., edit_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    unsteady: bool
+    unsteady_directories: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., snapshot_id: _Optional[str] = ..., path: _Optional[str] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., captured: _Optional[bool] = ..., left_out_count: _Optional[int] = ..., uncaptured_paths: _Optional[_Iterable[str]] = ..., path_hidden: _Optional[bool] = ..., role: _Optional[_Union[SnapshotRole, str]] = ..., unsteady_count: _Optional[int] = ..., suspect: _Optional[bool] = ..., content_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., edit_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unsteady: _Optional[bool] = ..., unsteady_directories: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CreateSnapshotRequest(_message.Message):
     __slots__ = ("volume", "path", "name", "lifetime", "exclude", "skip_capture", "request_id", "lock_id")

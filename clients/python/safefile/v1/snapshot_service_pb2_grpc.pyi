@@ -38,6 +38,9 @@ class SnapshotServiceStub:
     all or none of each transaction, and never a change without one that was acknowledged before that change began. Writers
     go on meanwhile. It needs the rights `read` and `write` for the tree.
 
+    If other programs change the tree during the capture, that is repeated a few times. If the tree never rests, the call
+    still succeeds, and the snapshot is marked `unsteady`.
+
     A first capture of a large tree takes long, so the call sends its progress every second. It ends with the snapshot.
     A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
     there.
@@ -66,6 +69,9 @@ class SnapshotServiceAsyncStub(SnapshotServiceStub):
     """Captures a tree, then gives its state a name. The snapshot has every change that was acknowledged before the call,
     all or none of each transaction, and never a change without one that was acknowledged before that change began. Writers
     go on meanwhile. It needs the rights `read` and `write` for the tree.
+
+    If other programs change the tree during the capture, that is repeated a few times. If the tree never rests, the call
+    still succeeds, and the snapshot is marked `unsteady`.
 
     A first capture of a large tree takes long, so the call sends its progress every second. It ends with the snapshot.
     A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from
@@ -98,6 +104,9 @@ class SnapshotServiceServicer(metaclass=_abc_1.ABCMeta):
         """Captures a tree, then gives its state a name. The snapshot has every change that was acknowledged before the call,
         all or none of each transaction, and never a change without one that was acknowledged before that change began. Writers
         go on meanwhile. It needs the rights `read` and `write` for the tree.
+
+        If other programs change the tree during the capture, that is repeated a few times. If the tree never rests, the call
+        still succeeds, and the snapshot is marked `unsteady`.
 
         A first capture of a large tree takes long, so the call sends its progress every second. It ends with the snapshot.
         A call that breaks off leaves the whole snapshot or none; what it has captured stays, and the next call goes on from

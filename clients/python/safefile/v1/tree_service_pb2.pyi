@@ -180,7 +180,7 @@ class ChangeTreeResponse(_message.Message):
     def __init__(self, ready: _Optional[_Union[TreeReady, _Mapping]] = ..., progress: _Optional[_Union[TreeProgress, _Mapping]] = ..., result: _Optional[_Union[TreeResult, _Mapping]] = ...) -> None: ...
 
 class StartTreeJobRequest(_message.Message):
-    __slots__ = ("volume", "path", "action", "target_path", "merge", "request_id", "lock_id", "priority", "labels", "fencing_lock_ids", "umask")
+    __slots__ = ("volume", "path", "action", "target_path", "merge", "request_id", "lock_id", "priority", "labels", "fencing_lock_ids", "releasable_lock_ids", "umask")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -198,6 +198,7 @@ class StartTreeJobRequest(_message.Message):
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
     FENCING_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
+    RELEASABLE_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
     UMASK_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
@@ -209,8 +210,9 @@ class StartTreeJobRequest(_message.Message):
     priority: int
     labels: _containers.ScalarMap[str, str]
     fencing_lock_ids: _containers.RepeatedScalarFieldContainer[str]
+    releasable_lock_ids: _containers.RepeatedScalarFieldContainer[str]
     umask: int
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., action: _Optional[_Union[TreeJobAction, str]] = ..., target_path: _Optional[str] = ..., merge: _Optional[bool] = ..., request_id: _Optional[str] = ..., lock_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ...) -> None: ...
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., action: _Optional[_Union[TreeJobAction, str]] = ..., target_path: _Optional[str] = ..., merge: _Optional[bool] = ..., request_id: _Optional[str] = ..., lock_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ..., releasable_lock_ids: _Optional[_Iterable[str]] = ..., umask: _Optional[int] = ...) -> None: ...
 
 class StartTreeJobResponse(_message.Message):
     __slots__ = ("job",)

@@ -23,9 +23,9 @@ pub struct FileInfo {
     /// The modification time.
     #[prost(message, optional, tag="6")]
     pub update_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// Identifies the content, with quotes as in HTTP. It changes whenever the content does. Give it back in
-    /// Precondition.etag to change only this content. Files that the service never wrote have one, too. Empty for
-    /// everything but regular files and symbolic links.
+    /// Identifies the content, with quotes as in HTTP. It changes whenever the content does, and not by a capture, a
+    /// compaction or a restart. Give it back in Precondition.etag to change only this content. Files that the service never
+    /// wrote have one, too. Empty for everything but regular files and symbolic links.
     #[prost(string, tag="7")]
     pub etag: ::prost::alloc::string::String,
     /// The number of the revision that the live file is. Zero when the path has none, or when another program has changed
@@ -224,6 +224,11 @@ pub struct MutationOptions {
     /// these.
     #[prost(string, repeated, tag="8")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Locks of the caller that must not be lost, at most 64. LOCK_LOST when one has expired or was broken, but not when it
+    /// was released. They must have been acquired with `releasable`; any other counts as released once it has ended. The
+    /// change does not pass them, and does not count to their sessions.
+    #[prost(string, repeated, tag="30")]
+    pub releasable_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The caller's umask, 0 to 0777; the owner's bits are ignored. A file or directory that this change creates without a
     /// mode, also as a missing parent, lacks these bits and those of the replica's umask. A default ACL takes the place of
     /// both, as in the kernel. A path that is made again gets its last rights, but none for the group or for others if this
@@ -4389,6 +4394,10 @@ pub struct AcquireLockRequest {
     /// only if the call had to wait, and any other lock needs no renewal at once. Use that request id for no other lock.
     #[prost(bool, tag="12")]
     pub releases_unanswered: bool,
+    /// Set this if changes will name the lock in `releasable_lock_ids`. The service then keeps, for 30 days from the grant,
+    /// whether the lock was released or lost.
+    #[prost(bool, tag="13")]
+    pub releasable: bool,
 }
 /// The new lock.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5098,6 +5107,9 @@ pub struct StartRestoreRequest {
     /// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
     #[prost(string, repeated, tag="21")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// As in MutationOptions, for each change of the job.
+    #[prost(string, repeated, tag="30")]
+    pub releasable_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// For the missing parents of `target_path`, as in MutationOptions. Also allowed with `plan_id`.
     #[prost(uint32, tag="22")]
     pub umask: u32,
@@ -5999,6 +6011,9 @@ pub struct ImportHeader {
     /// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
     #[prost(string, repeated, tag="12")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// As in MutationOptions, for each change of the job.
+    #[prost(string, repeated, tag="30")]
+    pub releasable_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// For the missing directories that the archive does not list, as in MutationOptions.
     #[prost(uint32, tag="13")]
     pub umask: u32,
@@ -6586,6 +6601,14 @@ pub struct Snapshot {
     /// When a purge last took paths out of it. Unset if none has. Those paths are no part of it, like excluded ones.
     #[prost(message, optional, tag="41")]
     pub edit_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// True if other programs kept changing the tree while it was captured, so that the tree may never have had this state.
+    /// It counts only the directories in which the caller may read something.
+    #[prost(bool, tag="42")]
+    pub unsteady: bool,
+    /// Where they did, with all below. Empty is the root of the volume, and a snapshot of one file names that file. Many
+    /// directories are folded into their parents. Only paths that the caller may read.
+    #[prost(string, repeated, tag="43")]
+    pub unsteady_directories: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// What to make a snapshot of.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6612,8 +6635,8 @@ pub struct CreateSnapshotRequest {
     /// As in MutationOptions. While the snapshot exists, a second call with the same id and contents returns it.
     #[prost(string, tag="7")]
     pub request_id: ::prost::alloc::string::String,
-    /// A lock of the caller, under which the capture acts. A capture needs a lease for a large or lately written file that
-    /// another program has changed, and leaves it out when that is locked. LOCK_LOST when the lock has ended.
+    /// A lock of the caller that must be held when the call begins. LOCK_LOST when it has ended. No client's lock keeps a
+    /// file out of the capture.
     #[prost(string, tag="8")]
     pub lock_id: ::prost::alloc::string::String,
 }
@@ -7059,6 +7082,9 @@ pub struct StartTreeJobRequest {
     /// not pass them. It fails when one of them expires or is broken, and with `lock_id` also when one is released.
     #[prost(string, repeated, tag="10")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// As in MutationOptions, for each change of the job.
+    #[prost(string, repeated, tag="30")]
+    pub releasable_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// For the missing parents of `target_path`, as in MutationOptions.
     #[prost(uint32, tag="11")]
     pub umask: u32,

@@ -86,3 +86,23 @@ async fn a_turn_lock_does_not_free_an_update_from_the_lead() {
     in_task_of_leader(&site, work).await;
     assert_eq!(site.text("a"), "rival");
 }
+
+#[tokio::test]
+#[ignore = "needs a replica"]
+async fn a_lost_lock_fences_spawned_tasks_until_its_scope_ends() {
+    let site = Site::new();
+    let write = |text: &'static str| {
+        let (client, path) = (site.client.clone(), site.path("a"));
+        tokio::spawn(async move { client.write(&path, text, Default::default()).await })
+    };
+    let held = site.client.locks().hold([site.path("lock")], &Default::default()).await.unwrap();
+    held.scope(async {
+        write("in time").await.unwrap().unwrap();
+        let other = Client::new(address()).unwrap();
+        other.locks().break_lock(held.lock_id(), "a test", &Default::default()).await.unwrap();
+        assert_fenced(write("stale").await.unwrap());
+    })
+    .await;
+    site.client.append(&site.path("a"), ", afterwards", Default::default()).await.unwrap();
+    assert_eq!(site.text("a"), "in time, afterwards");
+}

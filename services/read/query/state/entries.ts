@@ -17,7 +17,7 @@ import { ancestorsOf, type FilePath } from "../../../model/paths/path.js";
 import { leavesNothing } from "../../../model/record.js";
 import type { PackedHead } from "../../../storage/journal/packed.js";
 import { ContentCorruptError } from "../../../storage/objects/store.js";
-import { etagOf, type Head, isDamage, outsideEtagOf } from "../../../storage/protocol/heads.js";
+import { etagOfHead, type Head, isDamage, outsideEtagOf, withoutHead } from "../../../storage/protocol/heads.js";
 import { isDenied } from "../../../volume/denied.js";
 import { isStale } from "../../../volume/network/stale-names.js";
 import { ignoreNotPlain, NotPlainError, unless } from "../../../volume/volume.js";
@@ -155,7 +155,7 @@ export class Entries {
     const head = await revisions.head(path);
     const stat = await unless(["ENOENT", "ENOTDIR", "ESTALE"], volume.peek(path)).catch(ignoreNotPlain);
     if (head && stat && !head.change.isLost && (await heads.isFromBefore(head, stat))) return infoOf(head);
-    return stat && outsideEtagOf(stat) === info.etag ? info : await files.peek(path);
+    return stat && outsideEtagOf(stat) === withoutHead(info.etag) ? info : await files.peek(path);
   }
 
   private hasContent(path: FilePath, info: FileInfo | undefined): info is FileInfo {
@@ -192,7 +192,9 @@ export class Entries {
     const isSmall = volume.kind === "local" && info.sizeBytes <= WHOLE_BYTES_MAX;
     const small = isSmall ? await volume.statAndRead(path, WHOLE_BYTES_MAX) : undefined;
     if (small?.bytes.length === info.sizeBytes) {
-      const isSame = info.sha256 ? hasDigest(small.bytes, info.sha256) : outsideEtagOf(small.stat) === info.etag;
+      const isSame = info.sha256
+        ? hasDigest(small.bytes, info.sha256)
+        : outsideEtagOf(small.stat) === withoutHead(info.etag);
       // The copy frees the larger buffer of the read.
       if (isSame) return { info, bytes: new Uint8Array(small.bytes) };
     }
@@ -260,7 +262,8 @@ export function ignoreGone(error: unknown): undefined {
 }
 
 /** What a change has left at its path. */
-function infoOf({ record: { operation, timeMs }, change }: Head): FileInfo | undefined {
+function infoOf({ record, change }: Head): FileInfo | undefined {
+  const { operation, timeMs } = record;
   const { path, content, revision, mtimeNs, directoryMode, directoryRights } = change;
   if (leavesNothing(change)) return undefined;
   if (!content)
@@ -272,6 +275,6 @@ function infoOf({ record: { operation, timeMs }, change }: Head): FileInfo | und
       mtimeNs: BigInt(timeMs) * 1_000_000n,
     };
   const { sizeBytes, mode, owner, sha256, link, isUnsteady } = content;
-  const made = { etag: etagOf(operation), revision, operation, externallyChanged: false };
+  const made = { etag: etagOfHead({ record, change }), revision, operation, externallyChanged: false };
   return { path, type: typeOfContent(content), sizeBytes, mode, mtimeNs, owner, sha256, link, isUnsteady, ...made };
 }

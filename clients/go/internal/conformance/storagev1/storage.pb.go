@@ -749,7 +749,10 @@ type Captured struct {
 	CtimeNs int64 `protobuf:"varint,2,opt,name=ctime_ns,json=ctimeNs,proto3" json:"ctime_ns,omitempty"`
 	// True when the entry has the bytes and the rights of its base. Only its modification time or `hard_link` is new. Only
 	// with the feature exact-trees.
-	Minor         bool `protobuf:"varint,3,opt,name=minor,proto3" json:"minor,omitempty"`
+	Minor bool `protobuf:"varint,3,opt,name=minor,proto3" json:"minor,omitempty"`
+	// The etag that the file had, and that the revision keeps. "x" stands for the one that consists of the inode, size and
+	// modification time of the change. Empty means the etag of the operation.
+	Etag          string `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -803,6 +806,13 @@ func (x *Captured) GetMinor() bool {
 		return x.Minor
 	}
 	return false
+}
+
+func (x *Captured) GetEtag() string {
+	if x != nil {
+		return x.Etag
+	}
+	return ""
 }
 
 // The other end of a move.
@@ -1701,11 +1711,12 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\x06rights\x18\x03 \x01(\v2$.safefile.storage.v1.DirectoryRightsR\x06rights\"<\n" +
 	"\aInPlace\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x19\n" +
-	"\bmtime_ns\x18\x02 \x01(\x03R\amtimeNs\"V\n" +
+	"\bmtime_ns\x18\x02 \x01(\x03R\amtimeNs\"j\n" +
 	"\bCaptured\x12\x19\n" +
 	"\bsince_ms\x18\x01 \x01(\x03R\asinceMs\x12\x19\n" +
 	"\bctime_ns\x18\x02 \x01(\x03R\actimeNs\x12\x14\n" +
-	"\x05minor\x18\x03 \x01(\bR\x05minor\"O\n" +
+	"\x05minor\x18\x03 \x01(\bR\x05minor\x12\x12\n" +
+	"\x04etag\x18\x04 \x01(\tR\x04etag\"O\n" +
 	"\aMoveEnd\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12\x14\n" +

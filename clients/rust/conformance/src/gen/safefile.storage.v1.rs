@@ -165,7 +165,7 @@ pub struct InPlace {
     pub mtime_ns: i64,
 }
 /// What a capture knows of a change that it found.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Captured {
     /// Since when the path has been like this at the latest, in milliseconds since the Unix epoch. 0 when that is not known;
     /// then the time of the operation counts.
@@ -178,6 +178,10 @@ pub struct Captured {
     /// with the feature exact-trees.
     #[prost(bool, tag="3")]
     pub minor: bool,
+    /// The etag that the file had, and that the revision keeps. "x" stands for the one that consists of the inode, size and
+    /// modification time of the change. Empty means the etag of the operation.
+    #[prost(string, tag="4")]
+    pub etag: ::prost::alloc::string::String,
 }
 /// The other end of a move.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

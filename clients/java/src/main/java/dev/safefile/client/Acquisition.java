@@ -47,6 +47,12 @@ final class Acquisition {
         waitEnd = given.lockWait == null ? end : Deadline.in(given.lockWait);
     }
 
+    /** Lets other threads depend on the lock until its release. A lead (`isOnce`) fences them also by its release. */
+    Acquisition releasable() {
+        request.setReleasable(!given.isOnce);
+        return this;
+    }
+
     /** Acquires the lock, and renews it if it has a short first term, or if its answer was late. */
     Acquired confirmed() {
         firstTtl = FIRST_TTL;

@@ -14,7 +14,8 @@ import java.util.function.Consumer;
  *
  * <p>The lock fences each change, whatever its path, that is made through its client by the thread that called `hold`,
  * by the {@link AsyncClient} calls of that thread, or in {@link #context}: after its loss they fail with LOCK_LOST. It
- * fences the start of a job, too. A thread of a pool must close the lock before it takes another task.
+ * fences the start of a job, too. Once it is lost, and until it is closed, the changes of other threads through its
+ * client fail as well. A thread of a pool must close the lock before it takes another task.
  */
 public final class HeldLock implements AutoCloseable {
     /** The pause after a failed renewal. Renewals are repeated until the lock expires. */

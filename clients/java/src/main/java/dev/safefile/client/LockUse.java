@@ -24,6 +24,9 @@ import java.util.stream.Stream;
  *     the caller waits for its end
  */
 record LockUse(String volume, List<String> paths, String lockId, boolean isJob) {
+    static final String FENCING = "fencing_lock_ids";
+    static final String RELEASABLE = "releasable_lock_ids";
+
     /** `steps` are the parts of the request that travel in other messages. */
     static LockUse of(Message request, List<? extends Message> steps) {
         List<String> paths = new ArrayList<>();
@@ -46,12 +49,15 @@ record LockUse(String volume, List<String> paths, String lockId, boolean isJob) 
         return new LockUse(valueOf(request, "volume") instanceof String name ? name : "", paths, lockId, isJob);
     }
 
-    /** The request with the lock that it passes, unless that is null, and fenced by the other locks of `scope`. */
-    static Message withLocks(Message request, String lockId, List<String> scope) {
+    /**
+     * The request with the lock that it passes, unless that is null. It is fenced by the other locks of `scope`, and by
+     * the loss of those in `releasable`.
+     */
+    static Message withLocks(Message request, String lockId, List<String> scope, List<String> releasable) {
         Descriptor type = request.getDescriptorForType();
         if (valueOf(request, "options") instanceof MutationOptions options) {
             return request.toBuilder()
-                    .setField(type.findFieldByName("options"), withLocks(options, lockId, scope))
+                    .setField(type.findFieldByName("options"), withLocks(options, lockId, scope, releasable))
                     .build();
         }
         Message.Builder copy = request.toBuilder();
@@ -61,13 +67,15 @@ record LockUse(String volume, List<String> paths, String lockId, boolean isJob) 
                     .distinct()
                     .filter(id -> !id.equals(lockId));
             copy.setField(type.findFieldByName("fencing_lock_ids"), others.toList());
+            if (!releasable.isEmpty()) copy.setField(type.findFieldByName("releasable_lock_ids"), releasable);
         }
         return copy.build();
     }
 
-    static List<?> fencingIdsOf(Message request) {
-        if (valueOf(request, "options") instanceof MutationOptions options) return options.getFencingLockIdsList();
-        return valueOf(request, "fencing_lock_ids") instanceof List<?> ids ? ids : List.of();
+    /** The lock ids in a field of the request or of its options. */
+    static List<?> idsOf(Message request, String field) {
+        if (valueOf(request, "options") instanceof MutationOptions options) return idsOf(options, field);
+        return valueOf(request, field) instanceof List<?> ids ? ids : List.of();
     }
 
     boolean isOnVolumeOf(Lock lock) {

@@ -102,7 +102,7 @@ public final class Locks {
      */
     public HeldLock hold(Collection<LockWish> wishes, Consumer<LockOptions> options) {
         LockOptions given = filled(options);
-        Acquisition.Acquired acquired = new Acquisition(client, wishes, given).confirmed();
+        Acquisition.Acquired acquired = new Acquisition(client, wishes, given).releasable().confirmed();
         long token = fencingToken(acquired.lock());
         HeldLock held = new HeldLock(
                 this,
@@ -113,6 +113,7 @@ public final class Locks {
                 given.session,
                 token);
         open.put(held.lockId(), held);
+        own().blocks.put(held.lockId(), held);
         if (client.connection.isClosed()) held.clientClosed();
         LockScopes.take(held);
         return held;
@@ -218,6 +219,7 @@ public final class Locks {
 
     void forget(HeldLock closed) {
         open.remove(closed.lockId(), closed);
+        own().blocks.remove(closed.lockId(), closed);
     }
 
     OwnLocks own() {

@@ -6,6 +6,7 @@ import dev.safefile.v1.Lock;
 import dev.safefile.v1.LockMode;
 import dev.safefile.v1.LockTarget;
 import io.grpc.Context;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -19,8 +20,8 @@ import java.util.stream.Stream;
 
 /**
  * The client locks that one client has acquired. A change is fenced by those of its {@link LockScopes scope}. A thread
- * inherits no scope, so a lead whose work runs also fences the changes outside its scope that name no lock. Any other
- * call that waits for one of them in vain gets an error that says so.
+ * inherits no scope, so a lead whose work runs also fences the changes outside its scope that name no lock, and so does
+ * any open lock once it is lost. A call that waits for one of them in vain gets an error that says so.
  */
 final class OwnLocks {
     private record Own(Lock lock, Deadline end) {}
@@ -28,11 +29,19 @@ final class OwnLocks {
     private static final String FENCED_BY_LEAD = "That was the lock of a lead of this client. While a lead's work runs,"
             + " it fences all changes of the client that name no lock, because any thread may be part of that work."
             + " Give unrelated work a client of its own.";
+    private static final String FENCED_BY_BLOCK = "That was the lock of a block of this client. Until that block ends,"
+            + " its lost lock fences all changes of the client that name no lock, because any thread may be part of it."
+            + " Give unrelated work a client of its own.";
+    /** The service takes this many `releasable_lock_ids`. */
+    private static final int BLOCKS_MAX = 64;
     /** The turn lock that `update` has given to the running write. */
     private static final Context.Key<String> TURN_ID = Context.keyWithDefault("safefile-turn", "");
 
     /** The locks of the leads whose work runs, by id. */
     final Map<String, HeldLock> leads = new ConcurrentHashMap<>();
+
+    /** The held locks that are not closed, by id. */
+    final Map<String, HeldLock> blocks = new ConcurrentHashMap<>();
 
     /** The ids of leads, kept for as long as a request holds them: its error may come after the end of the work. */
     private final Set<String> leadIds = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
@@ -79,7 +88,9 @@ final class OwnLocks {
     private <Q> Q underHeld(Q request, List<? extends Message> steps, boolean isAwaited) {
         List<HeldLock> scope = scope();
         List<Lock> outside = leadsOutside(scope);
-        if ((scope.isEmpty() && outside.isEmpty()) || !(request instanceof Message message)) return request;
+        List<Lock> others = blocksOutside(scope);
+        if (scope.isEmpty() && outside.isEmpty() && others.isEmpty()) return request;
+        if (!(request instanceof Message message)) return request;
         LockUse use = LockUse.of(message, steps);
         List<Lock> locks =
                 scope.stream().map(HeldLock::lock).filter(use::isOnVolumeOf).toList();
@@ -95,7 +106,22 @@ final class OwnLocks {
                         .toList();
         leadIds.addAll(fencing);
         var ids = Stream.concat(locks.stream().map(Lock::getLockId), fencing.stream());
-        return (Q) LockUse.withLocks(message, lockId, ids.toList());
+        List<String> releasable = others.stream()
+                .filter(lock -> !isNamed && use.isOnVolumeOf(lock) && !fencing.contains(lock.getLockId()))
+                .map(Lock::getLockId)
+                .limit(BLOCKS_MAX)
+                .toList();
+        return (Q) LockUse.withLocks(message, lockId, ids.toList(), releasable);
+    }
+
+    /** The open locks whose loss fences code with this scope, the lost ones first. Code in one block is in no other. */
+    private List<Lock> blocksOutside(List<HeldLock> scope) {
+        if (blocks.isEmpty() || scope.stream().anyMatch(held -> !held.isClosed())) return List.of();
+        List<Lock> locks = new ArrayList<>();
+        for (HeldLock held : blocks.values()) {
+            if (!held.isClosed()) locks.add(held.loss().isPresent() ? 0 : locks.size(), held.lock());
+        }
+        return locks;
     }
 
     /** The leads that fence code with this scope. Code in the scope of one lead is no part of another lead's work. */
@@ -165,6 +191,11 @@ final class OwnLocks {
         noticed(failure);
         if (!(request instanceof Message message)) return failure;
         if (isFencedByLead(failure, message)) return failure.adding(FENCED_BY_LEAD, Map.of());
+        String lostId = failure.metadata().getOrDefault("lock_id", "");
+        if (Failures.isLoss(failure)
+                && LockUse.idsOf(message, LockUse.RELEASABLE).contains(lostId)) {
+            return failure.adding(FENCED_BY_BLOCK, Map.of());
+        }
         if (!failure.is(ErrorReason.ERROR_REASON_LOCK_TIMEOUT)) return failure;
         LockUse use = LockUse.of(message, steps);
         for (Own own : byId.values()) {
@@ -182,7 +213,7 @@ final class OwnLocks {
         String lockId = failure.metadata().getOrDefault("lock_id", "");
         return Failures.isLoss(failure)
                 && leadIds.contains(lockId)
-                && LockUse.fencingIdsOf(request).contains(lockId)
+                && LockUse.idsOf(request, LockUse.FENCING).contains(lockId)
                 && scope().stream().noneMatch(held -> held.lockId().equals(lockId));
     }
 

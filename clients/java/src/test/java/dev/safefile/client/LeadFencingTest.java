@@ -62,6 +62,21 @@ class LeadFencingTest {
         }
     }
 
+    @Test
+    void aLostLockFencesOtherThreadsUntilItIsClosed() {
+        try (Place p = new Place();
+                Place other = new Place()) {
+            try (HeldLock held = p.client.locks().hold(p.at("lock"))) {
+                CompletableFuture.runAsync(() -> p.put("a", "in time")).join();
+                other.client.locks().breakLock(held.lockId(), "a test");
+                CompletableFuture.runAsync(() -> assertFenced(() -> p.put("a", "stale")))
+                        .join();
+            }
+            p.client.append(p.at("a"), X);
+            assertEquals("in timex", p.text("a"));
+        }
+    }
+
     /** Runs `work` in the first term. Its argument breaks the leader's lock. */
     private static void inThreadOfLeader(Place p, Consumer<Runnable> work) {
         AtomicBoolean hasLed = new AtomicBoolean();
