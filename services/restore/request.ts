@@ -89,6 +89,8 @@ export interface RestoreRequest {
   /** As in `JobRequest`. */
   readonly fencingLocks?: readonly LeaseId[] | undefined;
   /** As in `JobRequest`. */
+  readonly releasableLocks?: readonly LeaseId[] | undefined;
+  /** As in `JobRequest`. */
   readonly umask?: number | undefined;
   readonly dryRun: boolean;
   readonly priority: number;

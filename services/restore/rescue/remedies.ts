@@ -70,7 +70,7 @@ interface Arrival {
   readonly isAsFirst: boolean;
 }
 
-/** Tells one live file at a path from the next. A capture changes the etag, but not this. */
+/** Tells one live file at a path from the next. */
 const markOf = (live: FileInfo | undefined): string => (live ? `${live.type} ${live.sizeBytes} ${live.mtimeNs}` : "");
 const identityOf = ({ inode, sizeBytes, mtimeNs }: Omit<MoveCandidate, "isNew">): string =>
   `${inode} ${sizeBytes} ${mtimeNs}`;

@@ -272,6 +272,7 @@ function infoOf({ record, change }: Head): FileInfo | undefined {
       path,
       mode: directoryMode,
       owner: directoryRights?.owner,
+      ...(directoryRights?.sticky && { isSticky: true }),
       mtimeNs: BigInt(timeMs) * 1_000_000n,
     };
   const { sizeBytes, mode, owner, sha256, link, isUnsteady } = content;
