@@ -47,7 +47,8 @@ def test_a_block_lends_its_lock_and_is_fenced_by_it(real: Client, replica: Repli
             with pytest.raises(SafefileError, match=f"{held.lock_id} has ended"):
                 change()
         assert list(real.list(folder, recursive=True)) == files
-        pool.submit(before.pipe, f"{folder}/other-work", b"").result()
+        with pytest.raises(SafefileError, match="lock of a block"):
+            pool.submit(before.pipe, f"{folder}/other-work", b"").result()
     with pytest.raises(SafefileError, match="has ended"):
         inside.pipe(f"{folder}/late", b"")
     with real.locks.hold(folder):

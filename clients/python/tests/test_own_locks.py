@@ -65,7 +65,8 @@ def test_a_lost_lock_fences_each_change_of_its_block(real: Client, folder: str, 
             with pytest.raises(SafefileError) as raised:
                 change()
             assert raised.value.reason == "LOCK_LOST"
-        pool.submit(real.write, path, b"other work").result()
+            with pytest.raises(SafefileError, match="lock of a block"):
+                pool.submit(change).result()
     real.write(path, b"after the block")
 
 

@@ -10,13 +10,13 @@ use tokio::sync::mpsc::{self, Sender};
 use tokio::time::timeout;
 use tonic::{Code, Request};
 
-use crate::own_locks::lock_ids;
 use crate::call::unless_cancelled;
 use crate::change::number;
 use crate::connection::recovery;
 use crate::error::{Error, Outcome, ServiceError};
 use crate::history::fill_request_id;
 use crate::options::{CallOptions, ReadOptions};
+use crate::own_locks::lock_ids;
 use crate::part::parts;
 use crate::retry::cancelled;
 use crate::transport_error::failed;

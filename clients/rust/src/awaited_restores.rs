@@ -2,11 +2,11 @@
 
 use futures_util::TryStreamExt;
 
-use crate::own_locks::lock_ids;
 use crate::change::present;
 use crate::error::{Error, Outcome, ServiceError};
 use crate::history::undo_request;
 use crate::options::{CallOptions, RestoreOptions, WatchRestoreOptions};
+use crate::own_locks::lock_ids;
 use crate::v1::watch_restore_response::Event;
 use crate::{Client, Point, Result, v1};
 

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::own_locks::lock_ids;
 use crate::call::CallContext;
 use crate::carried::Carried;
 use crate::change::{check_guard, present, request_id, result, timestamp};
 use crate::connection::recovery;
 use crate::follow::{Followed, follow};
 use crate::options::{AsOf, CallOptions, ChangeOptions, Overwrite, RestoreOptions, WatchRestoreOptions};
+use crate::own_locks::lock_ids;
 use crate::pages::pages;
 use crate::v1::start_restore_request::Point;
 use crate::{BoxStream, Client, Result, v1};

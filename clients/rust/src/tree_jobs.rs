@@ -2,13 +2,13 @@
 
 use futures_util::{StreamExt, TryStreamExt};
 
-use crate::own_locks::lock_ids;
 use crate::call::CallContext;
 use crate::change::present;
 use crate::connection::trees;
 use crate::follow::{Followed, follow};
 use crate::history::fill_request_id;
 use crate::options::CallOptions;
+use crate::own_locks::lock_ids;
 use crate::pages::pages;
 use crate::{BoxStream, Client, Result, v1};
 

@@ -102,7 +102,8 @@ public final class Locks {
      */
     public HeldLock hold(Collection<LockWish> wishes, Consumer<LockOptions> options) {
         LockOptions given = filled(options);
-        Acquisition.Acquired acquired = new Acquisition(client, wishes, given).releasable().confirmed();
+        Acquisition.Acquired acquired =
+                new Acquisition(client, wishes, given).releasable().confirmed();
         long token = fencingToken(acquired.lock());
         HeldLock held = new HeldLock(
                 this,

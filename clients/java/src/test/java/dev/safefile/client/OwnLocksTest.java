@@ -93,7 +93,7 @@ class OwnLocksTest {
                 other.client.locks().breakLock(held.lockId(), "a test");
                 assertTrue(assertThrows(SafefileException.class, write::run).is(ErrorReason.ERROR_REASON_LOCK_LOST));
                 assertLost(() -> p.put("ab", "not covered"));
-                CompletableFuture.runAsync(() -> p.put("ab", "of another thread"))
+                CompletableFuture.runAsync(() -> assertLost(() -> p.put("ab", "of another thread")))
                         .join();
                 other.put("ab", "of another client");
             }
