@@ -9,6 +9,7 @@ import type { FileInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { StoredRights } from "../past/stored-rights.js";
+import { etagOf } from "../storage/protocol/heads.js";
 
 /** The planned or actual result for one file or directory. */
 export interface RestoreItem {
@@ -125,8 +126,12 @@ export interface StepChange {
   readonly hardLink?: { readonly of?: FilePath | undefined } | undefined;
 }
 
-/** The etag of a file or link, the type of anything else, and "" for nothing. */
-export const stateOf = (live: FileInfo | undefined): string => (live ? live.etag || live.type : "");
+/**
+ * The etag of a file or link, the type of anything else, and "" for nothing. A revision has the etag of its operation
+ * here, which tells it from a file that must be saved.
+ */
+export const stateOf = (live: FileInfo | undefined): string =>
+  live?.etag && live.operation ? etagOf(live.operation) : ((live?.etag || live?.type) ?? "");
 /** What a step notes of the live entry. */
 export const seenOf = (live: FileInfo | undefined): Pick<RestoreStep, "seen" | "seenHardLinkId"> => ({
   seen: stateOf(live),

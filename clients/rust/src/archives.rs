@@ -16,6 +16,7 @@ use crate::connection::recovery;
 use crate::error::{Error, Outcome, ServiceError};
 use crate::history::fill_request_id;
 use crate::options::{CallOptions, ReadOptions};
+use crate::own_locks::lock_ids;
 use crate::part::parts;
 use crate::retry::cancelled;
 use crate::transport_error::failed;
@@ -44,7 +45,7 @@ impl Client {
         options: &CallOptions,
     ) -> Result<v1::ImportTreeResponse> {
         self.fill_volume(&mut header.volume, options);
-        self.caller.own_locks.claim(&mut header.lock_id, &mut header.fencing_lock_ids, &header.volume, &[]);
+        self.caller.own_locks.claim(lock_ids!(header), &header.volume, &[]);
         let obstacle = self.caller.own_locks.obstacle(&header.volume, &[], "");
         let mut import = Import {
             request_id: fill_request_id(&mut header.request_id),

@@ -207,7 +207,12 @@ export class Planner {
     const compared = this.compare(selection.run(this.onPath), comparison, directoriesThen);
     using selected = await this.stepsOf(withoutNeeded(withoutCovered(spill, compared)));
     const wanted = await logs.addTo(selected, selection, comparison);
-    this.remarks = { ...selection.extra, pointNote: noteOn(point), alarm: alarm?.incident };
+    const mayRead = (path: string): boolean => dependencies.rights.allows(job, "read", path);
+    this.remarks = {
+      ...selection.extra,
+      pointNote: noteOn(point, { tree: request.path, mayRead }),
+      alarm: alarm?.incident,
+    };
     if (selected.length === 0 && (await past.hasLostRecords())) this.remarks.hasLostRecords = true;
     const parents = new Parents(past, this.newParentSearch(), request, spill);
     const parentOf = (directory: FilePath) => parents.at(directory);

@@ -34,7 +34,7 @@ import { doneBy, StepExecutor } from "./step-executor.js";
 import { resultsOf, type StepResults, TransactionExecutor } from "./transaction-executor.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
-const NO_LOCKS = { lockId: undefined, fencingLocks: undefined };
+const NO_LOCKS = { lockId: undefined, fencingLocks: undefined, releasableLocks: undefined };
 
 /** Small files are restored with this many times the concurrency that the setting `restoreParallel` gives. */
 const SMALL_FILES = 32;

@@ -13,7 +13,7 @@ import type { Intent, Lease } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import { LiveAudiences } from "../../read/query/live-audiences.js";
-import { etagOf, outsideEtagOf } from "../../storage/protocol/heads.js";
+import { etagOf, etagOfHead } from "../../storage/protocol/heads.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import type { Submission } from "../../write/pipeline/submission.js";
 import { withLosses } from "../attribute-losses.js";
@@ -164,15 +164,12 @@ export class StepExecutor {
   }
 
   /**
-   * Handles a failed precondition. A capture may have stored the file as a revision since planning, which changes its
-   * etag but not its content. In that case, retry with the new etag. Also clear `discards` (replace the file without
-   * saving it), since the file is saved already.
+   * Handles a failed precondition. A file that was to be discarded fails it if a capture has stored the file since
+   * planning. It is then replaced like any revision.
    */
   private async afterConflict(step: RestoreStep, position: number, signal: AbortSignal): Promise<RestoreStep> {
-    const { volume, revisions } = this.dependencies;
-    const stat = await volume.peek(step.path).catch(() => undefined);
-    const head = stat && outsideEtagOf(stat) === step.seen ? await revisions.head(step.path) : undefined;
-    if (!head?.change.captured) return await this.conflict(step);
+    const head = step.discards ? await this.dependencies.revisions.head(step.path) : undefined;
+    if (!head?.change.captured || etagOfHead(head) !== step.seen) return await this.conflict(step);
     return await this.carryOut({ ...step, seen: etagOf(head.record.operation), discards: false }, position, signal);
   }
 

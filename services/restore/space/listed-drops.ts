@@ -1,7 +1,7 @@
 /** A job that applies a dry run drops a live file only as that dry run has listed it. The caller has no other copy. */
 import { type Items, mapped } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { outsideEtagOf } from "../../storage/protocol/heads.js";
+import { outsideEtagOf, withoutHead } from "../../storage/protocol/heads.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import type { Stat } from "../../volume/volume.js";
 import type { Drop, ListedFile, RestoreStep } from "../step.js";
@@ -32,4 +32,7 @@ export async function asListed(
  * file has lost a hard link, its ctime proves nothing, because the job itself removes the names one after another.
  */
 export const isTouchedSince = ({ etag, ctimeNs, links }: ListedFile, stat: Stat | undefined): boolean =>
-  stat !== undefined && outsideEtagOf(stat) === etag && stat.links >= links && `${stat.ctimeNs}` !== ctimeNs;
+  stat !== undefined &&
+  outsideEtagOf(stat) === withoutHead(etag) &&
+  stat.links >= links &&
+  `${stat.ctimeNs}` !== ctimeNs;

@@ -112,7 +112,8 @@ export class Exports {
       isSizeEstimated,
       warnings: plan.warnings.sentences,
       unsteady: plan.unsteady,
-      pointNote: plan.isTorn ? `The tree ${TORN}.` : noteOn(request.point),
+      // An export needs the right to read its whole tree.
+      pointNote: plan.isTorn ? `The tree ${TORN}.` : noteOn(request.point, { tree, mayRead: () => true }),
       chunks: writeTar(this.sent(all, request, spill, renamed, damaged, signal)),
       lateWarnings: () => damaged?.warnings.sentences ?? [],
     };
