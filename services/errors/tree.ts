@@ -36,15 +36,41 @@ export class ChangedMeanwhileError extends ValidationError {
   }
 }
 
-/** An append or a change of attributes would have to replace a file that a program is writing. */
+/** A path that a change must leave to another program. */
+export interface FileInUse {
+  readonly path: string;
+  /** The file that the program writes: `path`, or another file of the same SQLite database. */
+  readonly written: string;
+  readonly writers: "open" | "locked" | "unknown";
+  readonly isDatabase?: boolean;
+}
+
+/** Says which program's use of which file holds up a change, as a sentence. */
+export function describeUse({ path, written, writers }: FileInUse): string {
+  if (writers === "unknown")
+    return `The kernel does not tell the service whether a program has ${path} open for writing.`;
+  const use = writers === "open" ? `has ${written} open for writing` : `holds a lock on ${written}`;
+  return `A program ${use}${written === path ? "" : `, which belongs to the same SQLite database as ${path}`}.`;
+}
+
+/** A change would take files from the programs that write them. The message names the first. */
 export class OpenForWritingError extends ValidationError {
   /** `reason` continues "it cannot be changed in place, because". */
-  constructor({ path, reason }: { path: string; reason: string }) {
+  constructor(
+    readonly uses: readonly [FileInUse, ...FileInUse[]],
+    reason?: string,
+  ) {
+    const [use] = uses;
+    const obstacle = reason ? ` The file cannot be changed in place, because ${reason}.` : "";
+    const remedy =
+      use.writers === "unknown"
+        ? "correct that, or write the whole file anew while no program uses it"
+        : `${reason ? "correct that, or " : ""}repeat the change when the program has ended`;
     super(
       "PRECONDITION_FAILED",
       "FAILED_PRECONDITION",
-      `A program has ${path} open for writing, or has just appended to it. Its later writes would be lost if the file were replaced. The file cannot be changed in place, because ${reason}. Nothing was changed; correct that, or repeat the change when the program has ended.`,
-      { metadata: { path } },
+      `${describeUse(use)} Its later writes would be lost if the file were replaced.${obstacle} Nothing was changed; ${remedy}.`,
+      { metadata: { path: use.path } },
     );
   }
 }

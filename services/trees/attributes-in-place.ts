@@ -2,7 +2,7 @@ import { seenOf, toPlanned } from "../history/claims/work-dir.js";
 import { linkMoved } from "../storage/protocol/moved-files.js";
 import type { Volume } from "../volume/volume.js";
 import { needsTrial, obstacleOf, REFUSES_LINK, tryOut, withAttributes } from "../write/pipeline/in-place/attributes.js";
-import { assertClosed } from "../write/pipeline/in-place/writers.js";
+import { assertClosed } from "../write/pipeline/writers.js";
 import type { CurrentFile } from "./bases.js";
 import type { Unit } from "./survey.js";
 import type { WorkDir } from "./target-directories.js";
@@ -16,7 +16,7 @@ export async function stageAttributes(volume: Volume, workDir: WorkDir, { intent
   const { stat } = base;
   if (stat?.type !== "file") return undefined;
   const obstacle = await obstacleOf(volume, path, stat, holding.content);
-  if (obstacle) return void (await assertClosed(volume, path, base, obstacle));
+  if (obstacle) return void (await assertClosed(volume, path, obstacle));
   const content = withAttributes(holding.content, intent);
   const number = workDir.nextName();
   const name = volume.control(`${workDir.home}/put/${number}`);
@@ -31,7 +31,7 @@ export async function stageAttributes(volume: Volume, workDir: WorkDir, { intent
     await volume.unlink(name);
   }
   if (!(await linkMoved(volume, { path, inode: stat.inode }, name)))
-    return void (await assertClosed(volume, path, base, REFUSES_LINK));
+    return void (await assertClosed(volume, path, REFUSES_LINK));
   const attributes = toPlanned({ ...content, mtimeNs: isDated ? mtimeNs : undefined });
   // A new time would hide a write that has kept the size, so the last check then demands an unchanged file.
   await workDir.plan.add("put", [path, number, seenOf(stat, !isDated), null, attributes]);

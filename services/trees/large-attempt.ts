@@ -139,7 +139,7 @@ export class LargeAttempt {
     // Before the commit, make the staged files and the plan durable, and also the removal of the batons by `cool`.
     await staging.flushes.end();
     await volume.syncAll();
-    await checkPlan(volume, id, pages, intents, isForced);
+    await checkPlan(volume, operation, pages, intents, isForced);
     // Date the revisions at the commit, not at the start. Otherwise a restore to a time in between would include
     // changes that were not visible yet.
     const timeMs = timeAfter(await clock.nowMs(), [packing.newestMs]);

@@ -2,30 +2,59 @@
  * The last check of a large transaction, right before its commit point. Staging a tree takes long, and other programs
  * may have written files that it has already read.
  */
-import { ChangedMeanwhileError } from "../errors/index.js";
+import { ChangedMeanwhileError, OpenForWritingError } from "../errors/index.js";
 import { isAsSeen, type Rename, readPlanPage, workDirOf } from "../history/claims/work-dir.js";
 import type { Pages } from "../history/manifest/tree-claim.js";
-import { eachOf } from "../model/async/each.js";
+import { allOf, eachOf } from "../model/async/each.js";
+import type { TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
 import type { OperationId } from "../model/operation.js";
-import { hasCondition } from "../model/operation-request.js";
+import { hasCondition, type Operation } from "../model/operation-request.js";
 import { VolumeFiller } from "../volume/fill/filler.js";
 import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";
 import { DisturbedError } from "../write/pipeline/disturbances.js";
+import { filesInUse, type TakenPath } from "../write/pipeline/files-in-use.js";
+import { yieldsToWriters } from "../write/pipeline/writers.js";
 import { PATHS_PARALLEL } from "./execution.js";
 import type { TreeIntents } from "./intents.js";
 
+const PHASES = ["clear", "put", "gone"] as const;
+
 /**
- * Compares the plan's files with the live ones. Throws ChangedMeanwhileError for one with a condition, and unless
- * `isForced`, DisturbedError for any other that would be replaced. A changed file that would be deleted simply stays.
+ * Throws OpenForWritingError for all files that the plan must leave to their writers. Then compares the plan's files
+ * with the live ones. Throws ChangedMeanwhileError for one with a condition, and unless `isForced`, DisturbedError for
+ * any other that would be replaced. A changed file that would be deleted simply stays.
  */
 export async function checkPlan(
   volume: Volume,
-  operation: OperationId,
+  operation: Operation,
   pages: Pages,
   intents: TreeIntents,
   isForced: boolean,
 ): Promise<void> {
+  await allOf([
+    assertUnused(volume, operation, pages, intents),
+    compare(volume, operation.id, pages, intents, isForced),
+  ]);
+}
+
+async function assertUnused(volume: Volume, operation: Operation, pages: Pages, intents: TreeIntents): Promise<void> {
+  const yields = (intent: TreeIntent | undefined): boolean =>
+    intent !== undefined && (intent.kind === "ATTRIBUTES" || yieldsToWriters(intent, operation));
+  if (!intents.all.some(yields)) return;
+  const taken: TakenPath[] = [];
+  for (const phase of PHASES)
+    for (let page = 0; page < pages[phase]; page++)
+      for (const [path, , seen, , inPlace] of await readPlanPage(volume, operation.id, phase, page)) {
+        const [intent, exists] = [intents.at(path), seen !== "" && seen !== "free"];
+        if (seen !== "directory" && !inPlace && yields(intent) && (exists || intent?.source))
+          taken.push({ path, exists });
+      }
+  const [first, ...others] = await filesInUse(volume, taken);
+  if (first) throw new OpenForWritingError([first, ...others]);
+}
+
+async function compare(volume: Volume, operation: OperationId, pages: Pages, intents: TreeIntents, isForced: boolean) {
   // The plan has no ctimes, and the subdirectory `aside` has not changed since the transaction began. The hosts of a
   // network volume may have other clocks.
   const begun =
@@ -41,7 +70,7 @@ export async function checkPlan(
     // A file that keeps its inode may be written. The transaction's own hard links alter a ctime, too.
     return begun !== undefined && now.ctimeNs > begun.ctimeNs && now.links === 1 && seen.split(" ").length < 3;
   };
-  for (const phase of ["clear", "put", "gone"] as const)
+  for (const phase of PHASES)
     for (let page = 0; page < pages[phase]; page++) {
       const steps = (await readPlanPage(volume, operation, phase, page)).filter(
         (step) =>

@@ -2,7 +2,7 @@ import type { DirectoryRights } from "../model/attributes/acl.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { VolumeKind } from "./kind.js";
 import type { PackedAccess } from "./packed-access.js";
-import type { Attributes, Direction, Handle, Inspected, Name, Stat } from "./volume.js";
+import type { Attributes, Direction, Handle, Inspected, Name, Stat, Writers } from "./volume.js";
 
 type Soon<T> = T | PromiseLike<T>;
 
@@ -49,7 +49,7 @@ export interface Disk<
    */
   openWrite?(name: Name): Promise<Handle>;
   hold(name: Name): Soon<Held | undefined>;
-  isOpenForWriting(name: Name): Soon<boolean | undefined>;
+  writersOf(name: Name): Soon<Writers>;
   rename(source: Name, target: Name): Soon<void>;
   link(source: Name, target: Name): Soon<void>;
   unlink(name: Name): Soon<void>;

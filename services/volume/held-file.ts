@@ -2,10 +2,13 @@ import { constants } from "node:fs";
 import type { FileCalls } from "./calls.js";
 import { type OnDurabilityError, PosixHandle, release } from "./handle.js";
 import { pastLease } from "./kernel-lease.js";
-import { OPEN_HELD, OPEN_PLAIN } from "./native.js";
+import { callInPool, libc, OPEN_HELD, OPEN_PLAIN } from "./native.js";
 import type { Caches } from "./network/caches.js";
 import { DirectHandle } from "./network/direct.js";
 import { type HeldFile, type Name, type Stat, unless } from "./volume.js";
+
+const readlinkat = libc.func("int64_t readlinkat(int at, const char *path, _Out_ uint8_t *target, size_t size)");
+const PATH_MAX = 4096;
 
 /** The entry is missing, unreadable, or no plain file. */
 const NOT_HELD = ["ENOENT", "EACCES", "ELOOP", "ENXIO"];
@@ -14,7 +17,7 @@ const NOT_HELD = ["ENOENT", "EACCES", "ELOOP", "ENXIO"];
 export class PosixHeldFile implements HeldFile {
   constructor(
     private readonly calls: FileCalls,
-    private readonly fd: number,
+    readonly fd: number,
     private readonly onDurabilityError: OnDurabilityError,
     /** Undefined on a local volume. */
     private readonly caches?: Caches,
@@ -39,6 +42,11 @@ export class PosixHeldFile implements HeldFile {
     const opened = await pastLease(() => calls.open(`/proc/self/fd/${fd}`, constants.O_NONBLOCK));
     await using file = new PosixHandle(calls, opened, onDurabilityError, true);
     return await file.read(into, position);
+  }
+
+  async readLink(): Promise<Uint8Array> {
+    const target = Buffer.alloc(PATH_MAX);
+    return target.subarray(0, await callInPool(readlinkat, this.fd, "", target, PATH_MAX));
   }
 
   [Symbol.asyncDispose](): Promise<void> {

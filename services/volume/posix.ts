@@ -30,7 +30,8 @@ import { CONTROL, openRoot, type Root } from "./root.js";
 import { PosixSpace } from "./space.js";
 import { ownAmong, pastForeign } from "./store/foreign-names.js";
 import { makeSymlink, readLink } from "./symlinks.js";
-import { isOpenForWriting, thread, threadVolumes, writeBefore } from "./thread/thread.js";
+import { writersOnNetwork } from "./thread/open-writers.js";
+import { askByLease, renameHeld, thread, threadVolumes, writeBefore, writersAt } from "./thread/thread.js";
 import { throwWithFile } from "./unreadable.js";
 import {
   codeOf,
@@ -50,6 +51,7 @@ import {
   type StatAndBytes,
   unless,
   type Volume,
+  type Writers,
 } from "./volume.js";
 import { assignsXattrsIn, XATTR_NAMESPACES, xattrsAt } from "./xattrs.js";
 
@@ -135,6 +137,10 @@ export class PosixVolume implements Volume {
 
   get keepsOldNames(): boolean {
     return this.caches?.holdsSizes === true;
+  }
+
+  get hidesWriters(): boolean {
+    return this.caches !== undefined;
   }
 
   refresh(path: FilePath): Promise<void> {
@@ -234,9 +240,9 @@ export class PosixVolume implements Volume {
     return PosixHeldFile.at(this.calls, name, this.onDurabilityError, this.caches);
   }
 
-  async isOpenForWriting({ at }: Name): Promise<boolean | undefined> {
-    if (!this.caches) return await isOpenForWriting(at);
-    return (this.caches.hasLocalLeases && (await isOpenForWriting(at))) || undefined;
+  writersOf({ at }: Name): Promise<Writers> {
+    const { calls, caches } = this;
+    return caches ? writersOnNetwork(calls, at, caches.hasLocalLeases ? askByLease : undefined) : writersAt(at);
   }
 
   setInPlace({ at }: Name, attributes: InPlaceAttributes): Promise<void> {
@@ -308,8 +314,12 @@ export class PosixVolume implements Volume {
   }
 
   rename(source: Name, target: Name): Promise<void> {
-    const call = target.isVacant ? "renameNew" : "rename";
-    return this.directories.enter(() => this.calls[call](source.at, target.at), source, target, true);
+    const { at, held, isVacant } = target;
+    const call = () =>
+      held instanceof PosixHeldFile && !this.caches
+        ? renameHeld(source.at, at, held.fd)
+        : this.calls[isVacant ? "renameNew" : "rename"](source.at, at);
+    return this.directories.enter(call, source, target, true);
   }
 
   link(source: Name, target: Name): Promise<void> {

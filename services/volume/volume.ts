@@ -18,6 +18,8 @@ export interface Name {
   readonly controlPath?: string;
   /** See `vacant`. */
   readonly isVacant?: true;
+  /** See `holding`. */
+  readonly held?: AsyncDisposable;
 }
 
 /** A live name whose parent directory is held open, so that no other program can put a symlink in the way (I12). */
@@ -39,6 +41,23 @@ export const guarded = (live: LiveName): Name & Pick<LiveName, "path"> => ({ ...
  */
 export const vacant = <Of extends Name>(name: Of): Of => Object.create(name, { isVacant: { value: true } });
 export const NO_VACANT_RENAME = ["EINVAL", "ENOSYS"];
+
+/**
+ * `name` as the target of a rename, where `held` is the result of `Volume.hold(name)`. A program may have renamed another
+ * file onto the name since. So a local volume first points `held` at the file that is there now, in the same job of its
+ * thread as the rename.
+ */
+export const holding = <Of extends Name>(name: Of, held: AsyncDisposable | undefined): Of =>
+  held ? Object.create(name, { held: { value: held } }) : name;
+
+/**
+ * What can be known of the programs that write a file. Only the kernel's lease tells "none" or "open" (for writing). It
+ * is given to the file's owner and with CAP_LEASE, and knows only this host. Without one, the file is "locked" if another
+ * program holds a lock on it.
+ */
+export type Writers = "none" | "open" | "locked" | "unknown";
+
+export const isWritten = (writers: Writers): writers is "open" | "locked" => writers === "open" || writers === "locked";
 
 /**
  * Which way a change renames a file: from `.safefile` to its live path, or from there into `.safefile` to delete it.
@@ -173,6 +192,8 @@ export interface HeldFile extends AsyncDisposable {
   stat(): Promise<Stat | undefined>;
   /** As `Handle.read`. It must be a plain file. */
   read(into: Uint8Array, position: number): Promise<number>;
+  /** The target of a symbolic link. Only a local volume holds one. */
+  readLink?(): Promise<Uint8Array>;
 }
 
 /** What a change of attributes gives a file in place. `xattrs` are all its `user.` attributes. */
@@ -275,6 +296,8 @@ export interface Volume {
   readonly kind: VolumeKind;
   /** Whether a file's old name can stay in this host's cache after another host has renamed it, as on GlusterFS. */
   readonly keepsOldNames?: boolean;
+  /** Whether programs on other hosts may write a file, so that `writersOf` never says "none" of one that exists. */
+  readonly hidesWriters?: boolean;
   /** Whether this is NFS, which gives a file that is in use a hidden name instead of removing it. */
   readonly hasSillyRenames?: boolean;
   /** On NFS: a failed rename has left its live target without a file. The rename throws once the listeners have ended. */
@@ -346,11 +369,8 @@ export interface Volume {
    * that the service may read.
    */
   hold(name: Name): Promise<HeldFile | undefined>;
-  /**
-   * Whether a process has the plain file open for writing. Undefined if the kernel does not tell. It tells only the
-   * file's owner and root, and on a network volume it knows at most the processes of this host.
-   */
-  isOpenForWriting(name: Name): Promise<boolean | undefined>;
+  /** Whether programs write the plain file at `name`. A missing file has none. */
+  writersOf(name: Name): Promise<Writers>;
   /**
    * Sets attributes of a plain file through `name`, a hard link below `.safefile/`. Each call goes by that name, so
    * whoever removes it stops this process from changing the file. Throws ENOENT then.

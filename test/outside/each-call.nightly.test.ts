@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { casesOf } from "../support/seed.js";
 import { CHANGES, type Kind, runAtEachCall } from "./each-call.js";
+import { saveByRename } from "./programs.js";
 
 /** These take three quarters of the time, so a run of CI has one of them on each kind of volume. */
 const LARGE = Object.keys(CHANGES).filter((name) => name.includes("large transaction"));
@@ -21,3 +22,9 @@ for (const kind of Object.keys(NAMES) as Kind[])
       assert.ok(Object.keys(places).length > 0);
       t.diagnostic(JSON.stringify(places));
     });
+
+for (const name of NAMES.local)
+  test(`I4: ${name} keeps a file that an editor saves by rename before any of its calls`, async (t) => {
+    const places = await runAtEachCall(t, "local", name, { "saves by rename": saveByRename });
+    assert.ok(Object.keys(places).length > 0);
+  });

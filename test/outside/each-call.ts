@@ -16,13 +16,13 @@ import { type Core, ioError, type Tamper, toLink, toRemove, toWrite, World } fro
 import { FIRST_SEED } from "../support/seed.js";
 import { submit, writing } from "../trees/scenario.js";
 import { toAppend } from "../write/pipeline/queued.js";
-import { PROGRAMS, revisionsOf, textsAt, toChmod, watchKept } from "./programs.js";
+import { PROGRAMS, revisionsOf, textsAt, toChmod, toPatch, watchKept } from "./programs.js";
 
 const OLD = "the old content of the file, which is longer than a mark\n";
 const CALLS = [
   ...["locate", "find", "peek", "refresh", "stat", "isThere", "list", "create", "createWith", "hold", "openRead"],
   ...["openWrite", "openFollowed", "readPiece", "rename", "link", "unlink", "makeDirectory", "removeDirectory"],
-  ...["dryRun", "copyDurably", "syncDirectory", "syncAll", "setInPlace", "isOpenForWriting", "locateWithParents"],
+  ...["dryRun", "copyDurably", "syncDirectory", "syncAll", "setInPlace", "writersOf", "locateWithParents"],
 ] as const;
 
 /** One run. The program writes `path`. `other` is a second file in the same directory. */
@@ -74,11 +74,7 @@ export const CHANGES: Readonly<Record<string, (run: Run) => Promise<unknown>>> =
   "a transaction": both(({ path }) => toWrite(path, "new")),
   "an upload": upload,
   "an append": one(({ path }) => ({ ...toAppend("more\n"), path })),
-  "a patch": one(({ path }) => ({
-    ...toRemove(path),
-    kind: "PATCH",
-    source: { from: "patch", edits: [{ offset: 0, lengthBytes: 0, data: Buffer.from("new") }], sha256: undefined },
-  })),
+  "a patch": one(({ path }) => toPatch(path, "new")),
   "a link": one(({ path }) => toLink(path, "other")),
   "a change of attributes": one(({ path }) => toChmod(path, 0o640)),
   "a new file in a transaction": both(({ path }) => toWrite(path, "new")),
@@ -97,7 +93,12 @@ export const CHANGES: Readonly<Record<string, (run: Run) => Promise<unknown>>> =
 export type Kind = "local" | "network" | "hidden" | "plain";
 
 /** Returns how often the program's write was found in each place. */
-export async function runAtEachCall(t: TestContext, kind: Kind, name: string): Promise<Record<string, number>> {
+export async function runAtEachCall(
+  t: TestContext,
+  kind: Kind,
+  name: string,
+  programs = PROGRAMS,
+): Promise<Record<string, number>> {
   const world = await World.start(t);
   let before: ((call: string, values: unknown[]) => void) | undefined;
   const tamper: Tamper = {};
@@ -117,7 +118,7 @@ export async function runAtEachCall(t: TestContext, kind: Kind, name: string): P
   const places: Record<string, number> = {};
   for (let step = 0; ; step++) {
     const [draw = 0, second = 0, third = 0] = hash("md5", `${FIRST_SEED} ${name} ${step}`, "buffer");
-    const [verb, program] = Object.entries(PROGRAMS)[draw % 3]!;
+    const [verb, program] = Object.entries(programs)[draw % Object.keys(programs).length]!;
     const [path, other] = ["file", "other"].map((leaf) => `${step}/${leaf}` as FilePath) as [FilePath, FilePath];
     const file = `${world.root}/${path}`;
     fs.mkdirSync(`${world.root}/${step}`);

@@ -8,9 +8,9 @@ import type { FilePath } from "../../services/model/paths/path.js";
 import { fastPathOf } from "../../services/storage/protocol/fast-path/fast-path.js";
 import { etagOf } from "../../services/storage/protocol/heads.js";
 import { ANYTHING } from "../../services/trees/expansion.js";
-import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
+import { type Core, refusal, type Tamper, toLink, toRemove, toWrite, World } from "../support/core.js";
 import { submit, writing } from "../trees/scenario.js";
-import { revisionsOf, toChmod, watchKept } from "./programs.js";
+import { revisionsOf, saveByRename, toChmod, toPatch, watchKept } from "./programs.js";
 
 const PATH = "file" as FilePath;
 const MTIME_NS = 1_000_000_000_000n;
@@ -43,6 +43,58 @@ test("I4: a file that never rests is replaced, and its last bytes are named by a
     assert.ok((await revisionsOf(core, PATH)).includes("old++"));
   }
   assert.ok(!fs.existsSync(`${world.root}/${PATH}`));
+});
+
+test("I4: a patch is refused for a file that never rests", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ isUnwrapped: true });
+  await core.write(PATH, "old");
+  const journal = core.journals.append.bind(core.journals);
+  const busy: typeof journal = (...records) => {
+    fs.appendFileSync(`${world.root}/${PATH}`, "+");
+    return journal(...records);
+  };
+  t.mock.method(core.journals, "append", busy);
+  assert.equal((await refusal(core.changeAll([toPatch(PATH, "new")]))).reason, "PRECONDITION_FAILED");
+  assert.equal(fs.readFileSync(`${world.root}/${PATH}`, "utf8"), "old+++");
+});
+
+test("I4: a save by rename is kept if it comes after a commit point, right before the job that publishes", async (t) => {
+  const world = await World.start(t);
+  const tamper: Tamper = {};
+  const core = await world.core({ tamper });
+  const keptSince = watchKept(t, world.root, core);
+  const onRename = (path: string, save: (file: string) => void) => {
+    tamper.rename = (real, source, target) => {
+      if (target.at.endsWith(`/${path}`)) save(`${world.root}/${path}`);
+      return real.rename(source, target);
+    };
+  };
+  fs.writeFileSync(`${world.root}/large`, "old");
+  onRename("large", (file) => saveByRename(file, "saved"));
+  await submit(core, { intents: [], large: writing({ large: "new" }) }, "");
+  assert.deepEqual(keptSince(), ["saved"]);
+
+  fs.writeFileSync(`${world.root}/theirs`, "behind their link");
+  await core.changeAll([toLink("link", "old")]);
+  onRename("link", (file) => {
+    fs.symlinkSync(`${world.root}/theirs`, `${file}.draft`);
+    fs.renameSync(`${file}.draft`, file);
+  });
+  await core.changeAll([toLink("link", "ours")]);
+  assert.deepEqual(keptSince(), ["behind their link"]);
+
+  await core.write(PATH, "old");
+  const journal = core.journals.append.bind(core.journals);
+  let saves = 0;
+  const busy: typeof journal = (...records) => {
+    saveByRename(`${world.root}/${PATH}`, `save ${++saves}`);
+    return journal(...records);
+  };
+  t.mock.method(core.journals, "append", busy);
+  onRename(PATH, (file) => saveByRename(file, "the last save"));
+  await core.write(PATH, "forced");
+  assert.deepEqual(keptSince().sort(), ["save 3", "the last save"]);
 });
 
 test("I3: a precondition fails if the file is edited during the journal's flush, also with its old time", async (t) => {

@@ -11,12 +11,24 @@ export const toChmod = (path: string, mode: number): Intent => ({
   ...{ kind: "ATTRIBUTES", source: { from: "base" }, mode, mtimeNs: "keep" },
 });
 
+export const toPatch = (path: string, text: string): Intent => ({
+  ...toRemove(path),
+  kind: "PATCH",
+  source: { from: "patch", edits: [{ offset: 0, lengthBytes: 0, data: Buffer.from(text) }], sha256: undefined },
+});
+
 /** Each opens the file, which it creates if necessary, writes `mark` and closes it. */
 export const PROGRAMS: Readonly<Record<string, (file: string, mark: string) => void>> = {
   appends: (file, mark) => fs.appendFileSync(file, mark),
   rewrites: (file, mark) => fs.writeFileSync(file, mark),
   "edits in place": (file, mark) => fs.writeFileSync(file, mark, { flag: fs.existsSync(file) ? "r+" : "w" }),
 };
+
+/** Saves as most editors do. */
+export function saveByRename(file: string, text: string): void {
+  fs.writeFileSync(`${file}.draft`, text);
+  fs.renameSync(`${file}.draft`, file);
+}
 
 /** The contents of all revisions of `path`, newest first. */
 export async function revisionsOf(core: Core, path: string): Promise<string[]> {

@@ -8,9 +8,12 @@ import { etagOf } from "../../services/storage/protocol/heads.js";
 import { GlusterFs } from "../network/glusterfs.js";
 import { mountOnTwoHosts, newDirectory } from "../network/shared-volume.js";
 import { Cleanup } from "../support/cleanup.js";
+import { safefile } from "../support/cli.js";
 import { refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
 import { revisionsOf, toChmod, watchKept } from "./programs.js";
+import { Sqlite } from "./sqlite.js";
 
 const skip = spawnSync("which", ["glusterd"]).status !== 0 && "not installed: glusterd";
 
@@ -58,4 +61,31 @@ test("I4: on GlusterFS a change keeps what a program on another host writes", { 
   fs.closeSync(fd);
   await core.write("open", "new");
   assert.equal((await revisionsOf(core, "open"))[1], "old later");
+});
+
+test("I4: on GlusterFS a restore leaves a database and a log to programs on another host", {
+  skip: skip || Sqlite.whyNot,
+  timeout: 180_000,
+}, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const [volume, theirs] = await newDirectory((await mountOnTwoHosts(cleanup, GlusterFs.start)).volume);
+  const { address } = await startReplica({ cleanup, volume, redis: [(await startRedis({ cleanup })).url], uid: 0 });
+  const run = (args: string[], stdin?: string) => safefile(args, { address, ...(stdin && { stdin }) });
+  fs.mkdirSync(`${theirs}/app`);
+  const database = await Sqlite.open(cleanup, `${theirs}/app/shop.db`, "wal");
+  await database.insert();
+  assert.equal((await run(["snapshot", "create", "app", "monday"])).code, 0);
+  await database.insert();
+  const { code, stderr } = await run(["restore", "app", "--snapshot", "monday"]);
+  assert.equal(code, 7, stderr);
+  assert.match(stderr, /holds a lock on app\/shop\.db/);
+  await database.insert();
+  assert.deepEqual(await database.end(), { integrity: "ok", inserts: 3 });
+
+  assert.equal((await run(["put", "-", "app.log"], "old\n")).code, 0);
+  const fd = fs.openSync(`${theirs}/app.log`, "a");
+  assert.equal((await run(["append", "app.log"], "ours\n")).code, 0);
+  fs.writeSync(fd, "later\n");
+  fs.closeSync(fd);
+  assert.equal((await run(["cat", "app.log"])).stdout, "old\nours\nlater\n");
 });

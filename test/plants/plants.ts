@@ -8,6 +8,7 @@ import { HISTORY_ROOT_PLANTS } from "./history-root.js";
 import { LARGE_CONTENT_PLANTS } from "./large-contents.js";
 import { MAKE_ROOM_PLANTS } from "./make-room.js";
 import { MIRROR_PLANTS } from "./mirror.js";
+import { OTHER_PROGRAM_PLANTS } from "./other-programs.js";
 import { SCHEDULER_PLANTS } from "./scheduler.js";
 import { SNAPSHOT_PLANTS } from "./snapshots.js";
 import { STALE_NAME_PLANTS } from "./stale-names.js";
@@ -76,6 +77,7 @@ export const PLANTS: readonly Plant[] = [
   ...HISTORY_ROOT_PLANTS,
   ...GROUP_PLANTS,
   ...APPEND_PLANTS,
+  ...OTHER_PROGRAM_PLANTS,
   ...WAITING_PLANTS,
   ...BULK_PLANTS,
   {

@@ -18,10 +18,11 @@ import {
   succeeded,
   unless,
   type Volume,
+  type Writers,
 } from "../../services/volume/volume.js";
 import { type DirectorySlot, type FakeDisk, failure } from "./fake-disk.js";
 import { FakeHandle, statOf } from "./fake-handle.js";
-import { DirectoryInode, FileInode, LinkInode } from "./inode.js";
+import { DirectoryInode, FileInode, type Inode, LinkInode } from "./inode.js";
 import { DroppedError, type Interference, UNDISTURBED } from "./interference.js";
 
 const WALK_ATTEMPTS_MAX = 16;
@@ -45,6 +46,24 @@ class HeldName implements LiveName, FakeName {
   }
   beside(path: FilePath): HeldName {
     return new HeldName(path, this.from);
+  }
+  async [Symbol.asyncDispose](): Promise<void> {}
+}
+
+class FakeHeldFile implements HeldFile {
+  constructor(
+    private readonly volume: FakeVolume,
+    public file: Inode,
+    private readonly at: string,
+  ) {}
+  stat(): Promise<Stat> {
+    return this.volume.step("fstat", this.at, () => statOf(this.volume.disk, this.file));
+  }
+  read(into: Uint8Array, position: number): Promise<number> {
+    return new FakeHandle(this.volume, this.file as FileInode, false, this.at).read(into, position);
+  }
+  readLink(): Promise<Uint8Array> {
+    return this.volume.step("readlink", this.at, () => (this.file as LinkInode).target);
   }
   async [Symbol.asyncDispose](): Promise<void> {}
 }
@@ -220,18 +239,12 @@ export class FakeVolume implements Volume {
       ["ENOENT"],
       this.step("open", name.at, () => this.disk.need(this.place(name), "open")),
     );
-    return (
-      file && {
-        stat: () => this.step("fstat", name.at, () => statOf(this.disk, file)),
-        read: (into, position) => new FakeHandle(this, file as FileInode, false, name.at).read(into, position),
-        [Symbol.asyncDispose]: async () => undefined,
-      }
-    );
+    return file && new FakeHeldFile(this, file, name.at);
   }
 
   /** The other programs of a simulation keep no file open. */
-  async isOpenForWriting(): Promise<boolean> {
-    return false;
+  async writersOf(): Promise<Writers> {
+    return "none";
   }
 
   setInPlace(name: Name, { mode, xattrs, mtimeNs }: InPlaceAttributes): Promise<void> {
@@ -281,6 +294,10 @@ export class FakeVolume implements Volume {
       const [from, to] = [this.place(source), this.place(target)];
       if (target.isVacant && this.disk.find(from) && this.disk.find(to))
         throw failure("EEXIST", `rename to ${target.at}`);
+      // The look and the rename are one job of the thread, and so one step.
+      const { held } = target;
+      if (held instanceof FakeHeldFile && this.kind === "local" && this.disk.find(from))
+        held.file = this.disk.find(to) ?? held.file;
       this.disk.rename(from, to);
     });
   }

@@ -68,7 +68,11 @@ export function writing(files: State): Pick<LargeChange, "intents" | "read"> {
   };
 }
 
-export async function submit(engine: Engine, change: Pick<Submission, "intents" | "large">, requestId: string) {
+export async function submit(
+  engine: Engine,
+  change: Pick<Submission, "intents" | "large" | "isRestore">,
+  requestId: string,
+) {
   const linkRights = { mayAdminister: () => true, mayReadAll: () => true, demandTree: () => undefined };
   const caller = {
     identity: "",

@@ -1,6 +1,6 @@
 import { eachOf } from "../../model/async/each.js";
 import type { Disk, DiskFile } from "../../volume/disk.js";
-import { type Name, vacant } from "../../volume/volume.js";
+import { holding, type Name, vacant } from "../../volume/volume.js";
 
 /** How many files are written back concurrently. */
 const PARALLEL = 16;
@@ -17,7 +17,8 @@ export type CommitCall = "rename" | "vacant rename" | "link";
  * flush the disk's cache before each of their journal commits. So after a power cut a published name never leads to a
  * torn or empty file, even before recovery has run (I2).
  *
- * `lastCheck` throws if another program has changed a live file. It comes after the wait for the disk.
+ * `lastCheck` throws if another program has changed a live file. It comes after the wait for the disk, and returns
+ * the file that it holds at `target`.
  */
 export async function passCommitPoint(
   disk: Disk,
@@ -25,10 +26,9 @@ export async function passCommitPoint(
   staged: Name,
   by: CommitCall,
   target: Name,
-  lastCheck?: () => Promise<void>,
+  lastCheck?: () => Promise<AsyncDisposable | undefined>,
 ): Promise<void> {
   await eachOf(files, PARALLEL, async (file) => await file.writeBack());
   if (by === "link") return await disk.link(staged, target);
-  if (by === "rename") await lastCheck?.();
-  await disk.rename(staged, by === "rename" ? target : vacant(target));
+  await disk.rename(staged, by === "rename" ? holding(target, await lastCheck?.()) : vacant(target));
 }

@@ -2,7 +2,7 @@ import { sameStatFields } from "../../model/attributes/file-metadata.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { Disk } from "../../volume/disk.js";
 import { isUnwritten } from "../../volume/unchanged.js";
-import type { Name, Stat } from "../../volume/volume.js";
+import { isWritten, type Name, type Stat } from "../../volume/volume.js";
 
 /**
  * What a change has found at a path, and has in the history. Batons keep out only other changes of the service, so the
@@ -16,8 +16,8 @@ export interface Expected<Found = Stat> {
   readonly sha256?: Uint8Array;
   /** The file stays, at this path or another one. Other programs may go on writing to it. */
   readonly keepsInode?: boolean;
-  /** The change is an append or a change of attributes, which must not replace a file that is open for writing. */
-  readonly mustBeClosed?: boolean;
+  /** The change must not take the file from a writer that is "known", or even from one that is only "possible". */
+  readonly yieldsTo?: "known" | "possible";
   /** The change commits whatever the path holds by then. Its publication keeps a content that the history lacks. */
   readonly isForced?: boolean;
 }
@@ -43,8 +43,8 @@ export function isAsExpected({ stat, keepsInode }: Expected, now: Stat | undefin
 export const isTakenAsExpected = ({ stat, keepsInode }: Expected, taken: Stat): boolean =>
   stat !== undefined && (keepsInode ? taken.inode === stat.inode : isUnwritten(stat, taken));
 
-/** The last check before the commit point. `now` is the stat of `live`. */
-export async function mayCommit(disk: Disk, expected: Expected, live: Name, now: Stat | undefined): Promise<boolean> {
-  if (!isAsExpected(expected, now)) return false;
-  return !(expected.mustBeClosed && now && (await disk.isOpenForWriting(live)));
+/** The part of the last check that asks for writers. It comes before the stat, which the rename must follow at once. */
+export async function isInUse(disk: Disk, { yieldsTo }: Expected, live: Name): Promise<boolean> {
+  const writers = await disk.writersOf(live);
+  return yieldsTo === "possible" ? writers !== "none" : isWritten(writers);
 }

@@ -3,7 +3,7 @@ import { eachOf } from "../../model/async/each.js";
 import { sameBytes } from "../../model/content.js";
 import type { OperationId } from "../../model/operation.js";
 import { type HeldFile, ignoreNotPlain, type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
-import { type Expected, isAsExpected, mayCommit } from "./expected.js";
+import { type Expected, isAsExpected, isInUse } from "./expected.js";
 import { hold } from "./hold.js";
 
 const PARALLEL = 16;
@@ -45,8 +45,8 @@ export class LastCheck implements AsyncDisposable {
     }
   }
 
-  /** Throws ChangedMeanwhileError unless each path is as expected. */
-  async run(live: LiveName | undefined): Promise<void> {
+  /** Throws ChangedMeanwhileError unless each path is as expected. Returns the file that it holds at `live`. */
+  async run(live: LiveName | undefined): Promise<HeldFile | undefined> {
     const { volume } = this;
     await this.begun;
     await eachOf(this.expected, PARALLEL, async (each) => {
@@ -55,10 +55,11 @@ export class LastCheck implements AsyncDisposable {
       const found = live ? undefined : await unless(["ENOENT"], volume.find(each.path)).catch(ignoreNotPlain);
       await using located = found?.live;
       const name = live ?? located;
-      const now = live ? await volume.stat(live) : found?.stat;
-      if (name ? await mayCommit(volume, each, name, now) : !each.stat) return;
+      const isUsed = each.yieldsTo && name && (await isInUse(volume, each, name));
+      if (!isUsed && isAsExpected(each, live ? await volume.stat(live) : found?.stat)) return;
       throw new ChangedMeanwhileError({ path: each.path });
     });
+    return this.held;
   }
 
   private async holdChecked(expected: Expected, live: LiveName): Promise<void> {

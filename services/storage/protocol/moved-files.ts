@@ -9,7 +9,15 @@ import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Warnings } from "../../model/warnings.js";
-import { ignoreNotPlain, type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
+import {
+  ignoreNotPlain,
+  type LiveName,
+  type Name,
+  type Stat,
+  succeeded,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { ignoreDamage } from "./heads.js";
 
@@ -65,7 +73,7 @@ export const movedFilesIn = (record: OperationRecord): Identified[] =>
 
 /**
  * Renames a moved file over its copy at the target. The file has already been renamed from its source path to the
- * internal name `taken`. Returns whether the target now has the original inode.
+ * internal name `taken`, which `replace` renames. Returns whether the target now has the original inode.
  *
  * A delayed replica cannot overwrite a later change this way, because `taken` is gone before any other operation may
  * change the target (I3).
@@ -75,6 +83,7 @@ export async function deliver(
   operation: OperationId,
   source: PathChange,
   taken: Name,
+  replace: (live: LiveName, there: Stat) => Promise<void>,
 ): Promise<boolean> {
   const path = source.movedTo?.path;
   const file = path && (await volume.stat(taken));
@@ -91,7 +100,7 @@ export async function deliver(
   const isUntouched =
     content?.sizeBytes === there.sizeBytes && Math.abs(Number(mtimeNs - there.mtimeNs)) <= TIME_ERROR_NS;
   if (inode !== file.inode || !isUntouched) return false;
-  return await succeeded(volume.rename(taken, live), ["ENOENT"]);
+  return await succeeded(replace(live, there), ["ENOENT"]);
 }
 
 /**

@@ -1,13 +1,23 @@
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { PathChange } from "../../model/record.js";
-import { codeOf, ignoreNotPlain, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
+import {
+  codeOf,
+  ignoreNotPlain,
+  type LiveName,
+  type Name,
+  type Stat,
+  succeeded,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { lastNameOf } from "./deleted-files.js";
 import { type Expected, isTakenAsExpected } from "./expected.js";
 import { deliver, followsCopy } from "./moved-files.js";
 import { committedName, DELETED, deleteLeaf } from "./names.js";
 import type { OutsideFiles } from "./outside-files.js";
+import { replaceHeld } from "./replacement.js";
 
 /** A change of a committed operation, with its place in the record. */
 export type IndexedChange = PathChange & { readonly index: number };
@@ -69,7 +79,9 @@ export class Removals {
     // If a directory replaced the file between the stat and the rename, it was moved by mistake. Move it back.
     if (taken?.type === "directory") await this.putBack(`${operation}.${index}`, gone, path);
     const isExpected = expected && taken && isTakenAsExpected(expected, taken) && !followsCopy(step);
-    if (!isExpected && !(await deliver({ volume, journals }, operation, step, name)))
+    const replace = (live: LiveName, there: Stat) =>
+      replaceHeld(this.outside.replacementOf(operation, live.path), name, live, there);
+    if (!isExpected && !(await deliver({ volume, journals }, operation, step, name, replace)))
       await this.outside.keepDeleted(operation, step, gone);
     const last = volume.control(await lastNameOf(volume, operation, index, gone));
     if (last.at !== name.at) await succeeded(this.volume.rename(name, last), ["ENOENT"]);

@@ -3,6 +3,7 @@
  * make a revision of that, so it is kept in `found/`, and an incident names it (I4).
  */
 import { ulid } from "ulid";
+import { hasContent } from "../../model/link.js";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { linkOnce } from "../../volume/network/repeats.js";
@@ -10,6 +11,7 @@ import { isUnwritten } from "../../volume/unchanged.js";
 import {
   codeOf,
   type HeldFile,
+  holding,
   type Name,
   NO_VACANT_RENAME,
   type Stat,
@@ -50,19 +52,27 @@ export function placeNew(volume: Volume, staged: Name, live: Name): Promise<bool
   return succeeded(place(), ["EEXIST"]);
 }
 
-/** Renames `staged` over the file with the stat `before`, and keeps that file if it has been written since. */
-export async function replaceHeld(replacement: Replacement, staged: Name, live: Name, before: Stat): Promise<void> {
+/**
+ * Renames `staged` over the file with the stat `before`. It keeps the file that it has replaced, if that was written or
+ * put there since, unless it is the inode `kept`, which has a name in `found/` already.
+ */
+export async function replaceHeld(replacement: Replacement, staged: Name, live: Name, before: Stat, kept?: bigint) {
   const { volume, operation } = replacement;
-  await using held = await hold(volume, live, operation);
+  await using first = await hold(volume, live, operation);
+  // Some editors move the old file away before they create the new one.
+  const isVacated = !first && volume.kind === "local";
+  if (isVacated && (await placeNew(volume, staged, live))) return;
+  await using second = isVacated ? await hold(volume, live, operation) : undefined;
+  const held = first ?? second;
   try {
-    await volume.rename(staged, live);
+    await volume.rename(staged, holding(live, held));
   } catch (error) {
     // The rename may have succeeded despite the error. After ENOENT it may be another publisher's, who checks.
     if (held && codeOf(error) !== "ENOENT" && (await volume.stat(live))?.inode !== before.inode)
-      await keepIfWritten(replacement, held, before);
+      await keepIfWritten(replacement, held, before, kept);
     throw error;
   }
-  if (held) await keepIfWritten(replacement, held, before);
+  if (held) await keepIfWritten(replacement, held, before, kept);
 }
 
 /**
@@ -81,8 +91,7 @@ export async function replaceUnknown(replacement: Replacement, staged: Name, liv
     await volume.syncDirectory(volume.control(FOUND));
     // A link has the later writes, too.
     const linked = isLinked ? await volume.stat(name) : undefined;
-    if (linked && linked.inode === (await volume.stat(live))?.inode) await volume.rename(staged, live);
-    else await replaceHeld(replacement, staged, live, before);
+    await replaceHeld(replacement, staged, live, before, linked?.inode);
   } catch (error) {
     // The rename may have succeeded despite the error. The copy goes only if its file is still at the path.
     const inode = isLinked ? (await volume.stat(name))?.inode : before.inode;
@@ -107,22 +116,24 @@ async function copyLive(volume: Volume, live: Name, before: Stat, name: Name): P
 }
 
 /**
- * Copies a replaced file to `found/` if it differs from `before`. It never throws: the change has committed, and the
- * file has no name by which to try again.
+ * Copies a replaced file or link to `found/` if it differs from `before`, and is not the inode `kept`. It never throws:
+ * the change has committed, and the file has no name by which to try again.
  */
-export async function keepIfWritten(replacement: Replacement, held: HeldFile, before: Stat): Promise<void> {
+export async function keepIfWritten(replacement: Replacement, held: HeldFile, before: Stat, kept?: bigint) {
   const { volume, operation, path, report } = replacement;
   let isWritten = false;
   try {
     const now = await unless(["ENOENT", "ESTALE"], held.stat());
-    isWritten = now?.type === "file" && !isUnwritten(before, now);
+    isWritten = hasContent(now?.type) && now?.inode !== kept && !isUnwritten(before, now);
     if (!now || !isWritten) return;
     await makeFound(volume);
-    const kept = keptName(path);
-    await using copy = await volume.create(volume.control(kept));
-    await copyBytes(held, now.sizeBytes, copy);
+    const name = keptName(path);
+    await using copy = now.type === "file" ? await volume.create(volume.control(name)) : undefined;
+    if (copy) await copyBytes(held, now.sizeBytes, copy);
+    else if (held.readLink) await volume.makeLink(volume.control(name), await held.readLink(), now);
+    else return;
     await volume.syncDirectory(volume.control(FOUND));
-    reportKept(replacement, kept);
+    reportKept(replacement, name);
   } catch (cause) {
     const event = `Another program ${isWritten ? "wrote" : "may have written"} ${JSON.stringify(path)} just as the change ${operation} replaced it.`;
     const result = `The volume failed (${codeOf(cause) ?? "no error code"}), so that write is not kept. Have the program write it again.`;

@@ -46,6 +46,7 @@ export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
     statOpen: (live, file) => use(live, async () => await real.statOpen?.(live, file)),
     isBare: (name) => use(name, async () => (await real.isBare?.(name)) === true),
     extended: (name) => use(name, () => real.extended(name)),
+    writersOf: (name) => use(name, () => real.writersOf(name)),
     readLink: (name) => use(name, () => real.readLink(name)),
     copyDurably: (source, ...to) => use(source, () => real.copyDurably(source, ...to)),
     openRead: (name) => open(name, () => real.openRead(name)),

@@ -19,8 +19,9 @@ import { type PackedFound, packInspected, packStat, toStat } from "../stat.js";
 import { setTimeSync } from "../times.js";
 import type { Direction } from "../volume.js";
 import { tryXattrsOfSync } from "../xattrs.js";
+import { renameHeldSync } from "./held-rename.js";
 import { mappedWriteSync } from "./mapped-write.js";
-import { isOpenForWritingSync } from "./open-writers.js";
+import { askByLeaseSync, writersAtSync } from "./open-writers.js";
 import { listSync, surveySync } from "./survey.js";
 import {
   accessOfOpenSync,
@@ -35,7 +36,7 @@ import {
 } from "./sync-calls.js";
 import type { SharedReads } from "./sync-disk.js";
 
-export type CallName = keyof FileCalls | "isOpenForWriting";
+export type CallName = keyof FileCalls | "renameHeld" | "writersAt" | "askByLease";
 
 // Turn off stack traces on this thread. No caller sees them, and capturing one costs several times as much as the
 // failed system call.
@@ -125,8 +126,10 @@ const KERNEL: Implementations = {
   mkdir: (path: string, mode: number) => void fs.mkdirSync(onDisk(path), mode),
   rmdir: (path: string) => fs.rmdirSync(onDisk(path)),
   readdir: spelledNamesSync,
+  renameHeld: renameHeldSync,
+  writersAt: writersAtSync,
   // The steps of these two must follow each other at once, so they run on this thread for a network volume, too.
-  isOpenForWriting: isOpenForWritingSync,
+  askByLease: askByLeaseSync,
   writeBefore: (fd: number, bytes: Uint8Array, untilNs: bigint) =>
     process.hrtime.bigint() < untilNs ? fs.writeSync(fd, bytes, 0, bytes.length, 0) : "fenced",
 };

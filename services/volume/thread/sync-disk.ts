@@ -6,7 +6,6 @@ import { isChangeableSync } from "../dry-run.js";
 import {
   CREATE,
   isNoDumpIn,
-  OPEN_HELD,
   openBeneathSync,
   renameNewSync,
   STATX_BYTES,
@@ -16,8 +15,9 @@ import {
 } from "../native.js";
 import { onDisk, spelledNamesSync } from "../on-disk.js";
 import { type PackedAccess, packAccess } from "../packed-access.js";
-import type { Direction, Inspected, Name, Stat } from "../volume.js";
-import { isOpenForWritingSync } from "./open-writers.js";
+import type { Direction, Inspected, Name, Stat, Writers } from "../volume.js";
+import { holdSync } from "./held-rename.js";
+import { writersAtSync } from "./open-writers.js";
 import { isComplete, statAt } from "./survey.js";
 import {
   accessOfOpenSync,
@@ -231,13 +231,15 @@ export class SyncDisk implements Disk<SyncFile, SyncLive, SyncHeld>, Disposable 
   }
 
   hold({ at }: Name): SyncHeld | undefined {
-    return unlessCode(["ENOENT"], () => new SyncHeld(fs.openSync(onDisk(at), OPEN_HELD)));
+    const fd = holdSync(at);
+    return fd === undefined ? undefined : new SyncHeld(fd);
   }
 
-  isOpenForWriting({ at }: Name): boolean | undefined {
-    return isOpenForWritingSync(at);
+  writersOf({ at }: Name): Writers {
+    return writersAtSync(at);
   }
 
+  /** `target.held` needs no second look, since the caller has taken it in this job. */
   rename(source: Name, target: Name): void {
     if (target.isVacant) renameNewSync(source.at, target.at);
     else fs.renameSync(onDisk(source.at), onDisk(target.at));

@@ -9,7 +9,7 @@ import type { FileCalls, FileFill } from "../calls.js";
 import { pool, readInPool } from "../pool.js";
 import { stallDetector } from "../stall-detector.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "../stat.js";
-import type { DurabilityError, Inspected, Volume } from "../volume.js";
+import type { DurabilityError, Inspected, Volume, Writers } from "../volume.js";
 import type { CallName, KernelResult, SentCall } from "./kernel.js";
 import { Slots } from "./slots.js";
 import { splitNames, unpackSurvey } from "./survey.js";
@@ -48,7 +48,9 @@ const SEVERAL: ReadonlySet<SentCall[0]> = new Set([
   "isChangeable",
   "isBare",
   "mappedWrite",
-  "isOpenForWriting",
+  "renameHeld",
+  "writersAt",
+  "askByLease",
   "writeBefore",
   "loadJobs",
   "job",
@@ -219,7 +221,12 @@ export const loadJobs = (module: URL): Promise<void> => calls.call("loadJobs", f
 export const sendJob = <T>(name: string, { root, control }: ThreadVolume, job: object, paths: number): Promise<T> =>
   calls.weighed(paths, ["job", name, root, control, job]);
 
-export const isOpenForWriting = (path: string): Promise<boolean | undefined> => calls.call("isOpenForWriting", path);
+export const writersAt = (path: string): Promise<Writers> => calls.call("writersAt", path);
+export const askByLease = (fd: number): Promise<Writers> => calls.call("askByLease", fd);
+
+/** A rename onto a name from `holding`. `held` is the descriptor of its held file. */
+export const renameHeld = (source: string, target: string, held: number): Promise<void> =>
+  calls.call("renameHeld", source, target, held);
 
 /** Makes one write, unless `performance.now()` has passed `untilMs` right before it. */
 export function writeBefore(fd: number, bytes: Uint8Array, untilMs: number): Promise<number | "fenced"> {

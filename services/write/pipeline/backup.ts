@@ -41,7 +41,6 @@ import type { Base, PathBase } from "./base.js";
 import { capture } from "./capture.js";
 import type { GroupFollower } from "./group.js";
 import type { ExternalDelta, ExternalDeltas } from "./in-place/external-deltas.js";
-import { checkWriters } from "./in-place/writers.js";
 import { lastRightsOf, needsLastRights } from "./last-rights.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -49,6 +48,7 @@ import { checkCondition, checkPreconditions, foundOf } from "./preconditions.js"
 import type { Prepared, PreparedPath } from "./prepare.js";
 import { lacksHardLink, withPlannedHardLink } from "./replaced-hard-link.js";
 import { checkType, directionOf, dryRunOptionsOf } from "./validate.js";
+import { checkWriters, mindsWriters } from "./writers.js";
 
 export interface BackupLimits {
   readonly inlineBytesMax: number;
@@ -313,8 +313,8 @@ export class Backup {
     // Check the preconditions before saving an external change, so that a refused request leaves nothing in the store.
     checkPreconditions(intent, foundOf({ ...seen, head }));
     if (seen.stat) checkType(intent, seen.stat);
-    if (intent.source?.from === "append" && !intent.inPlace && seen.stat)
-      await checkWriters(this.volume, locked.plan.operation, intent, { ...seen, head, stat: seen.stat });
+    if (mindsWriters(intent, locked.plan.operation))
+      await checkWriters(this.volume, locked.plan.operation, intent, { ...seen, head });
     // For a single file, the rename to the live path is the commit, so a refusal is a clean failure. All other
     // operations commit first and change the live paths afterwards, when it is too late to fail. For those, check the
     // permissions now by a dry run.

@@ -58,7 +58,7 @@ export class Commit {
     // Decide whether to defer the baton's release (see `keepsBaton`). Never defer it for a change under a client's
     // lock: the next lock on the path would find the baton held, and would have to resolve this operation.
     const keepsBaton = operation.underLock === undefined && this.keepsBaton(locked, base, record);
-    attempt.expect(expectedOf(base, verified, this.kind === "local"), verified.files[0]?.live);
+    attempt.expect(expectedOf(operation, base, verified, this.kind === "local"), verified.files[0]?.live);
     this.journaling += 1;
     try {
       announcement.journaled(await attempt.journal(record, followers));

@@ -9,10 +9,10 @@ import { type BackupLimits, inlineBytesOf } from "./backup.js";
 import type { PathBase } from "./base.js";
 import { type DeltaPlanner, replacedBy } from "./delta-planner.js";
 import { needsTrial, obstacleOf, REFUSES_LINK, tryOut, withAttributes } from "./in-place/attributes.js";
-import { assertClosed } from "./in-place/writers.js";
 import type { LockedOperation } from "./locked-operation.js";
 import { OwnCtimes } from "./own-ctimes.js";
 import type { StagedFile } from "./staged.js";
+import { assertClosed } from "./writers.js";
 
 /**
  * Stages the changes that need no new file: a move (storage/protocol/moved-files.ts), and a change of attributes
@@ -78,7 +78,7 @@ export class KeptInodes {
     const { path, source, mtimeNs: asked } = intent;
     assert(before && stat && source, "a change of attributes has no file");
     const obstacle = await obstacleOf(volume, path, stat, before);
-    if (obstacle) return await assertClosed(volume, path, base, obstacle).then(copy);
+    if (obstacle) return await assertClosed(volume, path, obstacle).then(copy);
     const wanted = withAttributes(before, intent);
     const body = await this.bodyOf(locked, source, base, bases, before);
     const copied = body ? undefined : await copy();
@@ -88,7 +88,7 @@ export class KeptInodes {
     // After a new time, the stat does not show whether another program has written the file meanwhile.
     const ctimes = bases.length === 1 && !isDated ? OwnCtimes.of(volume, path, stat) : undefined;
     if (!(await this.link(locked, part, { path, inode }, ctimes, leaf))) {
-      await assertClosed(volume, path, base, REFUSES_LINK);
+      await assertClosed(volume, path, REFUSES_LINK);
       return copied ?? (await copy());
     }
     const content = { ...wanted, body: body ?? (copied as StagedFile).content.body };

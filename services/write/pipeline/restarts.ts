@@ -21,17 +21,18 @@ import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import { RECLAIMS_MAX, type Reclaimer } from "../../volume/reserve/reclaimer.js";
 import type { Reserve } from "../../volume/reserve/reserve.js";
 import { isFull, mayUseReserve } from "../../volume/reserve/reserve-use.js";
-import { codeOf } from "../../volume/volume.js";
+import { codeOf, type Volume } from "../../volume/volume.js";
 import type { Contents } from "./contents.js";
 import { beginsAgain, DisturbedError, disturbancesOf, isUpload, RestlessError } from "./disturbances.js";
 import { type AppendWay, firstWayOf, intentOfWay } from "./in-place/append-way.js";
 import { RestartAppend } from "./in-place/restart-append.js";
-import { isLoneAppend } from "./in-place/writers.js";
 import { LinkMetError } from "./link-met.js";
 import { isFreeing, type Submission } from "./submission.js";
+import { isLoneAppend } from "./writers.js";
 
 /** What the remedies work with. */
 export interface RestartParts {
+  readonly volume: Pick<Volume, "hidesWriters">;
   readonly reserve: Pick<Reserve, "isShort">;
   readonly reclaimer: Pick<Reclaimer, "removals" | "reclaim">;
   readonly contents: Contents | undefined;
@@ -111,9 +112,9 @@ const RESTARTS: Readonly<Record<Cause, Restart>> = {
     timesMax: DISTURBANCES_MAX,
     keepsUploads: true,
   },
-  // An attempt stages the whole tree, so there are only two.
+  // An attempt stages the whole tree, so there are only two. A restore forces no file, and goes on without that one.
   "tree disturbed": {
-    applies: ({ error }) => error instanceof DisturbedError,
+    applies: ({ error, wanted }) => error instanceof DisturbedError && !wanted.isRestore,
     remedy: () => ({ isForced: true }),
     timesMax: 1,
   },
@@ -133,7 +134,7 @@ const RESTARTS: Readonly<Record<Cause, Restart>> = {
     remedy: () => ({}),
     timesMax: 2,
   },
-  // A plain append goes in place if another program writes to the file (writers.ts), or the file is append-only.
+  // A plain append goes in place if another program may write to the file (writers.ts), or the file is append-only.
   "replacing is unsafe": {
     applies: ({ error, wanted, append }) =>
       !append && isAppend(wanted) && (error instanceof RestartAppend || isRefusedBy(["EPERM"], error)),
@@ -216,10 +217,10 @@ export async function withoutReleased(wanted: Submission, { clientLocks }: Resta
   return fencingLocks.length < named.length ? { ...wanted, fencingLocks } : wanted;
 }
 
-export function firstAttempt(wanted: Submission, { reclaimer, contents }: RestartParts): Attempt {
+export function firstAttempt(wanted: Submission, { volume, reclaimer, contents }: RestartParts): Attempt {
   const attempt = { wanted, restarts: [], removals: reclaimer.removals };
   const [intent] = wanted.intents;
-  return intent?.inPlace && isAppend(wanted)
+  return intent && (intent.inPlace || volume.hidesWriters) && isAppend(wanted)
     ? { ...attempt, ...inWay(attempt, firstWayOf(intent, contents)) }
     : attempt;
 }

@@ -10,6 +10,7 @@ export interface OutsideScenario {
 }
 
 const RESTLESS = ["writes", "writes", "writes", "writes"] as const;
+const EDITOR = ["replaces", "replaces", "replaces", "replaces"] as const;
 
 export const OUTSIDE_SCENARIOS = {
   "a write beside a program": { change: "write", program: RESTLESS },
@@ -17,6 +18,8 @@ export const OUTSIDE_SCENARIOS = {
   "a conditional write beside a program": { change: "write", hasCondition: true, program: ["writes", "replaces"] },
   "a create beside a program": { change: "write", isNew: true, program: ["writes", "replaces"] },
   "a transaction beside a program": { change: "write", isTransaction: true, program: RESTLESS },
+  "a transaction beside an editor": { change: "write", isTransaction: true, program: EDITOR },
+  "a write beside an editor": { change: "write", program: EDITOR },
   "a create in a transaction": { change: "write", isTransaction: true, isNew: true, program: ["writes", "writes"] },
   "a deletion beside a program": { change: "delete", program: ["writes", "replaces", "writes", "writes"] },
 } as const satisfies Record<string, OutsideScenario>;
@@ -27,6 +30,8 @@ export const OUTSIDE_PLANTS = {
   "no look at the held file": "a write beside a program",
   "a create that replaces": "a create beside a program",
   "no comparison after the commit point": "a transaction beside a program",
+  "no look in the job of a transaction's rename": "a transaction beside an editor",
+  "no look in the job of a forced rename": "a write beside an editor",
   "no look at the deleted file": "a deletion beside a program",
 } as const satisfies Record<string, keyof typeof OUTSIDE_SCENARIOS>;
 

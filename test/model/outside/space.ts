@@ -4,14 +4,15 @@
  * history or in `found/`.
  *
  * The model exempts the two losses that no system call prevents: a write into a file that has lost its name, and a file
- * that the program renames onto the path between the service's last look and its own rename.
+ * that the program renames onto the path between the service's last look and its own rename. Those two calls are one job
+ * of the thread: "check" and "rename" for a single file, and "look" and "rename" after a commit point.
  */
 import { type Space, type Step, Violation } from "../search.js";
 import type { OutsidePlant, OutsideScenario } from "./scenarios.js";
 
 const DISTURBANCES_MAX = 2;
 
-type Call = "stat" | "back up" | "check" | "commit" | "compare" | "rename" | "examine" | "done" | "refused";
+type Call = "stat" | "back up" | "check" | "commit" | "compare" | "look" | "rename" | "examine" | "done" | "refused";
 
 /** A file as a stat has shown it. */
 type Seen = { readonly inode: number; readonly text: string } | null;
@@ -118,6 +119,11 @@ export class OutsideSpace implements Space<Node> {
         state.held = now;
         if (now && !isSame(state.expected, now) && this.plant !== "no comparison after the commit point")
           state.found.push(now.inode);
+        return "look";
+      case "look":
+        // Whatever is held in place of the compared file differs from it.
+        if (state.held && now && now.inode !== state.held.inode && !this.plant?.startsWith("no look in the job"))
+          state.held = { inode: now.inode, text: "?" };
         return "rename";
       case "rename":
         if (change === "delete") {

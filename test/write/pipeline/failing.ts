@@ -17,6 +17,7 @@ export function failingSubmit(errorAt: (attempt: number) => unknown) {
   };
   const unused = {} as never;
   const submit = submitTo({
+    volume: {},
     pipeline: { run },
     large: { run, published: unused },
     incarnation: { nextOperation: () => `01ARZ3NDEKTSV4RRFFQ69G5FA1.${operations.length + 1}` as OperationId },

@@ -2,9 +2,9 @@ import { asHint } from "../../../model/async/hint.js";
 import type { FilePath } from "../../../model/paths/path.js";
 import type { Disk, DiskFile, DiskHeld, DiskLive } from "../../../volume/disk.js";
 import { isUnwritten } from "../../../volume/unchanged.js";
-import { type Name, NotPlainError, vacant } from "../../../volume/volume.js";
+import { holding, type Name, NotPlainError, type Stat, vacant } from "../../../volume/volume.js";
 import { passCommitPoint } from "../commit-point.js";
-import { type Expected, isAsExpected, isTakenAsExpected, mayCommit } from "../expected.js";
+import { type Expected, isAsExpected, isInUse, isTakenAsExpected } from "../expected.js";
 import type { CommitTarget, Published, PublishJob } from "./jobs.js";
 
 /** Ends the job. `Attempt` and `Resolver` know what to do about a file that another program has changed. */
@@ -27,9 +27,10 @@ export async function publish<Held extends DiskHeld>(
   const check = async (each: Expected): Promise<void> => {
     await using located = target.by === "directory" ? await locateIfThere(disk, each.path) : undefined;
     const live = target.by === "directory" ? located : target.live;
+    const isUsed = each.yieldsTo && live && (await isInUse(disk, each, live));
     if (target.by === "rename") held = await disk.hold(target.live);
-    const now = target.by === "rename" ? await held?.stat() : live && (await disk.stat(live));
-    if (live ? await mayCommit(disk, each, live, now) : !each.stat) return;
+    const now = target.by === "rename" ? ifNamed(await held?.stat()) : live && (await disk.stat(live));
+    if (!isUsed && isAsExpected(each, now)) return;
     published.changed = each.path;
     throw CHANGED;
   };
@@ -38,6 +39,7 @@ export async function publish<Held extends DiskHeld>(
       target.by === "directory" ? (["rename", disk.control(target.committed)] as const) : [target.by, target.live];
     await passCommitPoint(disk, files, staged, by, name, async () => {
       for (const each of expected) if (!each.isForced) await check(each);
+      return held;
     });
     published.reached = "committed";
     const replaced = held;
@@ -62,6 +64,9 @@ export async function publish<Held extends DiskHeld>(
  */
 const locateIfThere = (disk: Disk, path: FilePath): Promise<DiskLive | undefined> =>
   asHint(Promise.resolve().then(() => disk.locate(path)));
+
+/** A held file without a link has just lost its name. Within one tick of the clock, its ctime does not show that. */
+const ifNamed = (stat: Stat | undefined): Stat | undefined => (stat?.links === 0 ? undefined : stat);
 
 /** Lets go of a replaced file, unless it may have been written since the last check. */
 async function examine<Held extends DiskHeld>({ path, stat }: Expected, held: Held, { written }: Published<Held>) {
@@ -93,8 +98,8 @@ async function empty<Held extends DiskHeld>(
       continue;
     }
     try {
-      if (!isAsExpected(expected, await held.stat())) throw CHANGED;
-      await disk.rename(inside(leaf), live);
+      if (!isAsExpected(expected, ifNamed(await held.stat()))) throw CHANGED;
+      await disk.rename(inside(leaf), holding(live, held));
     } catch (error) {
       await held[Symbol.asyncDispose]();
       throw error;

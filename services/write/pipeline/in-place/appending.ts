@@ -13,7 +13,7 @@ import type { LockedOperation } from "../locked-operation.js";
 import type { StagedFile } from "../staged.js";
 import { HAS_HARD_LINK, HAS_PRIVILEGES, hasPrivileges } from "./attributes.js";
 import type { LogDigests } from "./log-digests.js";
-import { RestartAppend, RULE_READS } from "./restart-append.js";
+import { MAY_NOT_WRITE, RestartAppend, RULE_READS } from "./restart-append.js";
 
 /** An append within the file's last block needs no space. No file system in use has smaller blocks. */
 const BLOCK_BYTES = 1024;
@@ -83,7 +83,7 @@ export class Appending {
     if (hasPrivileges(before)) return HAS_PRIVILEGES;
     try {
       await using file = await unless(["EACCES", "EPERM", "ETXTBSY"], volume.openWrite(live));
-      if (!file) return "the service may not write to it";
+      if (!file) return MAY_NOT_WRITE;
       let stat = await file.stat();
       if (stat.links > 1) stat = (await volume.statOpen?.(live, file)) ?? stat;
       return stat.links > 1 ? HAS_HARD_LINK : undefined;

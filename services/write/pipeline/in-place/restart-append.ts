@@ -22,4 +22,5 @@ export class RestartAppend extends NotGroupedError {
   }
 }
 
+export const MAY_NOT_WRITE = "the service may not write to it";
 export const RULE_READS = "a content rule has to read all of it";
