@@ -11,6 +11,7 @@ import type { Head } from "../storage/protocol/heads.js";
 import type { ArchiveIntent } from "./archives.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreJob } from "./job.js";
+import { kindOf } from "./kinds.js";
 import { switchIntent } from "./release-switch.js";
 import type { RestoreStep, StepChange } from "./step.js";
 
@@ -36,17 +37,14 @@ export class RestoreIntents {
    */
   permit({ path, change, discards, serves = path }: RestoreStep): void {
     const { dependencies, job } = this;
-    const { target, archive, undo } = job.request;
     if (!change) return;
     if (discards) dependencies.rights.demand(job, "administer", "");
-    if (change.from || undo) dependencies.rights.demand(job, "read", change.from ?? serves);
-    const isWrite =
-      target !== undefined ||
-      archive ||
-      change.switchText ||
-      (undo && change.kind === "MAKE_DIRECTORY" && !change.keepsDirectory);
+    if (change.from || job.request.undo) dependencies.rights.demand(job, "read", change.from ?? serves);
+    const { rights } = kindOf(job.request);
+    const makesDirectory = change.kind === "MAKE_DIRECTORY" && !change.keepsDirectory;
+    const needed = change.switchText ? "write" : rights[makesDirectory ? "makeDirectory" : "change"];
     if (change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY") dependencies.rights.demand(job, "delete", path);
-    else dependencies.rights.demand(job, isWrite ? "write" : "restore", serves);
+    else dependencies.rights.demand(job, needed, serves);
   }
 
   /** Like `permit`, but returns false instead of throwing. */
@@ -101,9 +99,10 @@ export class RestoreIntents {
   async of(step: RestoreStep, change: StepChange, made?: Head, isJoined = false): Promise<Intent> {
     if (change.switchText) return switchIntent(step, change.switchText);
     const { archives } = this.dependencies;
-    const intent = await (archives && change.at !== undefined
+    const plain = await (archives && change.at !== undefined
       ? archives.intent(this.job.request, step.path, change.at, isJoined)
       : this.plainOf(step, change, made));
+    const intent = { ...plain, mode: change.narrowedMode ?? plain.mode };
     if (change.kind === "MAKE_DIRECTORY" && change.mtimeNs && this.job.request.keepTimes)
       return { ...intent, directoryTimeNs: BigInt(change.mtimeNs) };
     return change.hardLink ? { ...intent, hardLink: change.hardLink } : intent;
@@ -116,6 +115,7 @@ export class RestoreIntents {
   ): Promise<Intent> {
     const { request } = this.job;
     const { kind, mode, keepsDirectory = false, from = path } = change;
+    if (kind === "ATTRIBUTES") return { path, kind, mode, source: { from: "base" }, mtimeNs: "keep", precondition };
     if (kind !== "RESTORE")
       return { path, kind, mode, rights: rightsOf(change.rights), keepsDirectory, source: undefined, precondition };
     if (change.stamp) return await this.copyOf(from, change.stamp, path);
@@ -134,8 +134,7 @@ export class RestoreIntents {
       kind,
       source,
       isLink,
-      // A rescue may narrow the mode.
-      mode: request.rescue ? mode : content.mode,
+      mode: kindOf(request).plansModes ? mode : content.mode,
       mtimeNs: request.keepTimes ? mtimeNs : undefined,
       precondition,
     };

@@ -18,8 +18,10 @@ import { weightOf } from "../../volume/spill/weight.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { dateDirectories } from "../directory-states.js";
 import { type RestoreLogEntry, type RestoreState, type RestoreView, requestIdOf, transactionIdOf } from "../job.js";
+import { kindOf } from "../kinds.js";
 import { OpenSteps } from "../open-steps.js";
 import { Planner } from "../plan/plan.js";
+import { Openings } from "../privacy/openings.js";
 import { withheldSwitch } from "../release-switch.js";
 import { Reopening } from "../reopening.js";
 import type { RestoreRequest } from "../request.js";
@@ -108,15 +110,16 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     using lease = await this.claimAndPlan();
     enterPhase("restore.apply");
     const executor = new StepExecutor(dependencies, job, lease, this.isResumed, this.spill);
-    const { after, drops = [] } = this.plan as RestorePlan;
+    const { steps, after, drops = [] } = this.plan as RestorePlan;
+    const openings = new Openings(dependencies, job, executor, steps, this.spill, (each) => recorder.addNarrowed(each));
     if (job.request.dryRun) {
       for await (const [position, step] of this.open) {
         this.stop.throwIfAborted();
-        await this.note(position, step, step);
+        await this.note(position, step, await openings.predict(step, this.stop));
       }
       await this.reclaiming.noteAll(drops);
     } else {
-      await this.carryOut(executor);
+      await this.carryOut(executor, openings);
       enterPhase("restore.release");
       await nextStage("restore.finish", async () => {
         await this.eraseRest();
@@ -124,9 +127,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       });
     }
     const { filesFailed, filesLeft } = recorder.progress;
-    // `filesLeft` counts files that were deliberately not restored, for example because they changed meanwhile. A
-    // restore with such files still ends as SUCCEEDED, unless it is an undo.
-    return filesFailed > 0 || (job.request.undo && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
+    // `filesLeft` counts files that were deliberately not restored, for example because they changed meanwhile.
+    return filesFailed > 0 || (kindOf(job.request).failsIfLeft && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
   }
 
   protected override async windDown(state: "CANCELLED" | "FAILED", error: unknown): Promise<RestoreState> {
@@ -171,7 +173,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   private async hold(): Promise<void> {
     const { id, request } = this.job;
     const { history, warn } = this.dependencies;
-    if (request.dryRun || request.archive) return;
+    if (request.dryRun || !kindOf(request).readsHistory) return;
     await history.hold(id, request.path, request.snapshot ?? request.asOfMs).catch((error: unknown) => {
       // Do not plan from a deleted snapshot. The histories of its deleted files may have expired, and the plan would
       // silently omit those files.
@@ -186,12 +188,13 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
    * restore. A plan that would change a locked path is not stored: the job waits for that lock, and plans again.
    */
   private async claimAndPlan(): Promise<TreeLease | undefined> {
-    const { tree, dryRun, undo, allowWriters, archive, path, target = path } = this.job.request;
-    if (!tree || dryRun || undo || allowWriters) return void (await this.prepare(undefined));
+    const { tree, dryRun, allowWriters, path, target = path } = this.job.request;
+    const { takesLease, says } = kindOf(this.job.request);
+    if (!tree || dryRun || !takesLease || allowWriters) return void (await this.prepare(undefined));
     return await this.dependencies.claim(this.job, target, this.stop, {
       prepare: (lease) => this.prepare(lease),
       traced: (wait, locked) => nextStage("restore.lock", () => this.waitingFor(locked ?? target, wait)),
-      ...(!archive && { advice: "To restore the other files first, leave this path out with --exclude." }),
+      ...(says.lockAdvice && { advice: says.lockAdvice }),
     });
   }
 
@@ -306,7 +309,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     });
   }
 
-  private async carryOut(executor: StepExecutor): Promise<void> {
+  private async carryOut(executor: StepExecutor, openings: Openings): Promise<void> {
     // The signal that aborts changes in progress. Unlike `this.stop`, it does not fire when the replica starts
     // draining, so those changes can finish.
     const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
@@ -323,7 +326,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
         await this.carryOutTransaction(transactions, transaction, await openOf(part), signal, false);
         const waves = await groupInSlices(await openOf(part), ([, step]) => waveOf(step));
         for (const [, wave] of [...waves].sort(([one], [other]) => one - other))
-          for await (const batch of this.reclaiming.batchesOf(wave)) await this.carryOutWave(executor, batch, signal);
+          for await (const batch of this.reclaiming.batchesOf(wave))
+            await this.carryOutWave(executor, openings, batch, signal);
       }
     }
   }
@@ -346,14 +350,19 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     await this.recorder.keepUp();
   }
 
-  private async carryOutWave(executor: StepExecutor, wave: readonly IndexedStep[], signal: AbortSignal): Promise<void> {
+  private async carryOutWave(
+    executor: StepExecutor,
+    openings: Openings,
+    wave: readonly IndexedStep[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const { restoreParallel } = this.dependencies.limits;
     const isSmall = wave.every(([, { change, sizeBytes }]) => !change || sizeBytes <= SMALL_BYTES_MAX);
     const parallel = Math.min(restoreParallel * (isSmall ? SMALL_FILES : 1), this.share(), PARALLEL_MAX);
     await eachOf(wave, parallel, async ([position, step]) => {
       this.stop.throwIfAborted();
       this.recorder.progress.currentPath = step.path;
-      const withheld = withheldSwitch(step, this.recorder.progress);
+      const withheld = withheldSwitch(step, this.recorder.progress) ?? (await openings.prepare(step, signal));
       await this.note(position, step, withheld ?? (await executor.carryOut(step, position, signal)));
     });
   }
@@ -375,7 +384,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     let position = 0;
     for await (const step of steps) {
       if (!this.open.has(position)) {
-        if (step.serves === step.path) await cleared.add(step.path);
+        if (step.serves === step.path && step.action === "DELETED") await cleared.add(step.path);
       } else if (await cleared.has(step.path))
         await this.close(position, step, await executor.carryOut(step, position, this.draining));
       if (position % UNLOGGED_MAX === 0 && cleared.size > 0) await this.recorder.keepUp().catch(unlessFull);
