@@ -2,7 +2,7 @@
 import { type FilePath, problemOfPath } from "./paths/path.js";
 
 /** How each file begins, in hexadecimal, by its ending. A name alone proves nothing. */
-export const SQLITE_MAGIC = {
+const SQLITE_MAGIC = {
   "": /^53514c6974652066/,
   "-wal": /^377f068[23]/,
   "-journal": /^d9d505f920a163d7/,

@@ -7,18 +7,15 @@ import { PathNotFoundError } from "../errors/index.js";
 import { allOf } from "../model/async/each.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, problemOfPath } from "../model/paths/path.js";
+import { beginsAsSqlite, SQLITE_MAGIC_BYTES } from "../model/sqlite-files.js";
 import type { Files } from "../read/query/files.js";
 import { codeOf } from "../volume/volume.js";
 
-/** How each kind of log begins, in hexadecimal. SQLite applies no other file, so a name alone proves nothing. */
-const MAGIC: Readonly<Record<string, RegExp>> = { "-wal": /^377f068[23]/, "-journal": /^d9d505f920a163d7/ };
-const MAGIC_BYTES = 8;
-const ENDINGS = Object.keys(MAGIC);
-
-const endingOf = (path: string): string | undefined => ENDINGS.find((ending) => path.endsWith(ending));
+/** SQLite applies no file that does not begin as a log, so a name alone proves nothing. */
+const ENDINGS = ["-wal", "-journal"];
 
 /** Whether a log could have this name. */
-export const isDatabaseLog = (path: string): boolean => endingOf(path) !== undefined;
+export const isDatabaseLog = (path: string): boolean => ENDINGS.some((ending) => path.endsWith(ending));
 
 export const databaseOf = (log: FilePath): FilePath => log.slice(0, log.lastIndexOf("-")) as FilePath;
 
@@ -49,13 +46,13 @@ export interface DatabaseLog {
 export async function logsAmong(files: Pick<Files, "peekAll" | "open">, paths: readonly FilePath[]) {
   const doubt = (path: FilePath): DatabaseLog[] => [{ path, warning: doubtOf(path) }];
   const examine = async (live: FileInfo | undefined): Promise<DatabaseLog[]> => {
-    if (live?.type !== "file" || live.sizeBytes < MAGIC_BYTES) return [];
+    if (live?.type !== "file" || live.sizeBytes < SQLITE_MAGIC_BYTES) return [];
     const path = live.path as FilePath;
     try {
       await using handle = (await files.open(path)).handle;
-      const start = Buffer.alloc(MAGIC_BYTES);
+      const start = Buffer.alloc(SQLITE_MAGIC_BYTES);
       await handle.read(start, 0);
-      return MAGIC[endingOf(path)!]!.test(start.toString("hex")) ? [{ path, live, warning: warningOf(path) }] : [];
+      return beginsAsSqlite(path, start) ? [{ path, live, warning: warningOf(path) }] : [];
     } catch (error) {
       return error instanceof PathNotFoundError ? [] : doubt(path);
     }

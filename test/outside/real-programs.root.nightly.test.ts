@@ -7,7 +7,7 @@ import { type TestContext, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
 import { exitsWith, safefile, tempDir } from "../support/cli.js";
 import { eventually } from "../support/eventually.js";
-import { asUser, IS_ROOT, ORDINARY_USER } from "../support/ordinary-user.js";
+import { IS_ROOT, ORDINARY_USER } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -17,8 +17,12 @@ import { INSERT, SCHEMA, Sqlite } from "./sqlite.js";
 
 const skip = (!IS_ROOT && "needs root") || Sqlite.whyNot;
 const USER = 61_002;
+const GROUP = ORDINARY_USER.gid;
 /** The programs share all their files, so that a replica of any user may restore them. */
-const AS_USER = [...asUser(USER), "env", "HOME=/nonexistent", "sh", "-c", 'umask 0; exec "$@"', "-"];
+const AS_USER = [
+  ...["setpriv", `--reuid=${USER}`, `--regid=${GROUP}`, "--clear-groups", "env", "HOME=/nonexistent"],
+  ...["sh", "-c", 'umask 0; exec "$@"', "-"],
+];
 const ROUNDS = 4;
 
 const REPLICAS = {
@@ -34,7 +38,7 @@ async function start(t: TestContext, replica: keyof typeof REPLICAS) {
   fs.chownSync(volume, REPLICAS[replica].uid, REPLICAS[replica].uid);
   fs.chmodSync(volume, 0o755);
   fs.mkdirSync(app);
-  fs.chownSync(app, USER, USER);
+  fs.chownSync(app, USER, GROUP);
   fs.chmodSync(app, 0o777);
   const redis = [(await startRedis({ cleanup })).url];
   const started = await startReplica({ cleanup, volume, redis, ...REPLICAS[replica] });
@@ -57,7 +61,7 @@ async function start(t: TestContext, replica: keyof typeof REPLICAS) {
       await exitsWith(0, `export app --output ${archive}`, options);
     },
     restore: ["restore", "app", "--snapshot", "monday"],
-    importing: ["import", archive, "app", "--overwrite", "always"],
+    importing: ["import", archive, "app", "--strip-components", "1"],
     undoOf: (said: string) => ["undo", "--restore", /undo --restore (\w+)/.exec(said)?.[1] ?? "none"],
   };
 }
@@ -72,6 +76,8 @@ for (const replica of Object.keys(REPLICAS) as (keyof typeof REPLICAS)[]) {
       shell(`sqlite3 wal.db "${first && "pragma journal_mode=wal;"} ${first} ${INSERT}"
         sqlite3 journal.db "${first} ${INSERT}"; for each in app.log closed {1..100}; do echo line >>$each; done`);
     work(SCHEMA);
+    // SQLite creates a database with the mode 0644.
+    shell("chmod 666 *.db");
     await takeMonday();
     work();
     const undo = undoOf((await exitsWith(0, restore, options)).stderr);
@@ -86,7 +92,7 @@ for (const replica of Object.keys(REPLICAS) as (keyof typeof REPLICAS)[]) {
       if (!hasLease) await journal.run("begin immediate;");
       const { stdout, stderr } = await exitsWith(7, job, options);
       for (const name of ["wal.db", "journal.db", "app.log"])
-        assert.match(stdout + stderr, new RegExp(`A program (has|holds a lock on) app/${name}`), job[0]);
+        assert.match(stdout + stderr, new RegExp(`A program (has|holds a lock on) app/${name}`));
       assert.equal(fs.readFileSync(`${app}/closed`, "utf8"), job === undo ? "line\nline\n" : "line\n", job[0]);
       if (!hasLease) await journal.run("commit;");
       for (const each of [wal, journal]) await each.insert();
@@ -94,7 +100,7 @@ for (const replica of Object.keys(REPLICAS) as (keyof typeof REPLICAS)[]) {
       log += `after ${job[0]}\n`;
       await eventually(() => assert.equal(fs.readFileSync(`${app}/app.log`, "utf8"), log));
       // A replica that is not root owns the files that it has restored, and would get a lease on them.
-      execFileSync("chown", ["-R", `${USER}:${USER}`, app]);
+      execFileSync("chown", ["-R", `${USER}:${GROUP}`, app]);
     }
     await exitsWith(4, "rollback app/app.log 1", options);
     await logger.end();
@@ -109,7 +115,7 @@ for (const replica of Object.keys(REPLICAS) as (keyof typeof REPLICAS)[]) {
     );
     const git = "git -c safe.directory='*' -c user.name=a -c user.email=a@example.com -c gc.auto=0";
     shell(`${git} init -q --template= . && echo 0 >work && ${git} add work && ${git} commit -qm 0; echo first >notes
-      sqlite3 wal.db "pragma journal_mode=wal; ${SCHEMA}"; sqlite3 journal.db "${SCHEMA}"`);
+      sqlite3 wal.db "pragma journal_mode=wal; ${SCHEMA}"; sqlite3 journal.db "${SCHEMA}"; chmod 666 *.db`);
     await takeMonday();
     const programs = [
       await begin(looping(`echo $n >work; ${git} commit -qam $n; sleep 0.05`)),

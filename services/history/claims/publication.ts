@@ -392,7 +392,10 @@ export class TreePublication {
     if (!own || own.type === "directory") return;
     const found = await this.find(path, copy).catch(ignoreNotPlain);
     await using live = found?.live;
-    if (live && seenOf(found?.stat, true) === copy && (await succeeded(volume.rename(taken, live), GONE))) return;
+    if (live && seenOf(found?.stat, true) === copy) {
+      const moving = found?.stat ? this.moveFile(taken, live, found.stat) : volume.rename(taken, live);
+      if (await succeeded(moving, GONE)) return;
+    }
     // An external program has changed the target. If the source has changed since planning too, save it in `aside/`:
     // the history has no copy of it (I4).
     if (own.type !== "file" || own.inode === found?.stat?.inode || seenOf(own, true) === seen) return;

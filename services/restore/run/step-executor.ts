@@ -1,5 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { LockTimeoutError, SafeOperationError } from "../../errors/index.js";
+import {
+  describeUse,
+  type FileInUse,
+  LockTimeoutError,
+  OpenForWritingError,
+  SafeOperationError,
+} from "../../errors/index.js";
 import { locksOfJob } from "../../jobs/job.js";
 import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";
 import { BATCH } from "../../model/async/batches.js";
@@ -12,6 +18,7 @@ import { PART_CHANGES_MAX, type TreeIntent } from "../../model/large-change.js";
 import type { Intent, Lease } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
+import { databaseFilesOf } from "../../model/sqlite-files.js";
 import { LiveAudiences } from "../../read/query/live-audiences.js";
 import { etagOf, outsideEtagOf } from "../../storage/protocol/heads.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
@@ -43,7 +50,8 @@ export class StepExecutor {
   private refusedSinceMs: number | undefined;
   /**
    * Restoring a path may first need a step that removes an entry in its way. If that removal fails, its result is
-   * stored here under the path to restore. The later steps for that path are not run, and report the same result.
+   * stored here under the path to restore. The later steps for that path are not run, and report the same result. The
+   * files of a database that is in use are stored likewise.
    */
   private readonly blocked: SpillMap<FilePath, RestoreStep>;
   /**
@@ -75,11 +83,13 @@ export class StepExecutor {
     // Only a step of `Reopening` can fail here, because it runs before the plan is checked. The job then waits.
     if (step.change) this.standing?.passed?.assertFree(step.path);
     const obstacle = await this.blocked.get(step.serves ?? step.path);
-    if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
+    if (obstacle && step.change)
+      return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
     const startMs = performance.now();
     const result = await this.withRetries(() => this.attempt(step, position, signal), signal).catch(
       (error: unknown) => {
         if (this.isEndedBy(error, signal)) throw error;
+        if (error instanceof OpenForWritingError) return this.leaveInUse(step, error.uses[0]);
         if (isConflict(error) && step.change?.stamp && error.metadata.path === step.change.from)
           return left(step, SOURCE_CHANGED);
         if (isConflict(error)) return this.afterConflict(step, position, signal);
@@ -96,6 +106,14 @@ export class StepExecutor {
     const isOpen = result.action === "FAILED" || result.action === "LEFT";
     if (step.serves && step.action === "DELETED" && isOpen) await this.blocked.set(step.serves, result);
     return result;
+  }
+
+  /** The other files of a database stay, too, even if its program ends before their steps. */
+  private async leaveInUse(step: RestoreStep, use: FileInUse): Promise<RestoreStep> {
+    const leave = (path: FilePath) =>
+      left(step, `${describeUse({ ...use, path })} It was left as it is. End that program, and try again.`);
+    for (const path of use.isDatabase ? databaseFilesOf(step.path) : []) await this.blocked.set(path, leave(path));
+    return leave(step.path);
   }
 
   /** Whether `error` interrupts the whole job. The current step then stays unfinished, and does not count as failed. */

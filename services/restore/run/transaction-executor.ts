@@ -1,10 +1,9 @@
-import { SafeOperationError } from "../../errors/index.js";
+import { OpenForWritingError, SafeOperationError } from "../../errors/index.js";
 import { mayPassAfterMs } from "../../jobs/obstacles.js";
 import { inSlices } from "../../model/async/event-loop.js";
 import { asHint } from "../../model/async/hint.js";
 import type { LargeProgress, TreeIntent } from "../../model/large-change.js";
-import type { FilePath } from "../../model/paths/path.js";
-import { isBelow } from "../../model/paths/path.js";
+import { ancestorsOf, type FilePath, isBelow } from "../../model/paths/path.js";
 import type { Receipt } from "../../model/receipt.js";
 import type { OperationRecord } from "../../model/record.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
@@ -62,6 +61,14 @@ function dropEarlyLinks(intents: Map<FilePath, TreeIntent>, steps: readonly Rest
     if (change?.hardLink?.of && later.has(change.hardLink.of)) intents.delete(path);
 }
 
+/** Takes out the files that programs are writing, and the removals of their directories. */
+function dropInUse(intents: Map<FilePath, TreeIntent>, { uses }: OpenForWritingError): void {
+  for (const path of uses.map((use) => use.path as FilePath)) {
+    intents.delete(path);
+    for (const above of ancestorsOf(path)) if (intents.get(above)?.kind === "REMOVE_DIRECTORY") intents.delete(above);
+  }
+}
+
 /**
  * Runs the steps of a restore in large transactions. Unless space is low, this is only an optimization: a step that is
  * left out of its transaction, for any reason, then runs individually and gets its own result.
@@ -78,8 +85,8 @@ export class TransactionExecutor {
 
   /**
    * Runs `steps` as one transaction, and returns the results of those that need not be run individually. Throws as
-   * `StepExecutor.carryOut` does. A bulk (`isBulk`) transaction gets one attempt, since the caller falls back to
-   * smaller ones.
+   * `StepExecutor.carryOut` does. A bulk (`isBulk`) transaction is repeated only without files in use, since
+   * the caller falls back to smaller ones.
    */
   async carryOut(
     transaction: number,
@@ -115,6 +122,11 @@ export class TransactionExecutor {
         if (executor.isEndedBy(error, signal)) throw error;
         if (isInDoubt(error) || (error instanceof SafeOperationError && error.outcome === "COMMITTED"))
           return new Map(steps.flatMap((step) => (intents.has(step.path) ? [[step, failed(step, error)]] : [])));
+        if (error instanceof OpenForWritingError && repeats < REPEATS_MAX) {
+          dropInUse(intents, error);
+          dropEarlyLinks(intents, steps);
+          continue;
+        }
         if (isBulk) break;
         const path = error instanceof SafeOperationError && mayPassAfterMs(error) === undefined && error.metadata.path;
         if (repeats < REPEATS_MAX && intents.delete(path as FilePath)) {

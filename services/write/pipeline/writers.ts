@@ -2,13 +2,14 @@
  * A replacement cuts off a program that has the file open: its later writes go to a file without a name. Only a write,
  * copy, move or deletion that names the path may do that. Any other change goes in place, or is refused.
  */
+import { LRUCache } from "lru-cache";
 import { OpenForWritingError } from "../../errors/index.js";
 import { type Intent, isForced, type Operation } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { hasSideEnding } from "../../model/sqlite-files.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import { hasGrown } from "../../volume/unchanged.js";
-import { type Stat, unless, type Volume } from "../../volume/volume.js";
+import { isWritten, type Stat, unless, type Volume } from "../../volume/volume.js";
 import { filesInUse, lastingWritersOf } from "./files-in-use.js";
 import { MAY_NOT_WRITE, RestartAppend } from "./in-place/restart-append.js";
 
@@ -74,10 +75,24 @@ async function checkAppend(volume: Volume, operation: Operation, intent: Intent,
   if (isOwn && volume.kind === "local" && !disturbances) return;
   if (obstacle || !isLoneAppend(operation))
     return await assertUnused(volume, path, true, obstacle ?? "the append is part of a transaction");
-  // A log that is shared gets no lease, which could make a program's open fail.
-  const { inode, content, inPlace } = head?.change ?? {};
-  const isShared = (inPlace && inode === stat?.inode) || hasGrown({ inode, sizeBytes: content?.sizeBytes }, stat);
-  if (isShared || isForced(intent)) throw new RestartAppend();
-  await using live = await volume.locate(path);
-  if ((await (isOwn ? lastingWritersOf(volume, live) : volume.writersOf(live))) !== "none") throw new RestartAppend();
+  if (isForced(intent) || (await mayBeShared(volume, path, found, isOwn))) throw new RestartAppend();
+}
+
+const SHARED_LOGS_MAX = 1_000;
+/** The inodes in which this replica has met another writer. They get no further lease, which could make its open fail. */
+const sharedLogs = new WeakMap<Volume, LRUCache<FilePath, bigint>>();
+
+async function mayBeShared(volume: Volume, path: FilePath, { head, stat }: Found, isOwn: boolean): Promise<boolean> {
+  const known = sharedLogs.get(volume) ?? new LRUCache<FilePath, bigint>({ max: SHARED_LOGS_MAX });
+  sharedLogs.set(volume, known);
+  // A file that the service has made may have the number of an earlier one.
+  if (isOwn) known.delete(path);
+  if (known.get(path) === stat?.inode) return true;
+  if (!hasGrown({ inode: head?.change.inode, sizeBytes: head?.change.content?.sizeBytes }, stat)) {
+    await using live = await volume.locate(path);
+    const writers = await (isOwn ? lastingWritersOf(volume, live) : volume.writersOf(live));
+    if (!isWritten(writers)) return writers === "unknown";
+  }
+  known.set(path, stat?.inode);
+  return true;
 }
