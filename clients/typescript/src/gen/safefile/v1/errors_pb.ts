@@ -104,7 +104,7 @@ export enum ErrorReason {
   /**
    * The file does not match the etag or if_revision of the request, because it was changed meanwhile. ABORTED with
    * PreconditionFailure; the metadata has the present revision and etag. Read the file again, then decide again.
-   * FAILED_PRECONDITION for an append or a change of attributes that would replace a file that is open for writing.
+   * FAILED_PRECONDITION for a rollback, patch, append or change of attributes that would take a file from its writer.
    *
    * @generated from enum value: ERROR_REASON_PRECONDITION_FAILED = 7;
    */
