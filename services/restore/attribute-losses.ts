@@ -15,7 +15,8 @@ export async function withLosses(
   receipt: Receipt,
 ): Promise<RestoreStep> {
   // A file that has lost its group may have got a narrower mode than planned.
-  const given = step.isOpened && step.type === "file" && receipt.modesWidened === 0 ? { ...step, isOpened: false } : step;
+  const given =
+    step.isOpened && step.type === "file" && receipt.modesWidened === 0 ? { ...step, isOpened: false } : step;
   const done = receipt.unowned?.has(step.path) ? unowned(given) : given;
   const isStripped = receipt.stripped?.has(step.path) || (await hasOtherAttributes(volume, step));
   return isStripped ? { ...done, isStripped: true } : done;

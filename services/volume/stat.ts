@@ -45,7 +45,19 @@ export const toStat = ({ ino, dev, size, mode, uid, gid, nlink, mtimeNs, ctimeNs
 });
 
 export function packStat(stat: Stat): PackedStat {
-  const { type, inode, device, sizeBytes, mode, isSticky, specialBits = isSticky ? 0o1000 : 0, owner, links, mtimeNs, ctimeNs } = stat;
+  const {
+    type,
+    inode,
+    device,
+    sizeBytes,
+    mode,
+    isSticky,
+    specialBits = isSticky ? 0o1000 : 0,
+    owner,
+    links,
+    mtimeNs,
+    ctimeNs,
+  } = stat;
   return [type, inode, device, sizeBytes, mode | specialBits, owner.uid, owner.gid, links, mtimeNs, ctimeNs];
 }
 

@@ -180,7 +180,8 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
   const COPIES: Record<string, (top: string) => Promise<string>> = {
     import: (top) => run(`import ${top}.tar ${top}/to`),
     "restore --to": (top) => run(`restore ${top}/from --snapshot ${top} --to ${top}/to`),
-    "the plan of restore --to": async (top) => run(applying(await run(`restore ${top}/from --snapshot ${top} --to ${top}/to --dry-run`))),
+    "the plan of restore --to": async (top) =>
+      run(applying(await run(`restore ${top}/from --snapshot ${top} --to ${top}/to --dry-run`))),
     "cp --merge": (top) => run(`cp -r ${top}/from ${top}/to --in-batches --merge`),
     "mv --merge": (top) => run(`mv ${top}/from ${top}/to --in-batches --merge`),
     "put -r": (top) => run(`put -r ${top}/. ${top}/to`),
@@ -220,7 +221,13 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
 
   test("a deploy that replaces a directory does not turn the mask of its ACL into rights of the group", async () => {
     for (const shell of [site.locally, site.outside]) shell("mkdir -m 700 served; echo page >served/page");
-    const entries = [["owner", 7], ["user", 5, COLLEAGUE], ["group", 0], ["mask", 5], ["others", 0]] as const;
+    const entries = [
+      ["owner", 7],
+      ["user", 5, COLLEAGUE],
+      ["group", 0],
+      ["mask", 5],
+      ["others", 0],
+    ] as const;
     await setAcl(`${site.volume}/served`, "access", entries);
     await run("deploy served served --replace-directory");
     assert.equal(site.modeOf("served.releases/1"), "700");
@@ -269,8 +276,7 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
       await run(`snapshot create ${top} ${top}`);
       site.outside(`find ${top}/a -depth -exec chmod ${mode} {} +`);
       const words = `restore ${top} --snapshot ${top}`;
-      if (top === "planned")
-        await site.run(applying((await site.run(`${words} --dry-run`)).said));
+      if (top === "planned") await site.run(applying((await site.run(`${words} --dry-run`)).said));
       else await run(words);
       const expected = top === "planned" ? ["755", "755"] : ["755", "755", "644", "644"];
       const paths = ["a", "a/b", "a/1", "a/b/2"].slice(0, expected.length);

@@ -1231,7 +1231,7 @@ type MutationOptions struct {
 	// Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
 	// file then keeps its permissions; if only the source is executable, those who may read the file may execute it. A new
 	// entry gets `mode`, less what a default ACL denies, or else less all rights of the group or of others if a umask
-	// denies them reading. False sets `mode` as it is.
+	// denies them reading, and for a file less the right of others to write. False sets `mode` as it is.
 	KeepRights    bool `protobuf:"varint,10,opt,name=keep_rights,json=keepRights,proto3" json:"keep_rights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -76,7 +76,7 @@ const (
 	ErrorReason_ERROR_REASON_ARGUMENT_INVALID ErrorReason = 6
 	// The file does not match the etag or if_revision of the request, because it was changed meanwhile. ABORTED with
 	// PreconditionFailure; the metadata has the present revision and etag. Read the file again, then decide again.
-	// FAILED_PRECONDITION for an append or a change of attributes that would replace a file that is open for writing.
+	// FAILED_PRECONDITION for a rollback, patch, append or change of attributes that would take a file from its writer.
 	ErrorReason_ERROR_REASON_PRECONDITION_FAILED ErrorReason = 7
 	// Something is at a path that must be free (if_revision 0, a move or copy without overwrite, an undelete).
 	// ALREADY_EXISTS with ResourceInfo. Choose another name, or allow the call to replace the file.

@@ -77,10 +77,11 @@ type FileOpsServiceClient interface {
 	// upload may still commit its whole content.
 	UploadFile(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadFileRequest, UploadFileResponse], error)
 	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-	// file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
-	// when a program has the file open for writing and the append cannot be made in place.
+	// file is written again, unless the request sets `in_place`, or another program may be writing it, as always on a
+	// network volume. PRECONDITION_FAILED when a program writes the file and the append cannot be made in place.
 	AppendFile(ctx context.Context, in *AppendFileRequest, opts ...grpc.CallOption) (*AppendFileResponse, error)
 	// Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
+	// PRECONDITION_FAILED when another program is writing it.
 	PatchFile(ctx context.Context, in *PatchFileRequest, opts ...grpc.CallOption) (*PatchFileResponse, error)
 	// Deletes a file, link or directory. The content stays as a revision until retention removes it. PATH_NOT_FOUND when
 	// nothing is there. Sockets, pipes and devices go with their directory, and have no revision.
@@ -106,8 +107,8 @@ type FileOpsServiceClient interface {
 	AdoptFile(ctx context.Context, in *AdoptFileRequest, opts ...grpc.CallOption) (*AdoptFileResponse, error)
 	// Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
 	// unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-	// replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
-	// mode or the extended attributes, and nothing below it.
+	// replaced if the kernel says that no program has it open for writing. Otherwise the call is PRECONDITION_FAILED. Of a
+	// directory it changes the mode or the extended attributes, and nothing below it.
 	SetAttributes(ctx context.Context, in *SetAttributesRequest, opts ...grpc.CallOption) (*SetAttributesResponse, error)
 	// Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash.
 	ExecuteTransaction(ctx context.Context, in *ExecuteTransactionRequest, opts ...grpc.CallOption) (*ExecuteTransactionResponse, error)
@@ -373,10 +374,11 @@ type FileOpsServiceServer interface {
 	// upload may still commit its whole content.
 	UploadFile(grpc.ClientStreamingServer[UploadFileRequest, UploadFileResponse]) error
 	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-	// file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
-	// when a program has the file open for writing and the append cannot be made in place.
+	// file is written again, unless the request sets `in_place`, or another program may be writing it, as always on a
+	// network volume. PRECONDITION_FAILED when a program writes the file and the append cannot be made in place.
 	AppendFile(context.Context, *AppendFileRequest) (*AppendFileResponse, error)
 	// Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
+	// PRECONDITION_FAILED when another program is writing it.
 	PatchFile(context.Context, *PatchFileRequest) (*PatchFileResponse, error)
 	// Deletes a file, link or directory. The content stays as a revision until retention removes it. PATH_NOT_FOUND when
 	// nothing is there. Sockets, pipes and devices go with their directory, and have no revision.
@@ -402,8 +404,8 @@ type FileOpsServiceServer interface {
 	AdoptFile(context.Context, *AdoptFileRequest) (*AdoptFileResponse, error)
 	// Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
 	// unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-	// replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
-	// mode or the extended attributes, and nothing below it.
+	// replaced if the kernel says that no program has it open for writing. Otherwise the call is PRECONDITION_FAILED. Of a
+	// directory it changes the mode or the extended attributes, and nothing below it.
 	SetAttributes(context.Context, *SetAttributesRequest) (*SetAttributesResponse, error)
 	// Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash.
 	ExecuteTransaction(context.Context, *ExecuteTransactionRequest) (*ExecuteTransactionResponse, error)

@@ -235,7 +235,10 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const backup = new Backup(volume, journals, heads, store, backups, index.coverage, config, deltas);
   const appending = new Appending(volume, store, digests, config, contents);
   const newLastEntrySearch = () =>
-    lastEntrySearch({ archive, journals, revisions, heads }, async (path) => announcer.hasBelow(path) || index.mayHaveBelow(path));
+    lastEntrySearch(
+      { archive, journals, revisions, heads },
+      async (path) => announcer.hasBelow(path) || index.mayHaveBelow(path),
+    );
   const execute = new Execute(volume, store, config, contents, appending, parentRights, newLastEntrySearch);
   const verify = new Verify(volume, contents);
   const clock = new Clock(

@@ -1,6 +1,6 @@
-import { isNoWider } from "../../model/attributes/directory-access.js";
 import { allOf } from "../../model/async/each.js";
 import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
+import { isNoWider } from "../../model/attributes/directory-access.js";
 import {
   allowedForOwner,
   completedBy,
@@ -180,7 +180,8 @@ export class RestoreComparison {
     if (action !== "RESTORED") return { ...idle, action };
     const stripped = source.isStripped && { isStripped: source.isStripped };
     // A copy shows nothing new if the file that it replaces has the same bytes, and is no more private.
-    const isShown = live?.sha256 && source.sha256 && sameBytes(live.sha256, source.sha256) && isNoWider(source.mode, live.mode);
+    const isShown =
+      live?.sha256 && source.sha256 && sameBytes(live.sha256, source.sha256) && isNoWider(source.mode, live.mode);
     const sourceAudiences = isShown && !kindOf(this.job.request).isInPlace ? [[]] : await this.audiencesOf?.(source);
     const opened = source.type === "file" && live?.type === "file" && widensMode(live.mode, source.mode);
     const step = {

@@ -143,7 +143,10 @@ export class Openings {
     const name = this.dependencies.rights.allows(this.job, "read", path) ? path : "an entry in it";
     const why = `It stays closed, since only it keeps ${name} private, whose mode the job cannot narrow`;
     const causes = "it is excluded, belongs to another user, has a second hard link, or cannot be read";
-    return left(step, `${why}: ${causes}. If others may read it, open the directory with \`safefile chmod\`. Otherwise make that entry private, and repeat the command.`);
+    return left(
+      step,
+      `${why}: ${causes}. If others may read it, open the directory with \`safefile chmod\`. Otherwise make that entry private, and repeat the command.`,
+    );
   }
 
   private async contextOf(directory: FilePath, change: StepChange, signal: AbortSignal): Promise<OpeningContext> {
@@ -169,7 +172,13 @@ export class Openings {
     };
     const scopes = [new TreeGlobs(request), ...(request.snapshot ? [globsOf(request.snapshot)] : [])];
     return {
-      past: new PastDirectories(dependencies, new PastTree(dependencies, point, true), point, this.sources.live, undone),
+      past: new PastDirectories(
+        dependencies,
+        new PastTree(dependencies, point, true),
+        point,
+        this.sources.live,
+        undone,
+      ),
       openMs: isExact ? closedMs : Math.min(point.timeMs, capture?.foundMs ?? point.timeMs),
       signal,
       planned: this.predictedAt,

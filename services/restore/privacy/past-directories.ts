@@ -1,14 +1,14 @@
-import { allOf } from "../../model/async/each.js";
-import { ancestorsOf, parentOf } from "../../model/paths/path.js";
-import { type PastParts } from "../../past/dependencies.js";
-import { SeenParents } from "../../past/seen-parents.js";
-import { type Audience, audienceOf } from "../../model/attributes/audience.js";
 import { LRUCache } from "lru-cache";
+import { allOf } from "../../model/async/each.js";
+import { type Audience, audienceOf } from "../../model/attributes/audience.js";
 import { CLOSED_MODE } from "../../model/attributes/directory-access.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { ancestorsOf, parentOf } from "../../model/paths/path.js";
+import type { PastParts } from "../../past/dependencies.js";
 import type { SourceRevision } from "../../past/past-content.js";
 import type { PastTree } from "../../past/past-tree.js";
+import { SeenParents } from "../../past/seen-parents.js";
 import { rightsOf } from "../../past/stored-rights.js";
 import { type LiveAudiences, type PlannedAccess, UNKNOWN_GID } from "../../read/query/live-audiences.js";
 import type { Point } from "../../read/query/timeline.js";
@@ -51,7 +51,12 @@ export class PastDirectories {
   /** The directories above `path`, from `top` down. */
   above(path: FilePath, top = ""): Promise<PastDirectory[]> {
     const key = `${top.length} ${parentOf(path)}`;
-    const find = () => allOf(ancestorsOf(path).reverse().flatMap((each) => (each.length < top.length ? [] : this.at(each))));
+    const find = () =>
+      allOf(
+        ancestorsOf(path)
+          .reverse()
+          .flatMap((each) => (each.length < top.length ? [] : this.at(each))),
+      );
     return this.ways.get(key) ?? this.ways.set(key, find()).get(key)!;
   }
 

@@ -203,8 +203,8 @@ class FileOpsServiceServicer:
 
     def AppendFile(self, request, context):
         """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-        file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
-        when a program has the file open for writing and the append cannot be made in place.
+        file is written again, unless the request sets `in_place`, or another program may be writing it, as always on a
+        network volume. PRECONDITION_FAILED when a program writes the file and the append cannot be made in place.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -212,6 +212,7 @@ class FileOpsServiceServicer:
 
     def PatchFile(self, request, context):
         """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
+        PRECONDITION_FAILED when another program is writing it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -272,8 +273,8 @@ class FileOpsServiceServicer:
     def SetAttributes(self, request, context):
         """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
         unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-        replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
-        mode or the extended attributes, and nothing below it.
+        replaced if the kernel says that no program has it open for writing. Otherwise the call is PRECONDITION_FAILED. Of a
+        directory it changes the mode or the extended attributes, and nothing below it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

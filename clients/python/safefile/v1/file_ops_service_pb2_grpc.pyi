@@ -69,11 +69,13 @@ class FileOpsServiceStub:
     """
     AppendFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]
     """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-    file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
-    when a program has the file open for writing and the append cannot be made in place.
+    file is written again, unless the request sets `in_place`, or another program may be writing it, as always on a
+    network volume. PRECONDITION_FAILED when a program writes the file and the append cannot be made in place.
     """
     PatchFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.PatchFileRequest, _file_ops_service_pb2.PatchFileResponse]
-    """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file."""
+    """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
+    PRECONDITION_FAILED when another program is writing it.
+    """
     DeleteFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.DeleteFileRequest, _file_ops_service_pb2.DeleteFileResponse]
     """Deletes a file, link or directory. The content stays as a revision until retention removes it. PATH_NOT_FOUND when
     nothing is there. Sockets, pipes and devices go with their directory, and have no revision.
@@ -103,8 +105,8 @@ class FileOpsServiceStub:
     SetAttributes: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.SetAttributesRequest, _file_ops_service_pb2.SetAttributesResponse]
     """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
     unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-    replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
-    mode or the extended attributes, and nothing below it.
+    replaced if the kernel says that no program has it open for writing. Otherwise the call is PRECONDITION_FAILED. Of a
+    directory it changes the mode or the extended attributes, and nothing below it.
     """
     ExecuteTransaction: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.ExecuteTransactionRequest, _file_ops_service_pb2.ExecuteTransactionResponse]
     """Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash."""
@@ -154,11 +156,13 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     """
     AppendFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]  # type: ignore[assignment]
     """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-    file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
-    when a program has the file open for writing and the append cannot be made in place.
+    file is written again, unless the request sets `in_place`, or another program may be writing it, as always on a
+    network volume. PRECONDITION_FAILED when a program writes the file and the append cannot be made in place.
     """
     PatchFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.PatchFileRequest, _file_ops_service_pb2.PatchFileResponse]  # type: ignore[assignment]
-    """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file."""
+    """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
+    PRECONDITION_FAILED when another program is writing it.
+    """
     DeleteFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.DeleteFileRequest, _file_ops_service_pb2.DeleteFileResponse]  # type: ignore[assignment]
     """Deletes a file, link or directory. The content stays as a revision until retention removes it. PATH_NOT_FOUND when
     nothing is there. Sockets, pipes and devices go with their directory, and have no revision.
@@ -188,8 +192,8 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     SetAttributes: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.SetAttributesRequest, _file_ops_service_pb2.SetAttributesResponse]  # type: ignore[assignment]
     """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
     unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-    replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
-    mode or the extended attributes, and nothing below it.
+    replaced if the kernel says that no program has it open for writing. Otherwise the call is PRECONDITION_FAILED. Of a
+    directory it changes the mode or the extended attributes, and nothing below it.
     """
     ExecuteTransaction: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.ExecuteTransactionRequest, _file_ops_service_pb2.ExecuteTransactionResponse]  # type: ignore[assignment]
     """Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash."""
@@ -284,8 +288,8 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_file_ops_service_pb2.AppendFileResponse, _abc.Awaitable[_file_ops_service_pb2.AppendFileResponse]]:
         """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none. The whole
-        file is written again, unless the request sets `in_place`, or another program writes to the file. PRECONDITION_FAILED
-        when a program has the file open for writing and the append cannot be made in place.
+        file is written again, unless the request sets `in_place`, or another program may be writing it, as always on a
+        network volume. PRECONDITION_FAILED when a program writes the file and the append cannot be made in place.
         """
 
     @_abc_1.abstractmethod
@@ -294,7 +298,9 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _file_ops_service_pb2.PatchFileRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_file_ops_service_pb2.PatchFileResponse, _abc.Awaitable[_file_ops_service_pb2.PatchFileResponse]]:
-        """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file."""
+        """Replaces parts of a file. Readers see all edits or none. PATH_NOT_FOUND when there is no file.
+        PRECONDITION_FAILED when another program is writing it.
+        """
 
     @_abc_1.abstractmethod
     def DeleteFile(
@@ -366,8 +372,8 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_file_ops_service_pb2.SetAttributesResponse, _abc.Awaitable[_file_ops_service_pb2.SetAttributesResponse]]:
         """Changes the mode, modification time or extended attributes of a file, as one revision. The file keeps its inode,
         unless it has a second hard link, a special mode bit or a capability, or the service may not change it. Such a file is
-        replaced, or the call is PRECONDITION_FAILED when a program has it open for writing. Of a directory it changes the
-        mode or the extended attributes, and nothing below it.
+        replaced if the kernel says that no program has it open for writing. Otherwise the call is PRECONDITION_FAILED. Of a
+        directory it changes the mode or the extended attributes, and nothing below it.
         """
 
     @_abc_1.abstractmethod

@@ -242,7 +242,7 @@ pub struct MutationOptions {
     /// Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
     /// file then keeps its permissions; if only the source is executable, those who may read the file may execute it. A new
     /// entry gets `mode`, less what a default ACL denies, or else less all rights of the group or of others if a umask
-    /// denies them reading. False sets `mode` as it is.
+    /// denies them reading, and for a file less the right of others to write. False sets `mode` as it is.
     #[prost(bool, tag="10")]
     pub keep_rights: bool,
 }
@@ -1007,7 +1007,7 @@ pub enum ErrorReason {
     ArgumentInvalid = 6,
     /// The file does not match the etag or if_revision of the request, because it was changed meanwhile. ABORTED with
     /// PreconditionFailure; the metadata has the present revision and etag. Read the file again, then decide again.
-    /// FAILED_PRECONDITION for an append or a change of attributes that would replace a file that is open for writing.
+    /// FAILED_PRECONDITION for a rollback, patch, append or change of attributes that would take a file from its writer.
     PreconditionFailed = 7,
     /// Something is at a path that must be free (if_revision 0, a move or copy without overwrite, an undelete).
     /// ALREADY_EXISTS with ResourceInfo. Choose another name, or allow the call to replace the file.

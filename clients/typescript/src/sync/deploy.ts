@@ -119,7 +119,10 @@ async function deployOnce(
   const switching = [releases.linkStep(release), releases.noteStep(release, previous)];
   if (isAdopted) {
     const { plainMode } = await context.client.stat(path, { signal: context.signal });
-    switching.push(...adoptionSteps(target, releases.pathOf(previous!), plainMode), releases.noteStep(previous!, undefined));
+    switching.push(
+      ...adoptionSteps(target, releases.pathOf(previous!), plainMode),
+      releases.noteStep(previous!, undefined),
+    );
   }
   const results: MutationResult[] = [];
   try {

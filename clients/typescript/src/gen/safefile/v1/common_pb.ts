@@ -546,7 +546,7 @@ export type MutationOptions = Message<"safefile.v1.MutationOptions"> & {
    * Takes the `mode` of each write and each new directory as that of a source that is copied, as cp(1) does. An existing
    * file then keeps its permissions; if only the source is executable, those who may read the file may execute it. A new
    * entry gets `mode`, less what a default ACL denies, or else less all rights of the group or of others if a umask
-   * denies them reading. False sets `mode` as it is.
+   * denies them reading, and for a file less the right of others to write. False sets `mode` as it is.
    *
    * @generated from field: bool keep_rights = 10;
    */
