@@ -8,7 +8,7 @@ export const OTHER_PROGRAM_PLANTS: readonly Plant[] = [
     file: "services/storage/protocol/replacement.js",
     text: "holding(live, held)",
     planted: "live",
-    says: /saves by rename before call \d+, \w+: its write is lost/,
+    says: /-\s+.saved./,
   },
   {
     suite: "open files",

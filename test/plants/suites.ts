@@ -131,7 +131,7 @@ export const SUITES = {
     env: { SAFEFILE_TEST_TOUR_STEPS: "snapshots in turn" },
     needsDisk: true,
   },
-  "saves by rename": { file: "test/outside/each-call.test.js", env: {}, only: "saves by rename", isInProcess: true },
+  "saves by rename": { file: "test/outside/last-check.test.js", env: {}, only: "save by rename", isInProcess: true },
   "open files": { file: "test/outside/open-files.test.js", env: {}, only: "last check", isInProcess: true },
   tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl|rises without", isInProcess: true },
   dependents: { file: "test/locks/client-locks/dependents.test.js", env: {}, isInProcess: true },
