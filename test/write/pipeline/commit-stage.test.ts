@@ -129,7 +129,13 @@ test("I1/I5: the record is durable before the commit point, and every step follo
   t.mock.timers.enable({ apis: ["Date"], now: 9 });
   const { run, log, announced, attempt } = start(write({ content: CONTENT, revision: 2 }));
   const { record, ...receipt } = await run();
-  assert.deepEqual(receipt, { operation: ID, requestId: "request", replayed: false, modesWidened: 0, hardLinksSplit: 0 });
+  assert.deepEqual(receipt, {
+    operation: ID,
+    requestId: "request",
+    replayed: false,
+    modesWidened: 0,
+    hardLinksSplit: 0,
+  });
   assert.deepEqual(log, [
     ...["held", "append", "journaled", "commit", "finish", "closed", "announced", "committed"],
     `remembered f ${ID}`,
