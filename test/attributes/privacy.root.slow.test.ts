@@ -3,7 +3,7 @@
  * command adds a row that all commands must pass.
  */
 import assert from "node:assert/strict";
-import { chownSync, statSync } from "node:fs";
+import { chownSync, closeSync, openSync, statSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
 import { IS_ROOT } from "../support/ordinary-user.js";
@@ -68,6 +68,14 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
   const SECRETS: Record<string, { path: string; make(path: string): unknown; flags?: string; staysClosed?: true }> = {
     "a write": { path: "new", make: (path) => site.client.write(path, "secret") },
     "another program": { path: "new", make: (path) => site.outside(`echo secret >${path}`) },
+    "a program that keeps it open": {
+      path: "new",
+      make(path) {
+        site.outside(`echo secret >${path}`);
+        const fd = openSync(`${site.volume}/${path}`, "a");
+        cleanup.defer(() => closeSync(fd));
+      },
+    },
     "a new subdirectory": { path: "in/new", make: (path) => site.client.write(path, "secret") },
     "a directory that is moved in": {
       path: "moved/new",

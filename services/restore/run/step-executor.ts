@@ -275,6 +275,8 @@ export class StepExecutor {
   /** Adds what the planner saw at the path to an intent. */
   private guarded(plain: Intent, { seen, seenHardLinkId, discards }: RestoreStep): Intent {
     const intent = seenHardLinkId ? { ...plain, linkedInode: inodeOfHardLink(seenHardLinkId) } : plain;
+    // A narrower mode is right for any content, also for that of a log that has grown meanwhile.
+    if (intent.kind === "ATTRIBUTES") return intent;
     if (intent.keepsDirectory || (!this.isGuarded && !discards && intent.kind !== "MAKE_DIRECTORY")) return intent;
     return isFileState(seen)
       ? { ...intent, precondition: { etag: seen, ifRevision: undefined } }

@@ -15,7 +15,7 @@ import { MAY_NOT_WRITE, RestartAppend } from "./in-place/restart-append.js";
 
 /** Whether the change must leave a file to a program that writes it, and has no way to change it in place. */
 export const yieldsToWriters = ({ kind }: Pick<Intent, "kind">, { isRestore }: Pick<Operation, "isRestore">): boolean =>
-  isRestore === true || kind === "RESTORE" || kind === "ROLLBACK" || kind === "PATCH";
+  (isRestore === true && kind !== "ATTRIBUTES") || kind === "RESTORE" || kind === "ROLLBACK" || kind === "PATCH";
 
 /** Whether the change needs `checkWriters`. A change of attributes learns only later whether it needs a new file. */
 export const mindsWriters = (intent: Intent, operation: Operation): boolean =>
