@@ -24,7 +24,7 @@ import { type CommitCall, passCommitPoint } from "./commit-point.js";
 import type { Expected } from "./expected.js";
 import { fastPathCounts } from "./fast-path/counts.js";
 import { fastPathOf } from "./fast-path/fast-path.js";
-import { type CommitTarget, FAST_PATH_PATHS_MAX, type Prefill } from "./fast-path/jobs.js";
+import { type CommitTarget, FAST_PATH_PATHS_MAX, NOT_LOCATED, type Prefill } from "./fast-path/jobs.js";
 import { LastCheck } from "./last-check.js";
 import { followsCopy } from "./moved-files.js";
 import { committedName, fencedName, removeTree, stagedName } from "./names.js";
@@ -296,7 +296,10 @@ export class Attempt implements AsyncDisposable {
   private commitDirectory(): Promise<void> {
     const target = this.volume.kind === "local" && this.record && directoryTarget(this.record);
     const committed = this.volume.control(committedName(this.operation));
-    return target ? this.publishOnFastPath(target, false) : this.commitAlone("rename", committed);
+    if (!target) return this.commitAlone("rename", committed);
+    return this.publishOnFastPath(target, false).catch((error) =>
+      codeOf(error) === NOT_LOCATED ? this.commitAlone("rename", committed) : Promise.reject(error),
+    );
   }
 
   private publish(by: CommitCall, live: LiveName, keepsBaton: boolean): Promise<void> {

@@ -56,7 +56,7 @@ export const owners: Chapter = {
       await assertOwners((uid) => uid);
     }
     await run("snapshot create shared owned");
-    await run("append shared/bob.txt", { stdin: "more\n" });
+    await run("put - shared/bob.txt", { stdin: "other\n" });
     await run("rm shared/carol.txt");
     const { ownersNotKept = 0 } = (await run("restore shared --tree --snapshot owned --json")).last;
     assert.equal(ownersNotKept, IS_ROOT ? 2 : 0);

@@ -117,6 +117,12 @@ export interface PublishJob<File = Handle, Live = LiveName, Found = Stat> {
   readonly batons: readonly (readonly [taken: string, finished: string])[];
 }
 
+/**
+ * The code of the error with which `publish` declines, before the commit point. The thread does not open every directory
+ * that the volume does, such as one named `.snapshots`, so that says nothing about the file.
+ */
+export const NOT_LOCATED = "NOT_LOCATED";
+
 export interface Published<Held = HeldFile> {
   /**
    * How far the job got. "published": every live path is changed, and the temporary names are removed. "finished": the

@@ -5,7 +5,7 @@ import { isUnwritten } from "../../../volume/unchanged.js";
 import { holding, type Name, NotPlainError, type Stat, vacant } from "../../../volume/volume.js";
 import { passCommitPoint } from "../commit-point.js";
 import { type Expected, isAsExpected, isInUse, isTakenAsExpected } from "../expected.js";
-import type { CommitTarget, Published, PublishJob } from "./jobs.js";
+import { type CommitTarget, NOT_LOCATED, type Published, type PublishJob } from "./jobs.js";
 
 /** Ends the job. `Attempt` and `Resolver` know what to do about a file that another program has changed. */
 const CHANGED = new Error("another program has changed the file");
@@ -27,6 +27,7 @@ export async function publish<Held extends DiskHeld>(
   const check = async (each: Expected): Promise<void> => {
     await using located = target.by === "directory" ? await locateIfThere(disk, each.path) : undefined;
     const live = target.by === "directory" ? located : target.live;
+    if (!live && each.stat) throw Object.assign(new Error("the job cannot open the directory"), { code: NOT_LOCATED });
     const isUsed = each.yieldsTo && live && (await isInUse(disk, each, live));
     if (target.by === "rename") held = await disk.hold(target.live);
     const now = target.by === "rename" ? ifNamed(await held?.stat()) : live && (await disk.stat(live));
@@ -59,8 +60,7 @@ export async function publish<Held extends DiskHeld>(
 }
 
 /**
- * Undefined if the directory cannot be opened. For a new file, the publication then makes it. For any other, the change
- * begins again, and learns why.
+ * Undefined if the directory cannot be opened. For a new file, the publication then makes it.
  */
 const locateIfThere = (disk: Disk, path: FilePath): Promise<DiskLive | undefined> =>
   asHint(Promise.resolve().then(() => disk.locate(path)));
