@@ -16,6 +16,7 @@ export const COMMITS = {
   "0.5.0": "36f0379ced7f8e43728930bf78301ab92328d561",
   "0.6.0": "b0c686b4f1057951d874dfc11f8258e6e2f6e3ce",
   "0.7.0": "4685bf0a560f4e785c21c99c3b30138f7d3c2256",
+  "0.8.0": "d89b3ca48a502deefabc7de8396061ceb9bb1d24",
 };
 
 const dist = fileURLToPath(new URL("../../", import.meta.url));
