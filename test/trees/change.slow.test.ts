@@ -115,9 +115,9 @@ test("one step that cannot be made leaves everything as it was", async () => {
 
 test("I5: a repeated request gets its first result without sending contents, also after Redis has lost everything", async () => {
   let reads = 0;
-  const data = () => {
+  const data = function* () {
     reads += 1;
-    return [Buffer.from("1")];
+    yield Buffer.from("1");
   };
   const steps = [write("again/a", "", { data, sizeBytes: 1, sha256: createHash("sha256").update("1").digest() })];
   const first = await client.changeTree(steps, { requestId: "again" });
