@@ -64,7 +64,7 @@ export class OpenForWritingError extends ValidationError {
     const obstacle = reason ? ` The file cannot be changed in place, because ${reason}.` : "";
     const remedy =
       use.writers === "unknown"
-        ? "correct that, or write the whole file anew while no program uses it"
+        ? "correct that, give the replica CAP_LEASE if the volume is local, or write the whole file anew while no program uses it"
         : `${reason ? "correct that, or " : ""}repeat the change when the program has ended`;
     super(
       "PRECONDITION_FAILED",

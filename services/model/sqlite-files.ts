@@ -10,6 +10,11 @@ const SQLITE_MAGIC = {
 } as const;
 export const SQLITE_MAGIC_BYTES = 8;
 
+/** A database consists of whole pages, whose size is a multiple of this. */
+const PAGE_BYTES_MIN = 512;
+
+export const mayBeDatabase = (sizeBytes: number): boolean => sizeBytes > 0 && sizeBytes % PAGE_BYTES_MIN === 0;
+
 const SIDE_ENDING = /(?<=[^/])-(wal|journal|shm)$/;
 
 export const hasSideEnding = (path: string): boolean => SIDE_ENDING.test(path);

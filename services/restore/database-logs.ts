@@ -1,15 +1,18 @@
 /**
  * SQLite applies a WAL or rollback journal to whichever database file lies beside it. So a newer log can revert or
- * corrupt a restored database. This file finds such logs.
+ * corrupt a restored database, and without the log of its time a database may lack commits. This file finds such logs.
  */
 
 import { PathNotFoundError } from "../errors/index.js";
 import { allOf } from "../model/async/each.js";
+import { asHint } from "../model/async/hint.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, problemOfPath } from "../model/paths/path.js";
 import { beginsAsSqlite, SQLITE_MAGIC_BYTES } from "../model/sqlite-files.js";
+import type { SourceRevision } from "../past/past-content.js";
 import type { Files } from "../read/query/files.js";
 import { codeOf } from "../volume/volume.js";
+import type { RestoreDependencies } from "./dependencies.js";
 
 /** SQLite applies no file that does not begin as a log, so a name alone proves nothing. */
 const ENDINGS = ["-wal", "-journal"];
@@ -33,8 +36,10 @@ const NO_LOG = ["ENOENT", "ENOTDIR", "ENAMETOOLONG", "EACCES"];
 
 export interface DatabaseLog {
   readonly path: FilePath;
-  /** Undefined if the path could not be examined. */
+  /** Undefined if the path could not be examined, or `isGone`. */
   readonly live?: FileInfo;
+  /** The path has no log now, but should have one after the restore. */
+  readonly isGone?: true;
   /** What to say if the log stays. */
   readonly warning: string;
 }
@@ -61,4 +66,25 @@ export async function logsAmong(files: Pick<Files, "peekAll" | "open">, paths: r
   const alone = (path: FilePath): Promise<DatabaseLog[]> =>
     among([path]).catch((error: unknown) => (NO_LOG.includes(codeOf(error) ?? "") ? [] : doubt(path)));
   return await among(paths).catch(async () => (await allOf(paths.map(alone))).flat());
+}
+
+export const goneLog = (path: FilePath): DatabaseLog => ({
+  path,
+  isGone: true,
+  warning: `${path} was not restored, and its database is incomplete without it. Restore that file, too, before you open the database.`,
+});
+
+/** Whether the source of a restore begins as a log. One that cannot be read counts, so that its step reports the cause. */
+export async function wasLog(
+  { files, revisions, store }: Pick<RestoreDependencies, "files" | "revisions" | "store">,
+  { path, type, sizeBytes, revision, stamp }: SourceRevision,
+): Promise<boolean> {
+  if (type !== "file" || sizeBytes < SQLITE_MAGIC_BYTES) return false;
+  if (stamp) return (await logsAmong(files, [path as FilePath])).length > 0;
+  const begins = async (): Promise<boolean> => {
+    const { content } = await revisions.find(path as FilePath, revision);
+    const chunks = content ? await Array.fromAsync(store.read(content, 0, SQLITE_MAGIC_BYTES)) : [];
+    return beginsAsSqlite(path, Buffer.concat(chunks));
+  };
+  return (await asHint(begins())) ?? true;
 }

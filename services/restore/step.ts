@@ -1,3 +1,4 @@
+import { describeUse, type FileInUse } from "../errors/index.js";
 /** The types that make up the plan of a restore, an undo or an import. All of them are stored as JSON. */
 
 import { errorOf, type StoredError, storedError } from "../jobs/stored-error.js";
@@ -230,3 +231,6 @@ export interface RestorePlan {
   readonly after: Items<DirectoryState>;
   readonly drops?: Items<Drop> | undefined;
 }
+
+export const inUseNote = (use: FileInUse): string =>
+  `${describeUse(use)} It was left as it is. End that program, and try again.`;

@@ -68,6 +68,54 @@ test("a restored SQLite database is not paired with a newer log", async (t) => {
         assert.deepEqual([code, rowsIn(tree)], [0, 2], stderr);
       });
 
+  await t.test("the log of the point comes back if the program has ended and deleted it", async () => {
+    const ways = { name: ["g/db"], glob: ["g", "--tree", "--include", "db"], copy: ["g/db", "--to", "g-copy/db"] };
+    change("g", "insert into t values (1), (2)");
+    await client.snapshots.create("g", "g");
+    const asOf = ["--as-of-operation", (await client.write("g/mark", Buffer.from(""))).operationId];
+    for (const point of [["--snapshot", "g"], asOf])
+      for (const [way, args] of Object.entries(ways)) {
+        change("g", `delete from t; ${CHECKPOINT}`);
+        for (const path of ["g/db-wal", "g-copy"]) fs.rmSync(`${volume}/${path}`, { force: true, recursive: true });
+        const { code, stderr } = await run("restore", ...args, ...point);
+        assert.deepEqual([way, code, rowsIn(way === "copy" ? "g-copy" : "g")], [way, 0, 2], stderr);
+      }
+    fs.rmSync(`${volume}/g/db-wal`, { force: true });
+    const { code, stderr } = await run("restore", "g", "--tree", "--snapshot", "g", "--exclude", "*-wal");
+    assert.deepEqual([code, exists("g/db-wal")], [7, false]);
+    assert.match(stderr, /g\/db-wal was not restored/);
+  });
+
+  await t.test("a log that is gone stays away from a later revision of its database", async () => {
+    await ruined("h", { before: "" });
+    fs.rmSync(`${volume}/h/db-wal`);
+    await client.write("h/db", fs.readFileSync(`${volume}/h/db`));
+    const { operationId } = await client.write("h/mark", Buffer.from(""));
+    await client.remove("h/db");
+    assert.equal((await run("restore", "h/db", "--as-of-operation", operationId)).code, 0);
+    assert.deepEqual([exists("h/db"), exists("h/db-wal")], [true, false]);
+  });
+
+  await t.test(
+    "the undo of a move leaves both ends of a file in use, and all files of a changed database",
+    async () => {
+      change("from", "insert into t values (1)");
+      fs.writeFileSync(`${volume}/from/log`, "line\n");
+      await client.snapshots.create("from", "from");
+      const { operationId } = JSON.parse((await run("mv", "from", "to", "--json")).stdout);
+      change("to", "insert into t values (2)");
+      const log = fs.openSync(`${volume}/to/log`, "a");
+      const undo = () => run("undo", "--operation", operationId);
+      const held = await undo().finally(() => fs.closeSync(log));
+      assert.deepEqual([held.code, exists("from/log"), exists("from/db"), rowsIn("to")], [7, false, false, 2]);
+      assert.equal((await undo()).code, 7);
+      assert.deepEqual(
+        [exists("from/log"), exists("to/log"), exists("from/db"), rowsIn("to")],
+        [true, false, false, 2],
+      );
+    },
+  );
+
   await t.test("a restore to another path, and a rollback", async () => {
     await ruined("b");
     change("c", `insert into t values (1); ${CHECKPOINT} delete from t`);
@@ -99,5 +147,10 @@ test("a restored SQLite database is not paired with a newer log", async (t) => {
     change("e", "insert into t values (1)");
     assert.equal((await run("restore", "e", "--tree", "--snapshot", "e")).code, 0);
     assert.deepEqual([exists("e/travel-journal"), rowsIn("e")], [true, 1]);
+    for (const name of ["trip", "trip-journal"]) await client.write(`f/${name}`, randomBytes(512));
+    await client.snapshots.create("f", "f");
+    for (const name of ["trip", "trip-journal"]) await client.remove(`f/${name}`);
+    assert.equal((await run("restore", "f/trip", "--snapshot", "f")).code, 0);
+    assert.deepEqual([exists("f/trip"), exists("f/trip-journal")], [true, false]);
   });
 });

@@ -1,12 +1,13 @@
 import { BATCH } from "../../model/async/batches.js";
 import { batchesOf } from "../../model/async/each.js";
 import { chained, type Items } from "../../model/async/sequences.js";
-import { type FilePath, isBelow } from "../../model/paths/path.js";
-import type { PastTree } from "../../past/past-tree.js";
+import { type FilePath, isBelow, problemOfPath } from "../../model/paths/path.js";
+import { mayBeDatabase } from "../../model/sqlite-files.js";
+import type { PastPath, PastTree } from "../../past/past-tree.js";
 import { globsOf, omitsAny } from "../../read/query/snapshot-scope.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
 import type { Spill, SpillSet } from "../../volume/spill/spill.js";
-import { type DatabaseLog, databaseOf, isDatabaseLog, logsAmong, logsOf } from "../database-logs.js";
+import { type DatabaseLog, databaseOf, goneLog, isDatabaseLog, logsAmong, logsOf, wasLog } from "../database-logs.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreJob } from "../job.js";
 import { kindOf } from "../kinds.js";
@@ -19,7 +20,8 @@ const REMOVED = "SQLite would have applied this newer log to the restored databa
 /**
  * Takes the log of a SQLite database back together with that database, also if the restore has not selected the log, or
  * deletes nothing else. The log gets its content of the point, or is deleted. That happens only after the database has
- * come back, since the log may hold the last commits of a database that stays.
+ * come back, since the log may hold the last commits of a database that stays. A log of the point that is gone by now
+ * comes back likewise.
  */
 export class NewerLogs {
   /** The paths that may hold a log which the restore would leave behind. */
@@ -49,13 +51,25 @@ export class NewerLogs {
   /** Returns `wanted` with the steps for the logs. */
   async addTo(wanted: Items<RestoreStep>, selection: Selection, comparison: RestoreComparison) {
     const { dependencies, job, spill, suspects } = this;
-    for await (const step of wanted) for (const log of await this.suspectsOf(step)) await suspects.add(log);
+    using ofDatabases = spill.set<FilePath>();
+    for await (const step of wanted)
+      for (const log of await this.suspectsOf(step)) {
+        await suspects.add(log);
+        if (!job.request.rescue && log !== step.path && mayBeDatabase(step.sizeBytes)) await ofDatabases.add(log);
+      }
     if (suspects.size === 0) return wanted;
+    const logsIn = async (paths: readonly FilePath[]): Promise<DatabaseLog[]> => {
+      const live = await logsAmong(dependencies.files, paths);
+      const found = new Set(live.map(({ path }) => path));
+      const others: FilePath[] = [];
+      for (const path of paths) if (!found.has(path) && (await ofDatabases.has(path))) others.push(path);
+      return [...live, ...(await this.goneAmong(others))];
+    };
     using logs = spill.list<FilePath>();
     const actions = spill.map<FilePath, RestoreStep["action"] | "">();
     for await (const batch of batchesOf(suspects.keys(), BATCH)) {
       const readable = batch.filter((path) => dependencies.rights.allows(job, "read", path));
-      for (const { path } of await logsAmong(dependencies.files, readable)) {
+      for (const { path } of await logsIn(readable)) {
         await logs.push(path);
         for (const each of [path, databaseOf(path)]) await actions.set(each, "");
       }
@@ -64,7 +78,7 @@ export class NewerLogs {
     for await (const { path, action } of wanted) if (await actions.has(path)) await actions.set(path, action);
     const added = spill.list<RestoreStep>();
     for await (const batch of batchesOf(logs, BATCH))
-      for (const log of await logsAmong(dependencies.files, batch)) {
+      for (const log of await logsIn(batch)) {
         const [own, ofDatabase] = [await actions.get(log.path), await actions.get(databaseOf(log.path))];
         if (own && own !== "LEFT" && own !== "KEPT") continue;
         const step = await this.stepOf(log, ofDatabase || undefined, comparison);
@@ -87,6 +101,37 @@ export class NewerLogs {
     const outside: FilePath[] = [];
     for (const log of this.globs.length > 0 ? logsOf(path) : []) if (!(await this.selects(log))) outside.push(log);
     return outside;
+  }
+
+  /** Those of `paths` whose source was a log at the point. */
+  private async goneAmong(paths: readonly FilePath[]): Promise<DatabaseLog[]> {
+    const { dependencies, job } = this;
+    const logs: DatabaseLog[] = [];
+    const sources: FilePath[] = [];
+    const targets: FilePath[] = [];
+    for (const path of paths) {
+      const source = this.sourceOf(path);
+      if (problemOfPath(source) || !dependencies.rights.allows(job, "read", source)) continue;
+      if (!(await this.isInSnapshot(source))) continue;
+      sources.push(source);
+      targets.push(path);
+    }
+    for (const [at, then] of (sources.length > 0 ? await this.past.of(sources) : []).entries())
+      if (then.held.is === "content" && (await wasLog(dependencies, then.held.source)) && (await this.fits(then)))
+        logs.push(goneLog(targets[at] as FilePath));
+    return logs;
+  }
+
+  /**
+   * Whether the history has a log and its database as one state. SQLite may have deleted the log unseen, before the
+   * database got a further revision, which the log would corrupt.
+   */
+  private async fits({ path, held, isCaptured }: PastPath): Promise<boolean> {
+    if (this.job.request.snapshot) return true;
+    const [database] = await this.past.of([databaseOf(path)]);
+    if (held.is !== "content" || database?.held.is !== "content") return false;
+    if (held.source.stamp) return true;
+    return isCaptured && database.revision?.isCaptured ? true : held.source.timeMs >= database.held.source.timeMs;
   }
 
   /** `ofDatabase` is the action of the database's step. An unchanged file may have none. */
@@ -113,7 +158,7 @@ export class NewerLogs {
     const [step] = await comparison.stepsOf([{ target: log.path, source: content }]);
     if (!step || step.action === "UNCHANGED") return undefined;
     const isInDoubt = !log.live || (!isRestored && (held?.is === "unknown" || then?.isAhead));
-    if (isInDoubt || !mayReplace || (await this.isExcluded(source))) return stays;
+    if ((!log.isGone && (isInDoubt || !mayReplace)) || (await this.isExcluded(source))) return stays;
     const note = step.action === "DELETED" ? REMOVED : step.note;
     return { ...step, note, ...(isRestored && step.change && { round: 1, follows: database }) };
   }

@@ -1,11 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  describeUse,
-  type FileInUse,
-  LockTimeoutError,
-  OpenForWritingError,
-  SafeOperationError,
-} from "../../errors/index.js";
+import { type FileInUse, LockTimeoutError, OpenForWritingError, SafeOperationError } from "../../errors/index.js";
 import { locksOfJob } from "../../jobs/job.js";
 import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";
 import { BATCH } from "../../model/async/batches.js";
@@ -31,7 +25,7 @@ import { kindOf, SINCE_PLAN } from "../kinds.js";
 import { NOT_EMPTY } from "../plan/layout.js";
 import { Arrivals } from "../privacy/arrivals.js";
 import { isTouchedSince } from "../space/listed-drops.js";
-import { failed, isFileState, left, type RestoreStep, type StepChange, stateOf } from "../step.js";
+import { failed, inUseNote, isFileState, left, type RestoreStep, type StepChange, stateOf } from "../step.js";
 import { inTransaction } from "../transactions.js";
 import { DROPPED, UNDO_TO } from "../undo/undo-history.js";
 
@@ -110,8 +104,7 @@ export class StepExecutor {
 
   /** The other files of a database stay, too, even if its program ends before their steps. */
   private async leaveInUse(step: RestoreStep, use: FileInUse): Promise<RestoreStep> {
-    const leave = (path: FilePath) =>
-      left(step, `${describeUse({ ...use, path })} It was left as it is. End that program, and try again.`);
+    const leave = (path: FilePath) => left(step, inUseNote({ ...use, path }));
     for (const path of use.isDatabase ? databaseFilesOf(step.path) : []) await this.blocked.set(path, leave(path));
     return leave(step.path);
   }

@@ -124,6 +124,10 @@ export class UndoMoves {
     return undo;
   }
 
+  get hasPairs(): boolean {
+    return this.sources.size > 0;
+  }
+
   /**
    * Given `paths` that are not reverted, marks the other ends of their moves likewise, transitively. Returns whether it
    * marked any.

@@ -26,6 +26,7 @@ import { RecordedParents } from "../recorded-parents.js";
 import type { Cause } from "../request.js";
 import { blank, failed, left, marked, type RestorePlan, type RestoreStep, seenOf } from "../step.js";
 import { endsOf } from "./ends-of.js";
+import { heldAmong } from "./held-steps.js";
 import { OtherEnds } from "./other-ends.js";
 import { UndoCapture } from "./undo-capture.js";
 import { UndoHistory, type UndoRevision } from "./undo-history.js";
@@ -84,12 +85,13 @@ export class Undo {
     using wanted = spill.list<RestoreStep>();
     using kept = spill.list<FilePath>();
     const spared = new Spared(this.job.request);
-    for await (const { steps } of chained(found, others))
-      for (const step of steps) {
-        const isSpared = await spared.isDeletedBy(step);
-        if (isSpared) await kept.push(step.path);
-        await wanted.push(isSpared ? left(step, SPARED) : step);
-      }
+    using all = await spill.listOf(flattened(mapped(chained(found, others), ({ steps }) => steps)));
+    using held = await heldAmong(dependencies, spill, all, paired.hasPairs);
+    for await (const step of all) {
+      const why = (await spared.isDeletedBy(step)) ? SPARED : step.change && (await held.get(step.path));
+      if (why) await kept.push(step.path);
+      await wanted.push(why ? left(step, why) : step);
+    }
     await paired.keepWith(kept);
     await this.hardLinks.addSurvivors(dependencies, this.job, this.stop);
     const arranged = await this.arrange(await this.hardLinks.applyTo(wanted), paired);

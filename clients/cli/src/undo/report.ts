@@ -77,7 +77,7 @@ export class Report {
     if (this.isDryRun && restored + deleted > 0)
       this.output.note(`${this.output.proposal`apply-plan ${undoId}`} does exactly this`);
     checkComplete(undoId, last, {
-      paths_left: "`safefile log PATH` shows the changes that stay, and `safefile restore` goes back regardless.",
+      paths_left: "`safefile log PATH` shows any later changes, which `safefile restore` would take back, too.",
     });
   }
 }
