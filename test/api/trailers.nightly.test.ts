@@ -93,7 +93,9 @@ function allErrors(text: string): SafeOperationError[] {
   return Object.values(errors as Record<string, unknown>).flatMap((each) => {
     if (typeof each !== "function" || !(each.prototype instanceof SafeOperationError)) return [];
     const second = each === errors.CallerLimitError ? 200 : "NOT_FOUND";
-    const error = Reflect.construct(each, [details, second]) as SafeOperationError;
+    const first =
+      each === errors.OpenForWritingError ? [{ path: text, written: `${text}-wal`, writers: "open" }] : details;
+    const error = Reflect.construct(each, [first, second]) as SafeOperationError;
     // The base classes of the families have no reason of their own.
     return typeof error.reason === "string" && grpc.status[error.status] !== undefined ? [error] : [];
   });

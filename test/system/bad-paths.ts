@@ -111,7 +111,15 @@ const LIVE = [
   "ExecuteTransaction, copy to a target",
 ];
 /** The RPCs that accept a directory. */
-const FOR_DIRECTORIES = ["StatFile", "ListFiles", "DeleteFile", "DeleteFile of a tree", "MakeDirectory", "MoveFile"];
+const FOR_DIRECTORIES = [
+  "StatFile",
+  "ListFiles",
+  "DeleteFile",
+  "DeleteFile of a tree",
+  "MakeDirectory",
+  "MoveFile",
+  "SetAttributes",
+];
 /**
  * The paths that are links themselves, and the RPCs that work on a link. test/system/links.nightly.test.ts has those
  * cases.

@@ -88,7 +88,7 @@ test("the command imports from stdin as one job, which has a dry run, is made on
   assert.equal(await readFile(`${volume}/site/a`, "utf8"), "before");
 });
 
-test("a repeated import makes a revision only of a file that lacks something of its entry", async () => {
+test("a repeated import makes a revision only of a file that differs from its entry", async () => {
   const names = ["same", "more", "bytes", "mode", "time", "xattr"];
   async function* entries(): AsyncGenerator<WrittenEntry[]> {
     const attributes = { mode: 0o644, owner: { uid: 0, gid: 0 }, mtimeNs: 10n ** 18n, xattrs: { a: Buffer.from("1") } };
@@ -104,7 +104,7 @@ test("a repeated import makes a revision only of a file that lacks something of 
   await client.setAttributes("twice/xattr", { setXattrs: { a: Buffer.from("2") } });
   await imported(client, "twice", archive);
   const revisions = await Promise.all(names.map(async (name) => (await client.stat(`twice/${name}`)).revision));
-  assert.deepEqual(revisions, [1n, 2n, 3n, 3n, 3n, 3n]);
+  assert.deepEqual(revisions, [1n, 3n, 3n, 3n, 3n, 3n]);
 });
 
 test("an archive that is cut off, damaged, too large or no tar changes nothing", async () => {
