@@ -22,8 +22,10 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
   readonly stamp?: string;
   /** The owner, ACLs and attributes of a directory, if they were recorded. */
   readonly rights?: StoredRights;
-  /** For a file: `PathChange.parents` in base64, if they were those of the file when it was recorded. */
+  /** For a file: `PathChange.parents` in base64. */
   readonly parents?: string | undefined;
+  /** The time of `operation`, if that has only found this file and has ended it. `parents` are as it has left them. */
+  readonly foundMs?: number;
   /** The file changed while it was captured (a fuzzy read). */
   readonly isUnsteady?: true | undefined;
   /** The same for all hard links of one file. */
@@ -91,9 +93,7 @@ export const asLink = (link: Uint8Array | undefined) => link && { type: "symlink
 export function fileOf(info: RevisionInfo | undefined): SourceRevision | undefined {
   if (!info?.content) return undefined;
   const { path, revision, timeMs, sizeBytes, mode, sha256, mtimeNs, operation } = info;
-  // A large transaction may have opened a directory, and a file that it has found was never in the open one.
-  const isFound = info.kind === "EXTERNAL" && !info.isCaptured && info.record.large;
-  const parents = isFound ? undefined : changeOf(info.record, path)?.parents;
+  const parents = changeOf(info.record, path)?.parents;
   // The digest is copied: a view into the record's buffer would keep the whole record in memory.
   return {
     type: "file",
@@ -105,7 +105,8 @@ export function fileOf(info: RevisionInfo | undefined): SourceRevision | undefin
     mtimeNs,
     operation,
     sha256: sha256 && new Uint8Array(sha256),
-    parents: parents && Buffer.from(parents).toString("base64"),
+    ...(parents && { parents: Buffer.from(parents).toString("base64") }),
+    ...(info.kind === "EXTERNAL" && !info.isCaptured && { foundMs: info.record.timeMs }),
     ...asLink(info.content.link),
     ...(info.content.isUnsteady && { isUnsteady: true }),
     ...(info.content.hardLink !== undefined && { hardLinkId: storedHardLinkId(info.content, mtimeNs) }),

@@ -274,6 +274,24 @@ describe("privacy goes with the entry", { skip: !IS_ROOT && "needs root" }, () =
           assert.deepEqual([site.textOf(key), site.modeOf(`${top}/d`)], [text, "755"]);
         });
 
+  for (const [way, words, wasPublic] of [
+    ["undo", (top: string) => `undo ${top} --label by=${top}`, true],
+    ["restore", (top: string, time: string) => `restore ${top} --tree --as-of ${time}`, true],
+    ["restore", (top: string, time: string) => `restore ${top}/d/key --as-of ${time}`, false],
+    ["rollback", (top: string) => `rollback ${top}/d/key 1`, false],
+  ] as const)
+    test(`${way} knows the directory of a file from before the sync that found it and ${wasPublic ? "closed" : "opened"} that`, async () => {
+      const top = `t${count++}`;
+      const [key, text, before, after] = [`${top}/d/key`, ...(wasPublic ? ["page", 755, 700] : ["secret", 700, 755])];
+      site.outside(`mkdir -p ${top}/d; chmod ${before} ${top}/d; echo -n ${text} >${key}`);
+      site.locally(`mkdir -p ${top}/d; chmod ${after} ${top}/d; echo new >${key}`);
+      await site.tick();
+      const time = new Date().toISOString();
+      await run(`sync ${top} ${top} --label by=${top}`);
+      assert.deepEqual(await watched([key], () => run(words(top, time))), wasPublic ? [key] : []);
+      assert.equal(site.textOf(key), text);
+    });
+
   test("a restore repairs chmod -R, also where the service could not enter, and narrows nothing", async () => {
     for (const [top, mode] of [
       ["shut", "700"],

@@ -17,7 +17,7 @@ import { PastDirectories } from "./past-directories.js";
 const KEPT_MAX = 4_096;
 const POINTS_MAX = 16;
 
-type Source = Pick<SourceRevision, "path" | "revision" | "timeMs" | "parents">;
+type Source = Pick<SourceRevision, "path" | "revision" | "timeMs" | "parents" | "operation" | "foundMs">;
 /** Whom each directory above an entry admitted at one time, from the top down. */
 type Place = readonly Audience[];
 
@@ -50,13 +50,16 @@ export class SourceAudiences {
     return audiencesOf([await this.placeAt(source, past, top)]);
   }
 
-  /** For an undo or a rollback, which have no point: when the revision was made, or else when it ended. */
+  /** For an undo or a rollback, which have no point: when the revision was made, and when it ended. */
   async of(source: Source): Promise<Audience[] | undefined> {
-    const recorded = this.recordedWith(source);
+    const recorded = await this.recordedWith(source);
     const made = directoriesAbove(source.path).map((each) => recorded.get(each));
     const places = made.includes(undefined) ? [] : [made as Place];
-    if (places.length > 0 && (await this.covers(source, places, []))) return audiencesOf(places);
-    return audiencesOf([...places, (await this.placeAtEnd(source)) ?? (await this.lastCapturedPlace(source))]);
+    if (!audiencesOf(places)) return undefined;
+    // Even if `places` cover all who can reach the path now: the undo may open its directories, too.
+    const ended = await this.placeAtEnd(source);
+    if (!ended && places.length > 0 && (await this.covers(source, places, []))) return audiencesOf(places);
+    return audiencesOf([...places, ended ?? (await this.lastCapturedPlace(source))]);
   }
 
   /** Whether `places` admit all who can reach the path now. A directory that is missing will be as in `assumed`. */
@@ -71,17 +74,21 @@ export class SourceAudiences {
     return !admitsNew(now.flat(), known, privilegedUsers());
   }
 
-  private recordedWith({ path, parents }: Source): Map<FilePath, Audience> {
-    const key = `${parents} ${parentOf(path)}`;
-    const decode = () => parentsIn({ path, parents: parents ? Buffer.from(parents, "base64") : undefined });
-    const found = this.recorded.get(key) ?? new Map(decode().map(([at, each]) => [at, audienceOf(accessOf(each))]));
+  private async recordedWith({ path, parents, operation, foundMs }: Source): Promise<Map<FilePath, Audience>> {
+    const finder = operation && foundMs !== undefined ? { operation, timeMs: foundMs } : undefined;
+    const key = `${finder?.operation} ${parents} ${parentOf(path)}`;
+    const known = this.recorded.get(key);
+    if (known) return known;
+    const found = new Map<FilePath, Audience>();
+    for (const [at, after] of parentsIn({ path, parents: parents ? Buffer.from(parents, "base64") : undefined }))
+      found.set(at, audienceOf(accessOf((finder && (await this.beforeIn(finder, at))) || after)));
     this.recorded.set(key, found);
     return found;
   }
 
   /** `wasThere`: the entry is known to have been there at the point, so a directory that is unchanged since tells. */
   private async placeAt(source: Source, past: PastDirectories, top = "", wasThere = true): Promise<Place> {
-    const recorded = this.recordedWith(source);
+    const recorded = await this.recordedWith(source);
     const place: Audience[] = [];
     for (const { path, audience, knownMs, live } of await past.above(source.path, top)) {
       const own = recorded.get(path);
@@ -105,12 +112,15 @@ export class SourceAudiences {
     if (parents.length < ancestorsOf(path).length) return undefined;
     const place: Audience[] = [];
     for (const [directory, after] of parents)
-      place.push(audienceOf(accessOf((next.record.large && (await this.beforeIn(next.record, directory))) || after)));
+      place.push(audienceOf(accessOf((await this.beforeIn(next.record, directory)) ?? after)));
     return place;
   }
 
-  /** The permissions that a large transaction has changed. Its changes record the new ones as their parents. */
-  private beforeIn({ operation, timeMs }: OperationRecord, directory: FilePath): Promise<DirectoryAccess | undefined> {
+  /** The permissions that an operation has changed. Its changes record the new ones as their parents. */
+  private beforeIn(
+    { operation, timeMs }: Pick<OperationRecord, "operation" | "timeMs">,
+    directory: FilePath,
+  ): Promise<DirectoryAccess | undefined> {
     const { revisions } = this.parts;
     const find = async () => {
       for await (const { record } of revisions.back(directory, await revisions.head(directory))) {
