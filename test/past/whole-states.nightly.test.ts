@@ -47,37 +47,33 @@ test("a capture is a whole state", async (t) => {
   await t.test("every reader says what a capture has left out, also when it is gone", async () => {
     outside("mkdir l; echo 1 >l/a");
     await client.captures.run("l");
-    outside("echo 2 >>l/a; truncate -s 17M l/locked");
-    const { lockId } = await client.locks.acquire("l/locked", { ttlMs: 600_000 });
+    outside("echo 2 >>l/a; echo 3 >l/closed; chmod 0 l/closed");
     await client.captures.run("l");
-    await client.locks.release(lockId);
     const operation = await lastOperation("l");
-    outside("rm l/locked");
+    outside("rm -f l/closed");
     await client.captures.run("l");
     const asOf = { operation };
-    await assert.rejects(collect(client.history.list("l", asOf)), /l\/locked: The capture has left it out/);
-    await assert.rejects(client.history.stat("l/locked", asOf), /could not be captured/);
-    await assert.rejects(client.exportTree("l", { asOf }), /l\/locked could not be captured/);
+    await assert.rejects(collect(client.history.list("l", asOf)), /l\/closed: The capture has left it out/);
+    await assert.rejects(client.history.stat("l/closed", asOf), /could not be captured/);
+    await assert.rejects(client.exportTree("l", { asOf }), /l\/closed could not be captured/);
     const { entries } = await diffOf(client, "l", { base: asOf });
-    assert.match(entries.map((each) => `${each.path}: ${each.problem}`).join(), /^l\/locked: It could not be captured/);
+    assert.match(entries.map((each) => `${each.path}: ${each.problem}`).join(), /^l\/closed: It could not be captured/);
     const restored = await job(client, { path: "l", tree: true, point: { case: "asOfOperation", value: operation } });
-    assert.ok(restored.lines.includes("LEFT l/locked"));
+    assert.ok(restored.lines.includes("LEFT l/closed"));
     assert.equal((await collect(client.history.list("l", await moment()))).length, 1);
   });
 
   await t.test("a capture that has broken off adds nothing to the state", async () => {
     outside("mkdir b; echo 1 >b/a");
     await client.captures.run("b");
-    outside("echo 2 >>b/a; truncate -s 17M b/locked");
-    const { lockId } = await client.locks.acquire("b/locked", { ttlMs: 600_000 });
-    // The lock holds it up for three seconds, after the small file.
+    outside("echo 2 >>b/a; head -c 200M /dev/urandom >b/large");
+    // The large file holds it up, after the small one.
     const { captureId } = await client.captures.start("b");
     await until(async () => (await client.getRevision("b/a", 0)).revision === 2n);
     await client.captures.cancel(captureId);
     const isCancelled =
       (await collect(client.captures.watch(captureId))).at(-1)?.progress?.state === CaptureState.CANCELLED;
-    await client.locks.release(lockId);
-    // On a slow machine it has come to its end by then.
+    t.diagnostic(`the capture was ${isCancelled ? "cancelled" : "complete before the cancellation"}`);
     assert.equal((await client.history.stat("b/a", await moment())).revision, isCancelled ? 1n : 2n);
   });
 
