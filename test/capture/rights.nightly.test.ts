@@ -16,13 +16,11 @@ permit (principal in Safefile::Group::"admins", action, resource);
 permit (principal in Safefile::Group::"team", action, resource in Safefile::Path::"top");
 permit (principal in Safefile::Group::"readers", action == Safefile::Action::"read", resource in Safefile::Path::"top");`;
 const CALLERS = { root: ["admins"], amy: ["team"], bob: ["team"], reader: ["readers"], stranger: [] };
-/** A capture waits 3 seconds for each 16 locked files. */
-const LOCKED_FILES = 256;
 
 const cleanup = Cleanup.of({ after });
 let site: Guarded;
 let survivor: Replica;
-const start = () => site.start({ heartbeatMs: 200, leaseMs: 4_000, volumeLeaseMs: 0, lockTtlMsMax: HOUR_MS });
+const start = () => site.start({ heartbeatMs: 200, leaseMs: 4_000, volumeLeaseMs: 0 });
 const shell = (script: string) => execFileSync("bash", ["-ec", script], { cwd: site.volume });
 const refusal = (reason: ReasonName) => (error: unknown) => isReason(error, reason);
 
@@ -30,16 +28,6 @@ function as(token: string, { address } = survivor): SafefileClient {
   return cleanup.closing(new SafefileClient({ address, token, deadlineMs: 120_000 }));
 }
 
-/** Makes a tree whose capture takes most of a minute and no processor time, since its changed files are locked. */
-async function lockedTree(tree: string): Promise<void> {
-  const client = as("amy");
-  const files = Array.from({ length: LOCKED_FILES }, (_, at) => ({ path: `${tree}/${at}`, data: Buffer.from("x") }));
-  await collect(client.writeMany(files));
-  await client.locks.acquire({ path: tree, subtree: true }, { ttlMs: HOUR_MS });
-  shell(`for file in ${tree}/*; do echo outside > $file; done`);
-}
-
-const isWaiting = async (): Promise<boolean> => (await as("root").locks.waitGraph()).edges.length > 0;
 const ended = async (captureId: string): Promise<Capture> =>
   (await collect(as("root").captures.watch(captureId))).at(-1)!;
 
@@ -49,9 +37,11 @@ before(async () => {
 });
 
 test("a capture is its caller's, and is cancelled through any replica", async () => {
-  const [other] = await Promise.all([start(), lockedTree("top/locked")]);
-  const { captureId } = await as("amy", other).captures.start("top/locked");
-  await until(isWaiting);
+  // No capture gets to the end of that file during a test.
+  shell("mkdir -p top/slow; echo 1 >top/slow/a; truncate -s 250G top/slow/huge");
+  const other = await start();
+  const { captureId } = await as("amy", other).captures.start("top/slow");
+  await until(async () => (await as("amy").stat("top/slow/a")).revision === 1n);
   await assert.rejects(as("bob").captures.cancel(captureId), refusal("RECOVERY_CAPTURE"));
   assert.deepEqual(await collect(as("bob").captures.list()), []);
   const active = await collect(as("root").captures.list({ activeOnly: true }));
@@ -90,7 +80,7 @@ test("a reader sees status and schedules, and neither captures nor schedules", a
 });
 
 test("a capture ends when its caller loses the right to it", async () => {
-  const { captureId } = await as("bob").captures.start("top/locked");
+  const { captureId } = await as("bob").captures.start("top/slow");
   await site.writeTokens(
     Object.fromEntries(Object.entries({ ...CALLERS, bob: [] }).map(([name, groups]) => [name, { groups }])),
   );
