@@ -81,10 +81,9 @@ test("what a capture has left out makes the listing of its snapshot incomplete, 
 
   await client.write("held/d/file", Buffer.from("x"));
   writeFileSync(`${volume}/held/d/file`, "changed");
-  const lock = await client.locks.acquire("held/d/file");
+  shell("chmod 0 held/d/file");
   await client.snapshots.create("held", "held");
-  await client.locks.release(lock.lockId);
-  shell("rm held/d/file");
+  shell("rm -f held/d/file");
   const held = await run("--json", "ls", "-r", "held", "--snapshot", "held");
   assert.equal(held.code, 7, held.stdout);
   assert.equal((await run("ls", "held", "--snapshot", "held")).code, 0, "the top itself is complete");
