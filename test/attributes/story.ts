@@ -130,7 +130,7 @@ export class Story {
       if (text) assert.equal(this.site.textOf(path), text, `left out: ${path} is not back`);
   }
 
-  /** Whoever could read a file in `state` can again. */
+  /** Asserts that each reader can still read the requested files that it could read in the given state. */
   private assertReadable({ readable }: State, isAsked: (path: string) => boolean): void {
     for (const [reader, paths] of readable)
       for (const path of paths.filter(isAsked))
