@@ -3,6 +3,9 @@
  * version. Both take the same load in turns, in ROUNDS (7) pairs. WORKLOADS (write,read,stat) chooses the calls. The
  * workload `restore` gives the latency of other writers while a lost tree of FILES (8000) files is restored, and
  * `trees` times the commands on a tree of that size. `create` writes a new file with each call.
+ *
+ * WORKLOADS=processor runs alone: see processor.ts. AGAINST may then be the directory of a built checkout, TREE a
+ * directory to use as the tree, and ROWS a list of rows.
  */
 
 import { SafefileClient } from "@safefile/client";
@@ -19,6 +22,7 @@ import { FILES_USUAL, RealTree } from "../trees/real-tree.js";
 import { type RowName, rowOf } from "../trees/rows.js";
 import { Served } from "../trees/served.js";
 import { TreeRound } from "../trees/tree-round.js";
+import { compareProcessorTime } from "./processor.js";
 import { restoreBesideWriters } from "./restoring.js";
 
 const ROUNDS = Number(process.env.ROUNDS ?? 7);
@@ -122,6 +126,7 @@ async function compareTrees(cleanup: Cleanup, sides: Pair<Side>): Promise<void> 
 
 async function compare(cleanup: Cleanup): Promise<void> {
   const { AGAINST: against = "", WORKLOADS: workloads = "write,read,stat" } = process.env;
+  if (workloads === "processor") return await compareProcessorTime(cleanup, against, TREE_FILES);
   const isReleased = Object.hasOwn(COMMITS, against);
   const main = isReleased
     ? await releasedVersion(cleanup, against as keyof typeof COMMITS)
