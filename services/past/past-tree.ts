@@ -1,5 +1,5 @@
 import { missingPacks } from "../history/store/missing-packs.js";
-import { WINDOW } from "../history/store/window.js";
+import { BATCH_PATHS_MAX } from "../history/store/tree-reader.js";
 import { BATCH, mapBatches, rebatched } from "../model/async/batches.js";
 import { allOf } from "../model/async/each.js";
 import { yieldIfDue } from "../model/async/event-loop.js";
@@ -127,7 +127,7 @@ export class PastTree {
     const { parts, point, snapshot } = this;
     const isCovered = this.isInPlace && point && (snapshot || point.captures);
     const unchangedAmong = isCovered ? await unchangedSince(parts, point) : undefined;
-    for await (const window of rebatched(walk, WINDOW)) {
+    for await (const window of rebatched(walk, BATCH_PATHS_MAX)) {
       const nodes = window.filter((each): each is PathNode => !isObstacle(each));
       const seen: PathNode[] = [];
       for (const node of isCovered ? nodes : []) {

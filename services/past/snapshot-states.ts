@@ -2,7 +2,6 @@ import { fromRow, type HeadRow } from "../history/heads/entry.js";
 import { type Manifest, packsOf } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
 import type { Archive } from "../history/store/archive.js";
-import { readWindow } from "../history/store/window.js";
 import { asHint } from "../model/async/hint.js";
 import type { RevisionId } from "../model/delta.js";
 import type { OperationId } from "../model/operation.js";
@@ -36,7 +35,7 @@ export class SnapshotStates {
   ) {}
 
   /**
-   * Returns the states of up to `WINDOW` paths. To save lookups, pass their rows of the head tables as `rows`. Those
+   * Returns the states of up to `BATCH_PATHS_MAX` paths. To save lookups, pass their rows of the head tables as `rows`. Those
    * must have been read after the snapshot was made.
    */
   async of(paths: readonly FilePath[], rows: readonly (HeadRow | undefined)[] = []): Promise<States> {
@@ -50,12 +49,12 @@ export class SnapshotStates {
     return states;
   }
 
-  /** Like `of`, for up to `WINDOW` paths whose packed heads the caller already has. */
+  /** Like `of`, for up to `BATCH_PATHS_MAX` paths whose packed heads the caller already has. */
   async from(heads: readonly RevisionId[]): Promise<Map<FilePath, SnapshotState>> {
     const states = new Map<FilePath, SnapshotState>(heads.map(({ path }) => [path, undefined]));
     for (let [open, changes] = [heads, 0]; open.length > 0 && changes < CHANGES_MAX; changes++) {
       const bases: RevisionId[] = [];
-      for (const [at, found] of (await readWindow(this.archive, open)).entries()) {
+      for (const [at, found] of (await this.archive.reader().changes(open)).entries()) {
         // Give no answer if the record is missing, or has a different revision number than expected. The numbers can
         // disagree if this record was lost for a while, and the path's next change was numbered without it.
         if (!found || found.change.revision !== open[at]!.revision) continue;

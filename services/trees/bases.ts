@@ -6,7 +6,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
 import { isDelta, type PackedBody } from "../history/packs/pack.js";
-import { readWindow } from "../history/store/window.js";
 import { allOf, eachOf } from "../model/async/each.js";
 import { type Content, sameBytes } from "../model/content.js";
 import type { TreeIntent } from "../model/large-change.js";
@@ -208,7 +207,7 @@ export class Bases {
       return await allOf(paths.map(async (path) => ({ entry: undefined, head: await revisions.head(path) })));
     const entries = await archive.headsOf(paths);
     const withContent = entries.map((entry) => (entry?.type === "file" || entry?.type === "link" ? entry : undefined));
-    const heads = await readWindow(archive, withContent);
+    const heads = await archive.reader().changes(withContent);
     const missed = [...heads.keys()].filter((at) => withContent[at] && !heads[at]);
     await eachOf(missed, parallel, async (at) => {
       // If the head's record is damaged, the live file is saved as if another program had written it (I18).

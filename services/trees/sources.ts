@@ -4,7 +4,7 @@
  */
 import { RevisionCorruptError } from "../errors/index.js";
 import { isDelta, type PackedBody } from "../history/packs/pack.js";
-import { readWindow, type WindowChange } from "../history/store/window.js";
+import type { LocatedChange } from "../history/store/tree-reader.js";
 import { eachOf } from "../model/async/each.js";
 import { metadataOf } from "../model/attributes/file-metadata.js";
 import type { Content } from "../model/content.js";
@@ -76,7 +76,7 @@ export class ContentSources {
   }
 
   /** Reads the packed records of the revisions that `units` restore, and their delta chains, in one batch. */
-  async revisionsFor(units: readonly Unit[]): Promise<Map<Unit, WindowChange | undefined>> {
+  async revisionsFor(units: readonly Unit[]): Promise<Map<Unit, LocatedChange | undefined>> {
     const { archive } = this.dependencies;
     const ids = units.map(({ base, intent: { source } }) =>
       source?.from === "revision" && source.operation && !isHeadBy(base, source)
@@ -84,7 +84,7 @@ export class ContentSources {
         : undefined,
     );
     if (!ids.some(Boolean)) return new Map();
-    const found = await readWindow(archive, ids);
+    const found = await archive.reader().changes(ids);
     await archive
       .layoutsOf()
       .readAhead(found.flatMap((each) => (each && isDelta(each.body) ? each.body.deltaBase : [])));
@@ -99,7 +99,7 @@ export class ContentSources {
     { intent, base, origin }: Unit,
     holding: CurrentFile | undefined,
     sent?: Uint8Array,
-    packed?: WindowChange,
+    packed?: LocatedChange,
   ): Promise<FileSource> {
     const { source } = intent;
     if (origin && holding) {
@@ -153,7 +153,7 @@ export class ContentSources {
   private async revision(
     base: TreeBase,
     source: Source & { from: "revision" },
-    packed: WindowChange | undefined,
+    packed: LocatedChange | undefined,
   ): Promise<FileSource> {
     const { operation, path, revision } = source;
     const { archive } = this.dependencies;

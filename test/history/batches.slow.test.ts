@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { type TestContext, test } from "node:test";
 import { BlockKind } from "../../services/history/packs/block.js";
-import { readWindow } from "../../services/history/store/window.js";
 import { asHint } from "../../services/model/async/hint.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { capture, plant } from "../capture/engine/fixture.js";
@@ -35,7 +34,7 @@ test("a batch reads each record as a single lookup does, and each block once", a
   const files = await Promise.all(manifest.packs.map((pack) => other.archive.packs.file(pack)));
   const reads = files.map((file) => t.mock.method(file, "read").mock);
   const stale = { ...heads[0]!, revision: 1 };
-  const found = await readWindow(other.archive, [...heads, undefined, stale]);
+  const found = await other.archive.reader().changes([...heads, undefined, stale]);
   assert.deepEqual(found, [...(await singly(core, heads)), undefined, undefined]);
   assert(found.slice(0, -2).every(Boolean));
   for (const [at, file] of files.entries()) assert(reads[at]!.callCount() <= file.blocksOf(BlockKind.revisions).length);
@@ -48,7 +47,7 @@ test("I18: damaged blocks of records cost a batch only the records in them", asy
   // Parity makes up for one block of its group.
   for (const { offset } of blocks.filter(({ parity }) => parity === blocks[0]!.parity).slice(0, 2))
     flip(fileOf(pack.name), offset + 20);
-  const found = await readWindow((await world.core()).archive, heads);
+  const found = await (await world.core()).archive.reader().changes(heads);
   const missing = found.filter((each) => !each).length;
   assert(missing > 0 && missing < PATHS.length / 2, `${missing} are missing`);
   assert.deepEqual(found, await singly(await world.core(), heads));

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { WINDOW } from "../../services/history/store/window.js";
+import { BATCH_PATHS_MAX } from "../../services/history/store/tree-reader.js";
 import { memory } from "../../services/memory/budget.js";
 import { ManagedPaths } from "../../services/past/managed-paths.js";
 import { type Point, Timeline } from "../../services/read/query/timeline.js";
@@ -51,15 +51,18 @@ test("I14: the memory of an export does not grow with the tree, and spilling cha
   const core = await world.core(FAST);
   const tree = `${world.root}/tree`;
   for (const name of ["a", "b"]) fs.mkdirSync(`${tree}/${name}`, { recursive: true });
-  for (const number of upTo(WINDOW)) fs.writeFileSync(`${tree}/a/${number}`, `${number}`);
+  for (const number of upTo(BATCH_PATHS_MAX)) fs.writeFileSync(`${tree}/a/${number}`, `${number}`);
   const unspilled = await exportOf(t, core);
   lowerLimits(t);
   const small = await exportOf(t, core);
   assert(small.bytes.equals(unspilled.bytes) && small.peakBytes < unspilled.peakBytes);
-  for (const number of upTo(WINDOW)) fs.linkSync(`${tree}/a/${number}`, `${tree}/b/${number}`);
+  for (const number of upTo(BATCH_PATHS_MAX)) fs.linkSync(`${tree}/a/${number}`, `${tree}/b/${number}`);
   const large = await exportOf(t, core);
   assert.equal(large.peakBytes, small.peakBytes);
-  assert.equal(`${tar(tree, ["tv"], large.bytes)}`.match(/tree\/b\/(\d+) link to tree\/a\/\1$/gm)?.length, WINDOW);
+  assert.equal(
+    `${tar(tree, ["tv"], large.bytes)}`.match(/tree\/b\/(\d+) link to tree\/a\/\1$/gm)?.length,
+    BATCH_PATHS_MAX,
+  );
 });
 
 test("of a file and the paths below it, an export has the newer side", async (t) => {

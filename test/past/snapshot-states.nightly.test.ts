@@ -4,11 +4,10 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
+import { ChangeSearch } from "../../services/history/packs/change-search.js";
 import { encodePackedChange } from "../../services/history/packs/entries.js";
-import { PackHints } from "../../services/history/packs/pack-hints.js";
-import type { Packs } from "../../services/history/packs/packs.js";
 import { StoredChange } from "../../services/history/packs/stored-change.js";
-import { readWindow, WINDOW } from "../../services/history/store/window.js";
+import { BATCH_PATHS_MAX, decoder } from "../../services/history/store/tree-reader.js";
 import { collected } from "../../services/model/async/batches.js";
 import type { OperationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/paths/path.js";
@@ -74,10 +73,12 @@ test("each snapshot reads in bulk as its paths do alone, also after retention ha
   assert.equal(await read(core, content), Object.values(files)[0], "a content outlasts the pack in which it was found");
 });
 
-test("I18: a tree of several windows needs no baton and no index, and damage costs only its path", async (t) => {
+test("I18: a tree of several batches needs no baton and no index, and damage costs only its path", async (t) => {
   const world = await World.start(t);
   const core = await world.core({ isUnwrapped: true });
-  const files = Object.fromEntries(Array.from({ length: WINDOW + 9 }, (_, at) => [`t/${at % 7}/${at}`, String(at)]));
+  const files = Object.fromEntries(
+    Array.from({ length: BATCH_PATHS_MAX + 9 }, (_, at) => [`t/${at % 7}/${at}`, String(at)]),
+  );
   plant(world.root, files);
   await capture(core);
   const snapshot = await snap(core, "s");
@@ -92,9 +93,11 @@ test("I18: a tree of several windows needs no baton and no index, and damage cos
   for (const { mock } of asked) assert.equal(mock.callCount(), 0);
 
   const { packs } = core.archive;
-  const [find, findAll] = [packs.find.bind(packs), packs.findAll.bind(packs)];
-  packs.findAll = (ref, wanted, take) =>
-    findAll(ref, wanted, (found, key) => (key.path === "t/1/1" ? assert.fail("a block") : take(found, key)));
+  const find = packs.find.bind(packs);
+  const search = ChangeSearch.prototype.in;
+  t.mock.method(ChangeSearch.prototype, "in", function (this: ChangeSearch, ...given: Parameters<typeof search>) {
+    return this.wanted.path === "t/1/1" ? undefined : search.apply(this, given);
+  });
   packs.find = (...given) =>
     given[1] === "t/1/1" ? Promise.reject(new HistoryDamagedError("a block")) : find(...given);
   core.journals.emptyCaches();
@@ -104,16 +107,14 @@ test("I18: a tree of several windows needs no baton and no index, and damage cos
   assert.deepEqual(others, files);
 });
 
-test("I14: a window of records with large attributes ends early", async () => {
+test("I14: a batch of records with large attributes ends early", async () => {
   const operation = `${"0".repeat(26)}.7` as OperationId;
   const sample = sampleRecord(operation, "request", 0);
   const content = { ...sampleContent(0), xattrs: { "user.large": new Uint8Array(60_000) } };
   const record = { ...sample, changes: [{ ...sample.changes[0]!, content }] };
   const pack = { name: "1", spans: { ["0".repeat(26)]: { first: 7, last: 7 } } } as never;
   const stored = new StoredChange(Buffer.from(encodePackedChange({ record, body: [], externalBody: [] })), pack);
-  const findAll: Packs["findAll"] = async (_, wanted, take) => wanted.map((each) => take(stored, each));
-  const archive = { packs: { hints: new PackHints(), findAll }, manifests: { known: { manifest: { packs: [pack] } } } };
-  const ids = Array.from({ length: WINDOW }, (_, at) => ({ operation, path: String(at) as FilePath }));
-  const count = (await readWindow(archive as never, ids)).filter((each) => each).length;
+  const decode = decoder();
+  const count = Array.from({ length: BATCH_PATHS_MAX }, () => decode(stored)).filter((each) => each).length;
   assert(count > 0 && count < 32, `${count} records`);
 });

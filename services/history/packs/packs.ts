@@ -9,7 +9,6 @@ import { LRUCache } from "lru-cache";
 import { ContentPackSchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
-import { firstOfEach } from "../../model/async/first-of-each.js";
 import { asHint } from "../../model/async/hint.js";
 import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
@@ -54,9 +53,6 @@ const DIRECTORY_ENTRY_BYTES = 200;
  * the overhead it would collect very many tiny directories of packs that no longer exist.
  */
 const DIRECTORY_BYTES_MIN = 128 * 1024;
-
-/** How many blocks a batch reads at once. On a network volume, each costs a round trip. */
-const BLOCKS_PARALLEL = 8;
 
 /** The cache of decoded receipts: its capacity, and how many changes a receipt needs to be cached. */
 const DECODED_MAX = 64;
@@ -154,7 +150,7 @@ export class Packs implements PackDependencies {
     const file = await this.file(ref);
     const search = new ChangeSearch(file, { path, revision, operation });
     for (const block of search.blocks) {
-      const found = search.in(await this.cached(file, block), ref);
+      const found = search.in(await this.table(file, block), ref);
       if (!found) continue;
       this.hints.noteHit(ref);
       return found;
@@ -162,39 +158,12 @@ export class Packs implements PackDependencies {
     return undefined;
   }
 
-  /**
-   * As `findStored` for a batch. It reads each block once, and passes each change to `take` while that block is in
-   * memory. A change in an unreadable block is not found.
-   */
-  async findAll<Taken>(
-    ref: PackRef,
-    wanted: readonly WantedChange[],
-    take: (found: StoredChange, wanted: WantedChange) => Taken,
-  ) {
-    const file = await this.file(ref);
-    const searches = wanted.map((each) => new ChangeSearch(file, each));
-    const taken = await firstOfEach(
-      searches,
-      ({ blocks }) => blocks,
-      BLOCKS_PARALLEL,
-      async (block, some) => {
-        const raw = await this.cached(file, block);
-        return some.map((search) => {
-          const found = search.in(raw, ref);
-          return found && take(found, search.wanted);
-        });
-      },
-    );
-    if (taken.some(Boolean)) this.hints.noteHit(ref);
-    return taken;
-  }
-
   /** The newest change of `path` below `revision` that lies in a sound block. */
   async below(ref: PackRef, path: FilePath, revision: number): Promise<PackedChange | undefined> {
     const file = await this.file(ref);
     const keys = keysOf(file.order, path, 1, Math.max(0, Math.min(revision - 1, Number.MAX_SAFE_INTEGER)));
     for (const block of blocksWith(file.blocksOf(BlockKind.revisions), keys).reverse()) {
-      const raw = await this.cached(file, block).catch((error: unknown) => {
+      const raw = await this.table(file, block).catch((error: unknown) => {
         if (!(error instanceof PackDamagedError)) throw error;
       });
       const entry = raw && [...entriesInBlock(raw, keys.firstKey)].findLast(({ key }) => key <= keys.lastKey);
@@ -275,7 +244,7 @@ export class Packs implements PackDependencies {
     for (const block of file.blocksOf(BlockKind.loans)) {
       const wanted = blocksWith(deltaBases, block);
       if (wanted.length === 0) continue;
-      for (const { key, value } of entriesInBlock(await this.cached(file, block), wanted[0]!.firstKey)) {
+      for (const { key, value } of entriesInBlock(await this.table(file, block), wanted[0]!.firstKey)) {
         if (key > wanted.at(-1)!.lastKey) break;
         for (const { path } of blocksWith(wanted, { firstKey: key, lastKey: key })) {
           const dependent = decodeRevisionId(new WireFields(value));
@@ -330,6 +299,15 @@ export class Packs implements PackDependencies {
     }
   }
 
+  /** Reads a block of a table through the cache. */
+  table(file: PackFile, block: Block): Promise<Buffer> {
+    return this.tables.load(tableKeyOf(file, block), () => file.read(block));
+  }
+
+  tableIfCached(file: PackFile, block: Block): Buffer | undefined {
+    return this.tables.get(tableKeyOf(file, block));
+  }
+
   read(...range: Parameters<ContentReader["read"]>): AsyncGenerator<Uint8Array> {
     return this.contents.read(...range);
   }
@@ -340,7 +318,7 @@ export class Packs implements PackDependencies {
     const keys = keysOf(file.order, path, 0, 0);
     for (const block of blocksWith(file.blocksOf(BlockKind.revisions), keys)) {
       if (!mayHavePath(block, keys.firstKey)) continue;
-      const raw = await this.cached(file, block);
+      const raw = await this.table(file, block);
       const [entry] = entriesInBlock(raw, keys.firstKey);
       if (entry?.key === keys.firstKey) return entry;
       notePaths(block, raw);
@@ -352,20 +330,18 @@ export class Packs implements PackDependencies {
     const file = await this.file(ref);
     const found: TableEntry[] = [];
     for (const block of blocksWith(file.blocksOf(kind), keys))
-      for (const entry of entriesInBlock(await this.cached(file, block), keys.firstKey)) {
+      for (const entry of entriesInBlock(await this.table(file, block), keys.firstKey)) {
         if (entry.key > keys.lastKey) break;
         found.push(entry);
       }
     return found;
   }
-
-  private cached(file: PackFile, block: Block): Promise<Buffer> {
-    // The key uses the offset, because block numbers can be ambiguous. In a salvaged pack, the placeholder for an
-    // unreadable part may have the number of a real block.
-    const key = cacheKeyOf(block, () => `${file.ref.name}/${block.offset}/${block.length}`);
-    return this.tables.load(key, () => file.read(block));
-  }
 }
+
+// The key uses the offset, because block numbers can be ambiguous. In a salvaged pack, the placeholder for an unreadable
+// part may have the number of a real block.
+const tableKeyOf = (file: PackFile, block: Block): string =>
+  cacheKeyOf(block, () => `${file.ref.name}/${block.offset}/${block.length}`);
 
 const cacheKeys = new WeakMap<PackRef | Block, string>();
 

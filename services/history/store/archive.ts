@@ -33,7 +33,7 @@ import { EarlierPacks } from "./earlier-packs.js";
 import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt, withBlanks, withoutBlanks } from "./receipt.js";
 import { RevisionAt } from "./revision-at.js";
-import { readWindow, windowChangeOf } from "./window.js";
+import { locatedChangeOf, TreeReader } from "./tree-reader.js";
 
 /**
  * Reads records and contents from the packs that the manifest names. Compaction may replace a pack at any moment, so a
@@ -67,6 +67,11 @@ export class Archive implements Packed, PackedContents {
     if (manifest !== this.known) return new Layouts(this.packs, manifest);
     if (this.layouts?.manifest !== manifest) this.layouts = new Layouts(this.packs, manifest);
     return this.layouts;
+  }
+
+  /** Reads batches of records from the packs of `manifest`. */
+  reader(manifest = this.known): TreeReader {
+    return new TreeReader(this.packs, manifest);
   }
 
   get isCutPending(): boolean {
@@ -108,12 +113,12 @@ export class Archive implements Packed, PackedContents {
   changeAt({ operation, path, revision }: RevisionId) {
     return this.withManifestRetry(async (manifest) => {
       const found = await this.changeIn(manifest, operation, path, { revision });
-      return found?.record.operation === operation ? windowChangeOf(found) : undefined;
+      return found?.record.operation === operation ? locatedChangeOf(found) : undefined;
     });
   }
 
   async findAll(wanted: readonly ChangeKey[]): Promise<(OperationRecord | undefined)[]> {
-    return (await readWindow(this, wanted)).map((found) => found?.record);
+    return (await this.reader().changes(wanted)).map((found) => found?.record);
   }
 
   private changeIn(manifest: Manifest, operation: OperationId, path: FilePath, wanted: Parameters<Packs["find"]>[2]) {

@@ -9,13 +9,13 @@ import { Cache } from "../../memory/cache.js";
 import type { Content, Digested } from "../../model/content.js";
 import { composeAll, isFromBase, keyOf, type RevisionId, type Run } from "../../model/delta.js";
 import { type Manifest, spanning } from "../manifest/manifest.js";
-import type { WantedChange } from "../packs/change-search.js";
 import { firstOf, isPackDamage } from "../packs/failures.js";
 import { isDelta, type PackedBody, type PackRef, type Piece } from "../packs/pack.js";
 import { heldIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 import type { StoredChange } from "../packs/stored-change.js";
-import { findChanges } from "./window.js";
+import type { Lookup } from "./tree-reader.js";
+import { TreeReader } from "./tree-reader.js";
 
 /** Where a run's bytes are: in a block or an object. Without `pack`, it stands for a delta base that is missing. */
 export interface ByteSource extends Pick<Piece, "object" | "deltaBase"> {
@@ -100,10 +100,10 @@ export class Layouts {
 
   /** Reads the delta chains of a batch of revisions together, for the calls that follow. */
   async readAhead(ids: readonly RevisionId[]): Promise<void> {
-    const take = (stored: StoredChange, { revision }: WantedChange) => foundStepOf(stored, revision as number);
+    const reader = new TreeReader(this.packs, this.manifest);
     for (let open = ids, hops = 0; open.length > 0 && hops < HOPS_AHEAD_MAX; hops++) {
       const wanted = open.filter((id) => !this.steps.has(stepKeyOf(id)));
-      const found = await findChanges(this.packs, this.manifest, wanted, take);
+      const found = await reader.map(wanted, (id, lookup) => lookUpStep(lookup, id));
       for (const [at, step] of found.entries()) if (step) this.steps.set(stepKeyOf(wanted[at]!), step);
       open = found.flatMap((step) => step?.deltaBase ?? []);
     }
@@ -146,6 +146,34 @@ export class Layouts {
       return { ...missingStepOf(id), damage: error };
     }
   }
+}
+
+/**
+ * `Layouts.piecesOf` within `TreeReader.map`. Undefined unless the chain is short and sound, and all bytes lie in blocks.
+ * `onBase` is called for each delta base, with the pack that has its record.
+ */
+export function lookUpPieces(
+  lookup: Lookup,
+  body: PackedBody,
+  onBase?: (id: RevisionId, pack: PackRef) => void,
+): readonly Piece[] | undefined {
+  if (body === "lost") return undefined;
+  if (!isDelta(body)) return body.some(({ object }) => object) ? undefined : body;
+  let step: Step | undefined = stepOf(body);
+  const chain = [step.runs];
+  for (let id = step.deltaBase; id; id = step.deltaBase) {
+    step = chain.length <= HOPS_AHEAD_MAX ? lookUpStep(lookup, id) : undefined;
+    if (!step?.place) return undefined;
+    onBase?.(id, step.place.pack);
+    chain.push(step.runs);
+  }
+  const pieces = piecesIn(composeAll(chain));
+  return pieces?.some(({ object }) => object) ? undefined : pieces;
+}
+
+function lookUpStep(lookup: Lookup, id: RevisionId): Step | undefined {
+  const stored = lookup.find(id);
+  return stored && foundStepOf(stored, id.revision);
 }
 
 /** The operation is part of the key, because a path that was purged uses its revision numbers again. */

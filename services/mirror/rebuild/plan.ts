@@ -1,7 +1,7 @@
 import { entryOf } from "../../history/heads/entry.js";
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
-import { WINDOW } from "../../history/store/window.js";
+import { BATCH_PATHS_MAX } from "../../history/store/tree-reader.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import type { RevisionId } from "../../model/delta.js";
 import { ancestorsOf, type FilePath, isWithin } from "../../model/paths/path.js";
@@ -84,7 +84,7 @@ async function planDoubtful(
   report: RebuildReport,
 ): Promise<number> {
   let behindHeads = 0;
-  for await (const window of batchesOf(heads, WINDOW)) {
+  for await (const window of batchesOf(heads, BATCH_PATHS_MAX)) {
     const states = await new SnapshotStates(archive, snapshot).from(window);
     await eachOf(window, LOOKUPS_PARALLEL, async ({ path, revision: newest }) => {
       const state = states.get(path) ?? (await searched(archive, snapshot, path));

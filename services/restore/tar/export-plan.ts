@@ -1,5 +1,5 @@
 import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
-import { WINDOW } from "../../history/store/window.js";
+import { BATCH_PATHS_MAX } from "../../history/store/tree-reader.js";
 import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import { pause } from "../../model/async/waiting.js";
@@ -170,7 +170,7 @@ export class ExportPlan {
       const found = spill.list<ExportEntry>();
       const entryOf = (source: SourceRevision) => this.plan(source, { operation: source.operation });
       const entries = atOneInstant(parts, { ...request, tree: true }, walked, changed, entryOf);
-      for await (const batch of batchesOf(entries, WINDOW)) await found.pushAll(batch);
+      for await (const batch of batchesOf(entries, BATCH_PATHS_MAX)) await found.pushAll(batch);
       return found;
     }
   }

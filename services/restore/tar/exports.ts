@@ -1,5 +1,5 @@
 import { BackupVersionError } from "../../errors/index.js";
-import { readWindow, WINDOW, type WindowChange } from "../../history/store/window.js";
+import { BATCH_PATHS_MAX, type LocatedChange } from "../../history/store/tree-reader.js";
 import { mapBatches } from "../../model/async/batches.js";
 import { allOf, batchesOf } from "../../model/async/each.js";
 import type { Items } from "../../model/async/sequences.js";
@@ -95,7 +95,10 @@ export class Exports {
     const all = spill.list<Member>();
     let sizeBytes = END_BYTES;
     let isSizeEstimated = request.skipDamaged === true;
-    for await (const window of batchesOf(membersOf(plan.select(spill), spill, archivedPath !== tree), WINDOW)) {
+    for await (const window of batchesOf(
+      membersOf(plan.select(spill), spill, archivedPath !== tree),
+      BATCH_PATHS_MAX,
+    )) {
       if (all.length === 0) hold({ windowBytes: WINDOW_ENTRY_BYTES * window.length });
       const unsized = window.filter(({ archivedBytes }) => archivedBytes === 0);
       for await (const batch of this.entriesOf(unsized, signal, async (entry) => entry))
@@ -180,15 +183,15 @@ export class Exports {
     ready: (entry: WrittenEntry, each: Member) => Promise<WrittenEntry | undefined>,
     skipDigests = false,
   ): AsyncGenerator<Found[]> {
-    const one = async (member: Member, change: WindowChange | undefined): Promise<Found> => {
+    const one = async (member: Member, change: LocatedChange | undefined): Promise<Found> => {
       const { planned, firstName } = member;
       const entry = await this.entryOf(planned, change, skipDigests)
         .then((found) => ready(firstName ? hardLinkEntry(found, firstName) : found, member))
         .catch(ignoreOvertaken);
       return { member, entry };
     };
-    for await (const window of batchesOf(all, WINDOW)) {
-      const changes = await readWindow(this.parts.archive, window.map(revisionIdOf));
+    for await (const window of batchesOf(all, BATCH_PATHS_MAX)) {
+      const changes = await this.parts.archive.reader().changes(window.map(revisionIdOf));
       yield* mapBatches(batchesOf(window.keys(), PARALLEL), async (batch) => {
         signal.throwIfAborted();
         return await allOf(batch.map((at) => one(window[at]!, changes[at])));
@@ -198,7 +201,7 @@ export class Exports {
 
   private async entryOf(
     each: ExportEntry,
-    change: WindowChange | undefined,
+    change: LocatedChange | undefined,
     skipDigests: boolean,
   ): Promise<WrittenEntry> {
     const { revisions, store } = this.parts;
