@@ -93,11 +93,11 @@ test("the README stays short, and lists each chapter", () => {
   assert.deepEqual(others.sort(), ["docs/cli.md", "docs/configuration.md"]);
 });
 
-test("the reference lists each of its pages, and leaves the shell examples to the chapters, where they run", () => {
+test("the reference lists each of its pages, and leaves the examples on the practice volume to the chapters", () => {
   const index = read("docs/reference/README.md");
   for (const page of globSync("*.md", { cwd: `${ROOT}/docs/reference` })) {
     assert.ok(page === "README.md" || index.includes(`](${page})`), `${page} is not listed`);
-    assert.deepEqual(examplesOf(`docs/reference/${page}`), []);
+    assert.deepEqual(examplesOf(`docs/reference/${page}`).filter(isRun), []);
   }
 });
 
@@ -107,7 +107,8 @@ test("a reader who only calls the API meets no capture", () => {
 });
 
 test("an example that does not run here names the test that reads it, or a reason", () => {
-  for (const { page, mark = "" } of ["README.md", ...chapters()].flatMap(examplesOf).filter((each) => !isRun(each))) {
+  const pages = ["README.md", ...chapters(), ...globSync("docs/reference/*.md", { cwd: ROOT })];
+  for (const { page, mark = "" } of pages.flatMap(examplesOf).filter((each) => !isRun(each))) {
     const [, file] = /^(?:tested by (\S+)|not run: .+)$/.exec(mark) ?? assert.fail(`${page} has the mark "${mark}"`);
     if (file) assert.ok(read(file).includes(page), `${file} does not read ${page}`);
   }
