@@ -1,4 +1,4 @@
-# Three replicas on one volume, with three Redis servers. Run `../make-secrets.sh secrets` first: see docs/production.md.
+# Three replicas on one volume, with three Redis servers. Run `../make-secrets.sh secrets` first: see docs/reference/containers.md.
 name: safefile
 
 x-container: &container

@@ -1,4 +1,4 @@
-# Run `../make-secrets.sh secrets` first: see docs/production.md.
+# Run `../make-secrets.sh secrets` first: see docs/reference/containers.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [volume.yaml, replicas.yaml, redis.yaml, network-policies.yaml]

@@ -8,7 +8,7 @@ const REPLIES: Readonly<Record<string, string>> = {
   OOM: "is full (OOM): give it more maxmemory, or free some of its memory",
   READONLY:
     "is a replica and takes no changes (READONLY): the address must lead to the primary, and Safefile looks it up again",
-  NOPERM: "denies this user a right that Safefile needs (NOPERM): docs/production.md lists the rights",
+  NOPERM: "denies this user a right that Safefile needs (NOPERM): docs/reference/redis.md lists the rights",
   LOADING: "is still loading its data (LOADING)",
   MISCONF: "takes no changes because it cannot save its data (MISCONF): look at its disk and its log",
   BUSY: "is busy with another program's script (BUSY)",
@@ -25,7 +25,7 @@ const REPLIES: Readonly<Record<string, string>> = {
   NO_SENTINEL: "is no sentinel: give the sentinels' port, usually 26379, or begin the URL of a server with redis://",
   NO_SUCH_PRIMARY: "knows no primary of this name: SENTINEL MASTERS lists the names",
   SENTINEL_LOGIN:
-    "has sentinels that refuse this user: set redisSentinelUser and redisSentinelPasswordFile, and see their rights in docs/production.md",
+    "has sentinels that refuse this user: set redisSentinelUser and redisSentinelPasswordFile, and see their rights in docs/reference/redis.md",
   NO_CLUSTER: "is no node of a cluster: begin its URL with redis://, or with redis+sentinel:// for a sentinel",
   CLUSTER_RIGHTS: "does not tell this user the nodes of the cluster: give it the rights +cluster|slots +cluster|info",
   MASTERDOWN: "is a replica without its primary (MASTERDOWN): the address must lead to the primary",

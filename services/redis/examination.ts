@@ -7,7 +7,7 @@ import { Diagnosis } from "./diagnosis.js";
 
 /** The oldest Redis version that has all commands that Safefile uses. */
 const VERSION_MIN = [6, 2] as const;
-/** The rights that docs/production.md tells operators to grant. */
+/** The rights that docs/reference/redis.md tells operators to grant. */
 const RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
 const ANOTHER = "Allow that on the server, or use another one: docs/production.md says which servers work.";

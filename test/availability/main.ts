@@ -64,7 +64,7 @@ async function setUp(cleanup: Cleanup): Promise<Trial> {
   const bare = [
     ".tools/python/venv/bin/python",
     "test/availability/bare_stubs.py",
-    codeOf("docs/production.md", "loadBalancingConfig").replace(isBehindProxy ? /.*healthCheckConfig.*/ : "", ""),
+    codeOf("docs/programs.md", "loadBalancingConfig").replace(isBehindProxy ? /.*healthCheckConfig.*/ : "", ""),
   ];
   drivers.set(BARE, new Driver(bare, ROOT, cleanup, { PYTHONPATH: "clients/python" }));
   const connection = isBehindProxy ? await behindNginx(site) : { addresses: site.addresses };

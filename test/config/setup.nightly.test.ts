@@ -61,7 +61,7 @@ test("the units and Redis of a set-up are as strict as the shipped unit and the 
     ofRepository("deploy/systemd/safefile-recover.service"),
   ])
     assert.ok(unit.split("\n").includes(umask), unit);
-  assert.ok(read(`${dir}/redis.conf`).endsWith(/>PASSWORD( .*\n)/.exec(ofRepository("docs/production.md"))![1]!));
+  assert.ok(read(`${dir}/redis.conf`).endsWith(/>PASSWORD( .*\n)/.exec(ofRepository("docs/reference/redis.md"))![1]!));
 });
 
 test("init replaces no set-up and no profile, and a refused one leaves nothing", async (t) => {

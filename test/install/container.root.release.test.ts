@@ -178,7 +178,7 @@ async function together(cleanup: Cleanup, images: Images, specs: readonly Contai
 async function underSystemd(cleanup: Cleanup, images: Images, packages: string): Promise<void> {
   const root = await bootDebian(cleanup, images, packages);
   const shown = (property: string) => root(`systemctl show --value -p ${property} safefile`);
-  await root(`trap 'journalctl -u "safefile*"' ERR\n${codeOf("docs/production.md", "useradd")}`);
+  await root(`trap 'journalctl -u "safefile*"' ERR\n${codeOf("docs/reference/hosts.md", "useradd")}`);
   assert.equal(await root("systemd-analyze verify /etc/systemd/system/safefile*.service 2>&1"), "");
   await root("printf one | safefile put - a");
   assert.equal(await root("stat -c %U /srv/data/a"), "safefile");

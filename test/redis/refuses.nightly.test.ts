@@ -11,7 +11,7 @@ import { connect } from "../support/world.js";
 import { begin, Site } from "./site.js";
 
 const PASSWORD = "correct-horse-battery";
-/** The rights that docs/production.md documents. */
+/** The rights that docs/reference/redis.md documents. */
 const RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time".split(
     " ",

@@ -1,4 +1,4 @@
-/** The steps of "Replace a Redis server" in docs/production.md, and what happens without them. */
+/** The steps of "Replace a Redis server" in docs/reference/redis.md, and what happens without them. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

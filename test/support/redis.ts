@@ -39,7 +39,7 @@ export interface Redis {
   stop(): Promise<void>;
 }
 
-/** The rights of a replica's user, as docs/production.md has them. */
+/** The rights of a replica's user, as docs/reference/redis.md has them. */
 export const REDIS_RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
 

@@ -17,7 +17,7 @@ export interface Cell {
   readonly mounts: readonly string[];
   /** Likewise the directory for a history root. Without it, the history lies in `.safefile`. */
   readonly historyMounts?: readonly string[];
-  /** How long a mount may show what another host has changed since, by docs/production.md. */
+  /** How long a mount may show what another host has changed since, by docs/reference/network-volumes.md. */
   readonly cacheMs: number;
   /** Whether a small move makes a copy there, and says so. */
   readonly keepsOldNames?: boolean;

@@ -1,4 +1,4 @@
-/** The address and the service config of docs/production.md, in programs that use only gRPC and generated stubs. */
+/** The address and the service config of docs/programs.md, in programs that use only gRPC and generated stubs. */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -18,7 +18,7 @@ import { tempDir } from "../support/cli.js";
 import { until } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 
-const PAGE = "docs/production.md";
+const PAGE = "docs/programs.md";
 const NAME = "replicas.example";
 const SOURCES = path.join(ROOT, "test/transport/bare");
 const REFUSALS_MIN = 10;

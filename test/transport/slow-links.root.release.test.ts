@@ -39,7 +39,7 @@ const bare = libraries
     cwd: ROOT,
     driver: [
       ...["env", "PYTHONPATH=clients/python", ".tools/python/venv/bin/python", "test/availability/bare_stubs.py"],
-      codeOf("docs/production.md", "loadBalancingConfig"),
+      codeOf("docs/programs.md", "loadBalancingConfig"),
     ],
   }));
 const clients = [...libraries, ...bare].filter(({ missing }) => ALL_REQUIRED || !missing);

@@ -172,7 +172,7 @@ export class RollCall {
     return (
       this.problem ??
       `Replica ${await nameOf(own)} takes no changes: it does not share its ${found[1].what} in Redis with the running replica ${await nameOf(found[0])}. ` +
-        "Give all replicas the same redisUrls and indexUrl, in the same order, or stop the wrong one. docs/production.md says how to replace a Redis server."
+        "Give all replicas the same redisUrls and indexUrl, in the same order, or stop the wrong one. docs/reference/redis.md says how to replace a Redis server."
     );
   }
 }

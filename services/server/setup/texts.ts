@@ -6,7 +6,7 @@ import { addressOf, localAddressOf } from "./addresses.js";
 import type { SetupPlan } from "./plan.js";
 
 const REDIS_USER = "safefile";
-/** The Redis ACL rules that docs/production.md recommends. */
+/** The Redis ACL rules that docs/reference/redis.md recommends. */
 const REDIS_RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
 
