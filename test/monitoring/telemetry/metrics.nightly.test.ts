@@ -65,9 +65,7 @@ before(async () => {
 after(() => cleanup.end());
 
 test("both exports have the documented metrics and no others, with the counts of the workload", async () => {
-  const rows = textOf("docs/monitoring.md")
-    .replace(/^## (Traces|Health checks).*?(?=^## |(?!.))/gms, "")
-    .match(/^\| `(safefile|rpc|process|nodejs)\.[^|]*/gm)!;
+  const rows = textOf("docs/reference/metrics.md").match(/^\| `(safefile|rpc|process|nodejs)\.[^|]*/gm)!;
   const documented = new Set(rows.join().match(/[\w.]+/g));
   await eventually(async () => {
     const body = JSON.parse(sink.bodies().findLast((each) => each.includes("resourceMetrics"))!);
