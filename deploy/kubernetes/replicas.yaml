@@ -6,7 +6,7 @@ spec:
   replicas: 3
   # CoreDNS and the JVM each cache the replicas' addresses for 30 s. One of those must still serve during a rollout.
   minReadySeconds: 45
-  # An upgrade to a new format stops at the first new pod, and needs the steps in docs/backup-and-upgrade.md.
+  # An upgrade to a new format stops at the first new pod, and needs the steps in docs/reference/upgrades.md.
   strategy:
     rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   selector:

@@ -156,7 +156,7 @@ test("after a script has ruined a quarter of a share", {
     await undoLast();
     await timed("safefile mirror wait");
     await root("systemctl stop safefile-1 safefile-2; find /srv/data /mnt/history/data -mindepth 1 -delete");
-    await timed(codeOf("docs/backup-and-upgrade.md", "runuser").replace(/( -[uo]) safefile /g, "$1 alice "));
+    await timed(codeOf("docs/reference/rebuilds.md", "runuser").replace(/( -[uo]) safefile /g, "$1 alice "));
     await assertRuined();
     await eventually(async () => assert.ok((await admin("safefile incidents --unresolved")).includes(command)));
     await timed(exact);

@@ -13,6 +13,7 @@ import { codeOf, outside, SLOW, shell } from "./machine.js";
 import { productionCommands } from "./production.js";
 
 const PAGE = "docs/backup-and-upgrade.md";
+const MIGRATION_PAGE = "docs/reference/upgrades.md";
 /** After this time a replica's idle threads have ended, so that it loads their code again. */
 const THREADS_END_MS = 35_000;
 
@@ -61,10 +62,10 @@ test("the manual's upgrade touches no running replica", { ...SLOW, skip: whyNoHo
   await Promise.all([root(codeOf(PAGE, "tar -C /opt")), sleep(THREADS_END_MS)]);
   await atEachReplica();
   assert.equal(await directories(), "safefile-0.7.0");
-  await root(codeOf(PAGE, "restart --no-block"));
+  await root(codeOf(MIGRATION_PAGE, "restart --no-block"));
   await until(async () => (await root("cat /var/log/journal.txt")).includes(WAITING));
   await snapshot();
-  await underLoad(codeOf(PAGE, "systemctl restart safefile-2"), true);
+  await underLoad(codeOf(MIGRATION_PAGE, "systemctl restart safefile-2"), true);
   installed = "/opt/safefile";
   await root("rm -r /opt/safefile-0.7.0");
   assert.equal(await directories(), `safefile-${VERSION}`);

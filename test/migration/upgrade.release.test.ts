@@ -1,4 +1,4 @@
-/** The steps of docs/backup-and-upgrade.md, with default settings. SAFEFILE_TEST_PATHS adds so many paths with history. */
+/** The steps of docs/reference/upgrades.md, with default settings. SAFEFILE_TEST_PATHS adds so many paths with history. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { test } from "node:test";
