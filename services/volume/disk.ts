@@ -38,6 +38,8 @@ export interface Disk<
   isNoDump?(path: FilePath): Soon<boolean>;
   /** The directories above `path`, from the top down and without the root. Undefined if one cannot be read. */
   accessAbove?(path: FilePath): PackedAccess | undefined;
+  /** The digest of the file with `stat`. Undefined if it has changed, cannot be read, or has extended attributes. */
+  digestOf?(live: Live, stat: Stat): Uint8Array | undefined;
   dryRun(path: FilePath, direction: Direction): Soon<void>;
   rights(directory: FilePath | ""): Soon<DirectoryRights | undefined>;
   create(name: Name, mode: number): Soon<File>;

@@ -26,6 +26,8 @@ const syscall = libc.func("long syscall(long number, int at, const char *path, c
 const syncFileRange = libc.func("int sync_file_range(int fd, int64_t offset, int64_t length, unsigned int flags)");
 
 const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
+const renameat = libc.func("int renameat(int from, const char *source, int to, const char *target)");
+const openat = libc.func("int openat(int at, const char *name, int flags, unsigned int mode)");
 const syncfs = libc.func("int syncfs(int fd)");
 const statx = libc.func("int statx(int at, const char *path, int flags, unsigned int mask, _Out_ uint8_t *found)");
 const dup3 = libc.func("int dup3(int source, int target, int flags)");
@@ -169,6 +171,28 @@ export async function renameNew(source: string, target: string): Promise<void> {
 export function renameNewSync(source: string, target: string): void {
   if (renameat2(AT_FDCWD, cString(source), AT_FDCWD, cString(target), RENAME_NOREPLACE) < 0)
     throw lastError("renameat2");
+}
+
+type NameAt = readonly [directory: number, name: string | Buffer];
+
+/** Splits `/proc/self/fd/N/name`, which saves the kernel the walk through /proc. Any other path stays whole. */
+export function inDirectory(at: string): NameAt {
+  const [prefix = "", directory = AT_FDCWD] = /^\/proc\/self\/fd\/(\d+)\//.exec(at) ?? [];
+  return [Number(directory), cString(at.slice(prefix.length))];
+}
+
+export function renameAtSync(source: NameAt, target: NameAt): void {
+  if (renameat(source[0], source[1], target[0], target[1]) < 0) throw lastError("rename");
+}
+
+/** The kernel takes the directory's lock, and then refuses this rename before it changes or notifies anything. */
+export const waitForRenamesSync = (at: NameAt): void => renameat2(...at, ...at, RENAME_NOREPLACE);
+
+/** Opens an entry with OPEN_HELD. Undefined if there is none. */
+export function openHeldSync(at: NameAt): number | undefined {
+  const fd = openat(at[0], at[1], OPEN_HELD | O_CLOEXEC, 0);
+  if (fd < 0 && koffi.errno() !== osConstants.errno.ENOENT) throw lastError("open");
+  return fd < 0 ? undefined : fd;
 }
 
 /** Makes faccessat use the effective ids and capabilities. A service that is not root may have capabilities. */

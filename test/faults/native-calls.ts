@@ -47,7 +47,11 @@ function intercepted(koffi: Koffi, real: Native, decide: Decide): Native {
   if (IN_MEMORY.includes(info.name)) return real;
   const aroundOf = (values: readonly unknown[]): Around | undefined => {
     // The injector knows a rename by its target, as it does that of node:fs.
-    if (info.name === "renameat2") return decide("rename", String(values[3]));
+    if (info.name.startsWith("renameat")) {
+      const [source, target] = [fileOf(info.name, values), fileOf(info.name, values.slice(2))];
+      // The rename of a name onto itself only waits for a lock, and its result is ignored.
+      return source === target ? undefined : decide("rename", target);
+    }
     const name = info.name === "syscall" ? (NUMBERED[Number(values[0])] ?? info.name) : info.name;
     return decide(name, fileOf(name, ["syscall", "symlinkat"].includes(info.name) ? values.slice(1) : values));
   };

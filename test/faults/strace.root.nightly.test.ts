@@ -17,7 +17,7 @@ const ERRORS: readonly { readonly syscall: string; readonly call: string; readon
   { syscall: "pwritev", call: "writev", code: "EIO" },
   { syscall: "pwrite64", call: "write", code: "ENOSPC" },
   { syscall: "openat", call: "open", code: "EMFILE" },
-  { syscall: "rename,renameat2", call: "rename", code: "EROFS" },
+  { syscall: "rename,renameat,renameat2", call: "rename", code: "EROFS" },
 ];
 const ATTACH_MS_MAX = 20_000;
 const END_MS_MAX = 2_000;

@@ -33,6 +33,9 @@ export interface Replacement {
   report(error: DoubtError): void;
 }
 
+/** How often another program may create and remove the file between two calls. */
+const VACANCIES_MAX = 16;
+
 /** A unique name: a failed attempt removes its own, and must not remove that of a concurrent one. */
 const keptName = (path: FilePath): string => `${FOUND}/${ulid()}.${pathHash(path)}`;
 
@@ -54,21 +57,22 @@ export function placeNew(volume: Volume, staged: Name, live: Name): Promise<bool
 
 /**
  * Renames `staged` over the file with the stat `before`. It keeps the file that it has replaced, if that was written or
- * put there since, unless it is the inode `kept`, which has a name in `found/` already.
+ * put there since, unless it is the inode `kept`, which has a name in `found/` already. Without `before`, it keeps any.
  */
-export async function replaceHeld(replacement: Replacement, staged: Name, live: Name, before: Stat, kept?: bigint) {
+export async function replaceHeld(replacement: Replacement, staged: Name, live: Name, before?: Stat, kept?: bigint) {
   const { volume, operation } = replacement;
-  await using first = await hold(volume, live, operation);
+  let found = await hold(volume, live, operation);
   // Some editors move the old file away before they create the new one.
-  const isVacated = !first && volume.kind === "local";
-  if (isVacated && (await placeNew(volume, staged, live))) return;
-  await using second = isVacated ? await hold(volume, live, operation) : undefined;
-  const held = first ?? second;
+  for (let left = VACANCIES_MAX; !found && volume.kind === "local" && left > 0; left--) {
+    if (await placeNew(volume, staged, live)) return;
+    found = await hold(volume, live, operation);
+  }
+  await using held = found;
   try {
     await volume.rename(staged, holding(live, held));
   } catch (error) {
     // The rename may have succeeded despite the error. After ENOENT it may be another publisher's, who checks.
-    if (held && codeOf(error) !== "ENOENT" && (await volume.stat(live))?.inode !== before.inode)
+    if (held && codeOf(error) !== "ENOENT" && (await volume.stat(live))?.inode !== before?.inode)
       await keepIfWritten(replacement, held, before, kept);
     throw error;
   }
@@ -119,7 +123,7 @@ async function copyLive(volume: Volume, live: Name, before: Stat, name: Name): P
  * Copies a replaced file or link to `found/` if it differs from `before`, and is not the inode `kept`. It never throws:
  * the change has committed, and the file has no name by which to try again.
  */
-export async function keepIfWritten(replacement: Replacement, held: HeldFile, before: Stat, kept?: bigint) {
+export async function keepIfWritten(replacement: Replacement, held: HeldFile, before?: Stat, kept?: bigint) {
   const { volume, operation, path, report } = replacement;
   let isWritten = false;
   try {

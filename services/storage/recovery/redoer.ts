@@ -190,8 +190,7 @@ export class Redoer {
     if (stat?.type === "directory")
       await succeeded(this.volume.removeDirectory(target), ["ENOENT", "ENOTDIR", "ENOTEMPTY", "EEXIST"]);
     const staged = this.volume.control(stagedName(operation));
-    const moving = stat ? replaceHeld(replacement, staged, target, stat) : this.volume.rename(staged, target);
-    return await succeeded(moving, ["ENOENT"]);
+    return await succeeded(replaceHeld(replacement, staged, target, stat), ["ENOENT"]);
   }
 
   private replacementOf(path: FilePath, { head: operation }: PathHistory): Replacement {

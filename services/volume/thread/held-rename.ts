@@ -1,21 +1,25 @@
-/** Replaces a live file so that no save by rename is lost between the last look at its path and the rename. */
-import fs from "node:fs";
-import { OPEN_HELD, redirectSync } from "../native.js";
-import { onDisk } from "../on-disk.js";
-import { releaseSync, unlessCode } from "./sync-calls.js";
+/**
+ * Replaces a live file so that hardly any save by rename is lost. A lookup takes no lock, so it still finds the old file
+ * while another program's rename is under way, which can take milliseconds. The service's rename would wait for that
+ * one, and then replace a save that no look has seen. So each look first waits for the directory's lock.
+ */
+import { inDirectory, openHeldSync, redirectSync, renameAtSync, waitForRenamesSync } from "../native.js";
+import { releaseSync } from "./sync-calls.js";
 
 /** Holds the entry at `at`, which the caller is about to replace. Undefined if there is none. */
-export function holdSync(at: string): number | undefined {
-  return unlessCode(["ENOENT"], () => fs.openSync(onDisk(at), OPEN_HELD));
+export function holdSync(at: string, name = inDirectory(at)): number | undefined {
+  waitForRenamesSync(name);
+  return openHeldSync(name);
 }
 
-/** Points the descriptor `held` at the entry that `target` has now, and renames `source` over that entry. */
+/** Renames `source` over the entry that `target` has now, and points the descriptor `held` at that entry. */
 export function renameHeldSync(source: string, target: string, held: number): void {
-  const fd = holdSync(target);
+  const [from, to] = [inDirectory(source), inDirectory(target)];
+  const fd = holdSync(target, to);
   try {
-    if (fd !== undefined) redirectSync(fd, held);
-    fs.renameSync(onDisk(source), onDisk(target));
+    renameAtSync(from, to);
   } finally {
+    if (fd !== undefined) redirectSync(fd, held);
     if (fd !== undefined) releaseSync(fd);
   }
 }

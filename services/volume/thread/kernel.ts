@@ -4,16 +4,15 @@
  * blocks only the callers that use the volume.
  */
 
-import { hash } from "node:crypto";
 import fs from "node:fs";
 import { createRequire } from "node:module";
 import { parentPort, type TransferListItem } from "node:worker_threads";
 import { assertOwnBuild } from "../../model/build.js";
 import { type FilePath, parentOf } from "../../model/paths/path.js";
-import type { ExaminedEntry, FileCalls } from "../calls.js";
+import type { FileCalls } from "../calls.js";
 import { isChangeableSync } from "../dry-run.js";
 import { readSmallSync } from "../live-entries.js";
-import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, renameNewSync, writeBackSync } from "../native.js";
+import { isBareSync, openBeneathSync, openFileSync, renameNewSync, writeBackSync } from "../native.js";
 import { atPath, atPaths, onDisk, spelledNamesSync } from "../on-disk.js";
 import { type PackedFound, packInspected, packStat, toStat } from "../stat.js";
 import { setTimeSync } from "../times.js";
@@ -25,6 +24,7 @@ import { askByLeaseSync, writersAtSync } from "./open-writers.js";
 import { listSync, surveySync } from "./survey.js";
 import {
   accessOfOpenSync,
+  examineSync,
   fillSync,
   inspectSync,
   readAtSync,
@@ -101,7 +101,7 @@ const KERNEL: Implementations = {
     }
   },
   examineBeneath: (root: number, path: string, name: string, sizeBytes: number) =>
-    withDirectorySync(root, path, (directory) => examine(`/proc/self/fd/${directory}/${name}`, sizeBytes)),
+    withDirectorySync(root, path, (directory) => examineSync(`/proc/self/fd/${directory}/${name}`, sizeBytes)),
   accessBeneath: (root: number, path: string) => withDirectorySync(root, path, accessOfOpenSync),
   isBare: isBareSync,
   isChangeable: (root: number, path: FilePath, control: number, direction: Direction) =>
@@ -133,16 +133,6 @@ const KERNEL: Implementations = {
   writeBefore: (fd: number, bytes: Uint8Array, untilNs: bigint) =>
     process.hrtime.bigint() < untilNs ? fs.writeSync(fd, bytes, 0, bytes.length, 0) : "fenced",
 };
-
-function examine(at: string, sizeBytes: number): ExaminedEntry | undefined {
-  const found = statIfExistsSync(at);
-  if (found?.type !== "file") return { stat: found };
-  return withPlainSync(at, (fd, stat) => {
-    const hasXattrs = hasXattrsSync(fd);
-    if (stat.sizeBytes !== sizeBytes) return { stat, hasXattrs };
-    return { stat, hasXattrs, sha256: hash("sha256", readAtSync(fd, sizeBytes, 0), "buffer") };
-  });
-}
 
 const JOBS: Record<string, (root: number, control: number, job: unknown, shared: SharedReads) => Promise<unknown>> = {};
 

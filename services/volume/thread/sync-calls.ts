@@ -2,9 +2,9 @@
 
 import { hash } from "node:crypto";
 import fs from "node:fs";
-import type { FileFill } from "../calls.js";
+import type { ExaminedEntry, FileFill } from "../calls.js";
 import { dataIn } from "../holes.js";
-import { beginWriteBackSync, OPEN_PLAIN, openBeneathSync } from "../native.js";
+import { beginWriteBackSync, hasXattrsSync, OPEN_PLAIN, openBeneathSync } from "../native.js";
 import { onDisk } from "../on-disk.js";
 import { ABSENT_CODES, NOT_GIVEN, some } from "../pool.js";
 import { toAccess } from "../rights.js";
@@ -135,4 +135,14 @@ export function fillSync(fd: number, { bytes, mode, mtimeNs, owner }: FileFill):
 export function accessOfOpenSync(directory: number) {
   const found = tryXattrsOfSync(directory);
   return found && toAccess(fs.fstatSync(directory), found);
+}
+
+/** The stat of an entry. For a file, also whether it has extended attributes, and its digest if it has `sizeBytes`. */
+export function examineSync(at: string, sizeBytes: number, found = statIfExistsSync(at)): ExaminedEntry | undefined {
+  if (found?.type !== "file") return { stat: found };
+  return withPlainSync(at, (fd, stat) => {
+    const hasXattrs = hasXattrsSync(fd);
+    if (stat.sizeBytes !== sizeBytes) return { stat, hasXattrs };
+    return { stat, hasXattrs, sha256: hash("sha256", readAtSync(fd, sizeBytes, 0), "buffer") };
+  });
 }

@@ -15,13 +15,15 @@ import {
 } from "../native.js";
 import { onDisk, spelledNamesSync } from "../on-disk.js";
 import { type PackedAccess, packAccess } from "../packed-access.js";
+import { isUnchanged } from "../unchanged.js";
 import type { Direction, Inspected, Name, Stat, Writers } from "../volume.js";
-import { holdSync } from "./held-rename.js";
+import { holdSync, renameHeldSync } from "./held-rename.js";
 import { writersAtSync } from "./open-writers.js";
 import { isComplete, statAt } from "./survey.js";
 import {
   accessOfOpenSync,
   durably,
+  examineSync,
   fillSync,
   releaseSync,
   statIfExistsSync,
@@ -196,6 +198,11 @@ export class SyncDisk implements Disk<SyncFile, SyncLive, SyncHeld>, Disposable 
     return packed;
   }
 
+  digestOf({ at }: SyncLive, stat: Stat): Uint8Array | undefined {
+    const found = examineSync(at, stat.sizeBytes, stat);
+    return isUnchanged(stat, found?.stat) && !found?.hasXattrs ? found?.sha256 : undefined;
+  }
+
   dryRun(path: FilePath, direction: Direction): void {
     const parent = this.enter(parentOf(path));
     // Skip the check if another path in this directory has passed it, and `path` does not exist. Without an existing
@@ -239,9 +246,9 @@ export class SyncDisk implements Disk<SyncFile, SyncLive, SyncHeld>, Disposable 
     return writersAtSync(at);
   }
 
-  /** `target.held` needs no second look, since the caller has taken it in this job. */
   rename(source: Name, target: Name): void {
     if (target.isVacant) renameNewSync(source.at, target.at);
+    else if (target.held instanceof SyncHeld) renameHeldSync(source.at, target.at, target.held.fd);
     else fs.renameSync(onDisk(source.at), onDisk(target.at));
   }
 

@@ -25,6 +25,7 @@ import {
   onlyPath,
   withoutBytes,
 } from "../../model/record.js";
+import { probedAs } from "../../read/query/touched-files.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { Store } from "../../storage/objects/store.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
@@ -231,6 +232,8 @@ export class Backup {
   ): Promise<PathBase> {
     const { path } = intent;
     const probe = prepared.paths[part]?.probe;
+    if (head && probe?.stat && probedAs(head.change.content, probe.stat, probe.sha256))
+      this.heads.remember(path, head.record.operation, probe.stat);
     const isOldName = await this.dropsOldName(intent, probe);
     const proven = probe && !isOldName && prepared.areProbesProven && this.provenBy(probe.stat, head, intent);
     if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked, prepared, stored);

@@ -3,13 +3,15 @@
  * journal write. A baton is a path's ownership record, which an operation must take before it changes the path. New
  * files are first staged under a temporary name, and later published at their live (user-visible) paths.
  */
+
 import { hasEntries } from "../../../model/attributes/acl.js";
 import type { OperationId } from "../../../model/operation.js";
+import { partsOf } from "../../../model/operation.js";
 import { type FilePath, parentOf } from "../../../model/paths/path.js";
 import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
 import { type Baton, isFinished } from "../baton.js";
 import { BatonFiles, type Warming } from "../baton-files.js";
-import { type Entered, type EnterJob, type PathProbe, takesPrefill, type Unseen } from "./jobs.js";
+import { type Entered, type EnterJob, FAST_PATH_BYTES_MAX, type PathProbe, takesPrefill, type Unseen } from "./jobs.js";
 
 /**
  * The mode with which staged files are created. Most files end up with this mode, which saves a chmod. It exposes
@@ -48,7 +50,7 @@ export async function enter<File extends DiskFile, Live extends DiskLive>(
 
 async function probeAndFill(
   disk: Disk,
-  { directory, parts }: EnterJob,
+  { operation, directory, parts }: EnterJob,
   entered: Entered<DiskFile, DiskLive>,
 ): Promise<void> {
   const { files, probes } = entered;
@@ -68,6 +70,10 @@ async function probeAndFill(
         probe.isChangeable = true;
       }
       if (!prefill || !file) continue;
+      // The stage `backup` knows no ctime of such a file, and would need five round trips to compare its bytes.
+      const isForeign = !entered.batons[0]?.last.startsWith(partsOf(operation).incarnation);
+      if (live && stat && isForeign && stat.sizeBytes <= FAST_PATH_BYTES_MAX)
+        probe.sha256 = disk.digestOf?.(live, stat);
       const parent = stat ? undefined : await disk.rights(parentOf(path) as FilePath);
       probe.inheritsNothing = parent !== undefined && !parent.setgid && !hasEntries(parent.defaultAcl);
       if (takesPrefill(probe)) probe.filled = await file.fill(prefill.bytes, prefill);

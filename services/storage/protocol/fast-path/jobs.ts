@@ -70,6 +70,8 @@ export interface PathProbe<Live = LiveName> {
   isNoDump?: boolean | undefined;
   /** The rights of the directories above the path, for its record. Undefined if they were not read. */
   parents?: PackedAccess | undefined;
+  /** The digest of a small live file without extended attributes, if another replica has made its last change. */
+  sha256?: Uint8Array | undefined;
   /** The stat and digest that were read back from the staged file. Set only if the whole prefill was written. */
   filled: Inspected | undefined;
 }

@@ -33,7 +33,7 @@ export const JOBS = {
     return [
       files.map((file) => file?.fd),
       batons.map(({ epoch, last }) => [epoch, last]),
-      probes.map(({ live, stat, isChangeable, inheritsNothing, filled, isNoDump, parents }) => [
+      probes.map(({ live, stat, isChangeable, inheritsNothing, filled, isNoDump, parents, sha256 }) => [
         live?.directory,
         stat && packStat(stat),
         isChangeable,
@@ -41,6 +41,7 @@ export const JOBS = {
         filled && packInspected(filled),
         isNoDump,
         parents,
+        sha256 && Buffer.from(sha256).toString("latin1"),
       ]),
       isStillStaged,
       sentError(error),

@@ -48,13 +48,14 @@ export class ThreadFastPath implements FastPath {
         const { hash } = job.batons[at] as BatonLocation;
         return { hash, epoch, owner: job.operation, last };
       }),
-      probes: probes.map(([directory, stat, isChangeable, inheritsNothing, filled, isNoDump, parents], at) => ({
+      probes: probes.map(([directory, stat, isChangeable, inheritsNothing, filled, isNoDump, parents, sha256], at) => ({
         live: directory === undefined ? undefined : new HeldName(parts[at]?.[1] as FilePath, thread, directory),
         stat: stat && unpackStat(stat),
         isChangeable,
         inheritsNothing,
         isNoDump,
         parents,
+        sha256: sha256 === undefined ? undefined : Buffer.from(sha256, "latin1"),
         filled: filled && unpackInspected(filled),
       })),
       isStillStaged,

@@ -30,6 +30,7 @@ export type SentEntered = readonly [
     filled: PackedInspected | undefined,
     isNoDump: boolean | undefined,
     parents: PackedAccess | undefined,
+    sha256: string | undefined,
   ])[],
   isStillStaged: boolean,
   error: SentError | undefined,
