@@ -6,6 +6,8 @@
  *
  * WORKLOADS=processor runs alone: see processor.ts. AGAINST may then be the directory of a built checkout, TREE a
  * directory to use as the tree, and ROWS a list of rows.
+ *
+ * WORKLOADS=overwrite runs alone, too, with the same AGAINST: see overwrites.ts. REPLICAS (1,3) chooses its cases.
  */
 
 import { SafefileClient } from "@safefile/client";
@@ -22,6 +24,7 @@ import { FILES_USUAL, RealTree } from "../trees/real-tree.js";
 import { type RowName, rowOf } from "../trees/rows.js";
 import { Served } from "../trees/served.js";
 import { TreeRound } from "../trees/tree-round.js";
+import { compareOverwrites } from "./overwrites.js";
 import { compareProcessorTime } from "./processor.js";
 import { restoreBesideWriters } from "./restoring.js";
 
@@ -127,6 +130,7 @@ async function compareTrees(cleanup: Cleanup, sides: Pair<Side>): Promise<void> 
 async function compare(cleanup: Cleanup): Promise<void> {
   const { AGAINST: against = "", WORKLOADS: workloads = "write,read,stat" } = process.env;
   if (workloads === "processor") return await compareProcessorTime(cleanup, against, TREE_FILES);
+  if (workloads === "overwrite") return await compareOverwrites(cleanup, against, ROUNDS);
   const isReleased = Object.hasOwn(COMMITS, against);
   const main = isReleased
     ? await releasedVersion(cleanup, against as keyof typeof COMMITS)
