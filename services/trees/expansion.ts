@@ -2,8 +2,9 @@
  * Expands the delete, move or copy of a whole directory tree (`whole`) into intents, each of which is the change of one
  * path. Special files (sockets, pipes and devices) have no history, and are listed separately.
  */
+
 import { AlreadyExistsError, ArgumentInvalidError, PathInvalidError, PathNotFoundError } from "../errors/index.js";
-import { eachOf } from "../model/async/each.js";
+import { batchesOf, eachOf } from "../model/async/each.js";
 import { forEachInSlices } from "../model/async/event-loop.js";
 import type { LargeChange, Load, SpecialFile, SubtreeIntent, TreeIntent } from "../model/large-change.js";
 import { depthIn } from "../model/move.js";
@@ -15,6 +16,8 @@ import type { Stat, Volume } from "../volume/volume.js";
 import { TreeIntents } from "./intents.js";
 
 const PARALLEL = 16;
+/** The most paths that one call to the volume's thread stats. Other changes wait for it about a millisecond. */
+const SURVEY_PATHS = 125;
 export const ANYTHING: Precondition = { etag: undefined, ifRevision: undefined };
 
 type Between = Extract<SubtreeIntent, { target: FilePath }>;
@@ -142,9 +145,19 @@ export async function expand(
   };
   /** The directories to list next, in parallel. */
   const unlisted: { whole: SubtreeIntent; path: FilePath }[] = [];
-  await eachOf(wholes, PARALLEL, async (whole) => {
+  // A deploy names each unchanged file by itself, so files are told from directories in batches.
+  const others: SubtreeIntent[] = [];
+  for await (const some of batchesOf(wholes, SURVEY_PATHS)) {
+    const paths = some.map(({ path }) => path);
+    const surveyed = await volume.survey?.(paths, []);
+    for (const [at, whole] of some.entries()) {
+      load.remove(whole.path);
+      if (surveyed?.[at]?.stat.type === "file") addEntry(whole, { path: whole.path, type: "file" });
+      else others.push(whole);
+    }
+  }
+  await eachOf(others, PARALLEL, async (whole) => {
     const { path } = whole;
-    load.remove(path);
     const found = await topOf(volume, whole);
     if (!found) throw new PathNotFoundError({ path });
     // If the path is a special file, it is treated as a regular file here, and `TreeSurvey` rejects it later.
