@@ -28,6 +28,7 @@ import type { Watches } from "../read/watch/watches.js";
 import type { Restores } from "../restore/restores.js";
 import type { Exports } from "../restore/tar/exports.js";
 import type { Imports } from "../restore/tar/imports.js";
+import type { Store } from "../storage/objects/store.js";
 import type { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { TreeJobs } from "../trees/jobs/tree-jobs.js";
@@ -67,6 +68,7 @@ export interface ApiDependencies {
 
   readonly mutations: Mutations;
   readonly large: LargeTransactions;
+  readonly store: Pick<Store, "hasFile">;
   readonly copies: CopySources;
   readonly trees: Trees;
 

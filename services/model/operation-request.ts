@@ -20,8 +20,9 @@ export type Copied = {
    * The bytes must then be fetched with `read`.
    */
   readonly content: Content | undefined;
-  /** The number of the revision that has `content`. */
+  /** The number of the revision that has `content`, and the operation that made it. */
   readonly revision?: number;
+  readonly operation?: OperationId;
   /**
    * The source's attributes. If `link` is set, the copy is a symlink. Undefined for an entry of an archive: the
    * target's attributes are then chosen as for an ordinary write.

@@ -120,9 +120,9 @@ export class ContentSources {
       case "revision":
         return await this.revision(base, source, packed);
       case "copy": {
-        const { content, revision = source.revision, attributes, read } = await source.open();
+        const { content, revision = source.revision, operation, attributes, read } = await source.open();
         return content
-          ? this.stored(base, content, { path: source.path, revision })
+          ? this.stored(base, content, { path: source.path, revision }, operation && { operation, body: undefined })
           : { attributes: attributes ?? (await this.replacedBy(base)), read };
       }
       case "held":

@@ -29,8 +29,8 @@ export async function hasUnpackedBase(
 }
 
 function* namedBasesOf(intents: readonly TreeIntent[]): Generator<FilePath> {
-  for (const intent of intents) {
-    const source = intent.deltaBasePath && intent.source;
-    if (source && source.from === "sent" && source.sizeBytes > WHOLE_BYTES_MAX) yield intent.deltaBasePath;
+  for (const { deltaBasePath, source } of intents) {
+    const isLarge = source?.from === "copy" || (source?.from === "sent" && source.sizeBytes > WHOLE_BYTES_MAX);
+    if (deltaBasePath && isLarge) yield deltaBasePath;
   }
 }

@@ -49,9 +49,9 @@ export class CopySources {
   }
 
   private async revision(path: FilePath, revision: number): Promise<Copied> {
-    const { content } = await this.revisions.find(path, revision);
+    const { content, record } = await this.revisions.find(path, revision);
     if (!content) refuse("revision", `${revision} has no content`, "content");
-    return { content, revision, attributes: content, read: () => empty() };
+    return { content, revision, operation: record.operation, attributes: content, read: () => empty() };
   }
 
   /**

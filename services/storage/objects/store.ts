@@ -204,6 +204,13 @@ export class Store {
     });
   }
 
+  /** Whether one file has exactly the bytes of `content`, so that `share` can link it. */
+  async hasFile(content: Content): Promise<boolean> {
+    const body = await this.objectOf(content);
+    if (body && !body.packed && (await this.volume.stat(this.objectName(body.object)))) return true;
+    return body !== undefined && (await this.packed.fileOf({ ...content, body })) !== undefined;
+  }
+
   /**
    * Lets `operation` reuse the existing file of `content`, by durably hard-linking it under a new name. The old name
    * cannot be reused, because compaction deletes it when it packs the record of the operation that created it (H10).
