@@ -1,7 +1,7 @@
 /**
- * A protobuf encoder for stored messages. It produces the same bytes as the protobuf library's `toBinary` in a third of
+ * A protobuf encoder for stored messages and long listings. It produces the same bytes as the protobuf library's `toBinary` in a third of
  * the time: `toBinary` allocates three or four buffers per message, and a tree has several messages per path. Only the
- * field types of stored messages are supported.
+ * field types of those messages are supported.
  */
 import assert from "node:assert/strict";
 import { type DescField, type DescMessage, type MessageShape, ScalarType } from "@bufbuild/protobuf";
@@ -92,6 +92,7 @@ const delimited =
 const SCALARS: Partial<Record<ScalarType, Write>> = {
   [ScalarType.BOOL]: (value: boolean) => varint(Number(value)),
   [ScalarType.UINT32]: uint32,
+  [ScalarType.INT32]: (value: number) => (value < 0 ? uint64(BigInt.asUintN(64, BigInt(value))) : uint32(value)),
   [ScalarType.UINT64]: uint64,
   [ScalarType.INT64]: (value: bigint) => uint64(signed(value) < 0n ? BigInt.asUintN(64, value) : value),
   [ScalarType.SINT64]: (value: bigint) => uint64((signed(value) << 1n) ^ (value >> 63n)),

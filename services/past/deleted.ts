@@ -1,10 +1,13 @@
+import type { OperationId } from "../model/operation.js";
+import { PackedHeads } from "./packed-heads.js";
+import { locatedChangeOf } from "../history/store/tree-reader.js";
 import { PathNotFoundError } from "../errors/index.js";
 import { BATCH, rebatched } from "../model/async/batches.js";
 import { allOf } from "../model/async/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
-import { changeOf, type PathChange } from "../model/record.js";
+import { changeOf } from "../model/record.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
 import type { EntryType } from "../volume/volume.js";
@@ -44,12 +47,12 @@ export class DeletedPaths {
     private readonly parts: PastDependencies,
     private readonly walk: TreeWalk,
     private readonly reader: Reader,
-    /** Leaves out `last` below the top path, and takes a deleted link for a file, where that saves reading a record. */
-    private readonly isBrief = false,
   ) {}
 
-  /** Resumes after the path `after`. */
-  async *scan(isRecursive: boolean, after: FilePath | undefined): AsyncGenerator<ScannedPath> {
+  /** Resumes after the path `after`. A summary gets the paths in any order, and less of each: see `removalsAmong`. */
+  async *scan(isRecursive: boolean, after: FilePath | undefined, isSummary = false): AsyncGenerator<ScannedPath> {
+    const heads = new PackedHeads(this.parts);
+    if (isSummary) await heads.prepare([undefined]);
     const top = await this.walk.nodeAt(this.walk.tree);
     // A path that once was a directory may have been a file or a link afterwards.
     if (!top.hasBelow || (!top.live && after === undefined)) {
@@ -63,7 +66,9 @@ export class DeletedPaths {
     const runs = this.walk.below(top, position, ({ hasBelow }) => isRecursive && hasBelow);
     for await (const walked of rebatched(runs, WALKED_MAX)) {
       const nodes = this.readable(walked).filter(({ live }, at, all) => !live || at === all.length - 1);
-      for await (const batch of rebatched([nodes], BATCH)) {
+      const removals = isSummary ? await this.removalsAmong(nodes, heads) : undefined;
+      yield* removals?.values() ?? [];
+      for await (const batch of rebatched([nodes.filter(({ path }) => !removals?.has(path))], BATCH)) {
         this.reader.signal.throwIfAborted();
         yield* await this.probeOne(batch);
       }
@@ -77,7 +82,7 @@ export class DeletedPaths {
   private async probeOne(nodes: readonly PathNode[]): Promise<ScannedPath[]> {
     const gone = nodes.flatMap(({ path, live }) => (live ? [] : (path as FilePath)));
     // If the batch read fails, each path reads its own records below.
-    const changes = await this.newestChanges(gone).catch(() => undefined);
+    const changes = await this.parts.revisions.newestOf(gone, ({ change }) => !change.content).catch(() => undefined);
     // Stat the missing paths again: a file may have been created since the walk listed its directory.
     const lives = await new FoundDirectories(this.parts).entriesAt(gone).catch(ignoreUnknown);
     const probes = nodes.map(async ({ path: name, live, hasBelow }) => {
@@ -95,43 +100,30 @@ export class DeletedPaths {
   }
 
   /**
-   * Reads in bulk the newest change of each path and, if that is a deletion, the change before it. The map lacks the
-   * paths that the bulk read could not answer.
+   * The removals by the service among `nodes`, without `last`. One decoded record of each operation stands for all its
+   * paths, so a `deletion` has the right time and cause, but not the right path.
    */
-  private async newestChanges(paths: readonly FilePath[]): Promise<Map<FilePath, Head[]>> {
-    const { revisions } = this.parts;
-    const heads = paths.length > 0 ? (await revisions.headsOf(paths)).filter((head) => head !== undefined) : [];
-    const changes = new Map(heads.map((head) => [head.change.path, [head]]));
-    const deletions = heads
-      .map(({ change }) => change)
-      .filter((change) => !change.content && change.baseRevision && !this.isEnough(change));
-    for (const [at, base] of (deletions.length > 0 ? await revisions.basesOf(deletions) : []).entries())
-      if (base?.change.revision === deletions[at]!.baseRevision) changes.get(base.change.path)?.push(base);
-    return changes;
+  private async removalsAmong(nodes: readonly PathNode[], heads: PackedHeads): Promise<Map<string, ScannedPath>> {
+    const gone = nodes.flatMap((node) => (!node.live && node.row ? { ...node, hasBelow: false } : []));
+    const packed = [...(await heads.validAt(gone, [undefined])).values()];
+    const deletions = new Map<OperationId, RevisionInfo>();
+    const removals = new Map<string, ScannedPath>();
+    await this.parts.archive.reader().map(packed, (head, lookup) => {
+      const { path, operation } = head;
+      const stored = lookup.find(head);
+      if (!stored?.isOwnRemoval) return;
+      if (!deletions.has(operation)) deletions.set(operation, revisionsOf(path, locatedChangeOf(stored.decode()))[0]!);
+      const type = stored.isDirectory ? "directory" : "file";
+      removals.set(path, { path, deleted: { type, last: undefined, deletion: deletions.get(operation) } });
+    });
+    return removals;
   }
 
-  /** Whether a change tells all that is wanted. The service removes only files and links with these two kinds. */
-  private isEnough({ path, kind, content, captured, external }: PathChange): boolean {
-    const isOwn = !content && !captured && !external && (kind === "DELETE" || kind === "MOVE");
-    return this.isBrief && isOwn && path !== this.walk.tree;
-  }
-
-  private async *back(path: FilePath, head: Head | undefined, base: Head | undefined): AsyncGenerator<RevisionInfo> {
-    if (head && base) yield* revisionsOf(path, head).reverse();
-    yield* this.parts.revisions.back(path, base ?? head);
-  }
-
-  private async deletedAt(
-    path: FilePath,
-    hasBelow: boolean,
-    [newest, base]: Head[] = [],
-  ): Promise<DeletedPath | undefined> {
-    const head = newest ?? (await this.parts.revisions.head(path));
+  private async deletedAt(path: FilePath, hasBelow: boolean, newest: Head[] = []): Promise<DeletedPath | undefined> {
+    const head = newest[0] ?? (await this.parts.revisions.head(path));
     if (!head && !hasBelow) return undefined;
-    if (head && this.isEnough(head.change))
-      return { type: "file", last: undefined, deletion: revisionsOf(path, head)[0] };
     let deletion: RevisionInfo | undefined;
-    for await (const info of this.back(path, head, base)) {
+    for await (const info of head ? this.parts.revisions.backFrom(path, [head, ...newest.slice(1)]) : []) {
       const { content, kind } = info;
       if (content) return { type: typeOfContent(content), last: info, deletion };
       const isMade = kind === "MAKE_DIRECTORY" || kind === "LOST";

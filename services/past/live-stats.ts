@@ -1,11 +1,11 @@
-import { eachOf } from "../model/async/each.js";
+import { allOf } from "../model/async/each.js";
+import { asHint } from "../model/async/hint.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { isProven } from "../volume/unchanged.js";
 import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";
 import type { PathNode } from "./directory-merge.js";
 
-const PARALLEL = 32;
 /**
  * The most paths that are sent to the volume's I/O thread in one request. Writes use the same thread, and a request of
  * this size makes them wait about a millisecond.
@@ -15,15 +15,6 @@ const TRIP_PATHS = 256;
 /** The stat of `path`; undefined if it does not exist, or an ancestor is a link or a file. */
 export const statOf = (volume: Volume, path: FilePath): Promise<Stat | undefined> =>
   unless(["ENOENT", "ENOTDIR"], volume.peek(path)).catch(ignoreNotPlain);
-
-/** `statOf` for a few hundred paths, in one round trip if the volume supports that. */
-export async function statsOf(volume: Volume, paths: readonly FilePath[]): Promise<Map<FilePath, Stat | undefined>> {
-  const surveyed = paths.length > 0 ? await volume.survey?.(paths, []) : undefined;
-  const stats = new Map(paths.map((path, at) => [path, surveyed?.[at]?.stat]));
-  const missing = paths.filter((path) => !stats.get(path));
-  await eachOf(missing, PARALLEL, async (path) => stats.set(path, await statOf(volume, path)));
-  return stats;
-}
 
 /**
  * Returns the walked paths (nodes) whose entry on disk still matches their newest revision in `heads`. Each maps to its
@@ -48,9 +39,10 @@ export async function untouchedAmong(
     const paths = some.map(([, { path }]) => path);
     // On an error, leave this batch out of the result. The caller then examines these paths one by one, so that the
     // error affects only the path that caused it.
-    const stats = await statsOf(volume, paths).catch(() => undefined);
-    for (const [node, head] of some) {
-      const stat = stats?.get(head.path);
+    const surveyed = volume.survey && (await asHint(volume.survey(paths, [])));
+    const stats = surveyed?.map((each) => each?.stat) ?? (await asHint(allOf(paths.map((path) => statOf(volume, path)))));
+    for (const [at, [node, head]] of some.entries()) {
+      const stat = stats?.[at];
       if (stat && isProven(head, stat)) untouched.set(node, stat);
     }
   }

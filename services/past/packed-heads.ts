@@ -1,3 +1,4 @@
+import { isPackedBy } from "../history/manifest/manifests.js";
 import { LRUCache } from "lru-cache";
 import { fromRow } from "../history/heads/entry.js";
 import { eachOf } from "../model/async/each.js";
@@ -11,7 +12,6 @@ import type { HeadEntry } from "../storage/journal/packed.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import type { PastDependencies } from "./dependencies.js";
 import type { PathNode } from "./directory-merge.js";
-import { isPackedBy } from "./snapshot-states.js";
 
 const OPERATIONS_MAX = 10_000;
 /** How many lookups run concurrently. This hides the latency of reading uncached blocks from a network volume. */

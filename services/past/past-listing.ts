@@ -1,3 +1,6 @@
+import { isParent } from "./directory-merge.js";
+import { headKeyOf } from "../history/heads/entry.js";
+import { rebatched } from "../model/async/batches.js";
 import { allOf } from "../model/async/each.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Point } from "../read/query/timeline.js";
@@ -17,7 +20,7 @@ import { type Child, positionIn, type TreeWalk } from "./tree-walk.js";
  * with BATCH_MIN, because the first entry usually suffices.
  */
 const BATCH_MIN = 4;
-const BATCH_MAX = 128;
+const BATCH_MAX = 256;
 /**
  * Limits the search for proof that a directory existed. Once the search has met a path whose past state is unknown, it
  * checks at most this many more paths, and then reports the directory as unknown.
@@ -29,9 +32,9 @@ const IN_DOUBT = "may have been a directory then, but history does not know what
 export interface ListingPosition {
   /**
    * The listing continues after this path and all its descendants. If the path ends with a slash, the listing continues
-   * with the first entry inside that directory instead.
+   * with the first entry inside that directory instead. It has the bytes of the path, read as Latin-1.
    */
-  readonly after: Buffer;
+  readonly after: string;
   /**
    * A directory without a revision is listed only once an entry in it proves that it existed. The ancestors of `after`
    * at this depth or deeper are still waiting for that proof, so a later page may have to list them.
@@ -92,19 +95,44 @@ export class PastListing {
 
   /**
    * Lists the top path of the walk and its descendants at the point. If the top path did not exist then, it throws
-   * PATH_NOT_FOUND at the end. `isInDoubt` suppresses that error. Steps come in runs, since each `yield` passes through
-   * two generators for each level of the tree.
+   * PATH_NOT_FOUND at the end. `isInDoubt` suppresses that error. Steps come in runs.
    */
   async *steps(from?: ListingPosition, isInDoubt = false): AsyncGenerator<ListingStep[]> {
     const { walk } = this;
     this.from = from;
     let isFound = isInDoubt || (from !== undefined && from.openDepth > 0);
     const top = await walk.nodeAt(walk.tree);
-    for await (const run of this.visit(top, await this.ownOf(top), 0, from && positionIn(walk.tree, from.after))) {
+    const position = from && positionIn(walk.tree, Buffer.from(from.after, "latin1"));
+    const isRecursive = this.depthMax === Number.POSITIVE_INFINITY;
+    for await (const run of isRecursive ? this.all(top, position) : this.visit(top, await this.ownOf(top), 0, position)) {
       isFound ||= run.some(({ states }) => states.some(({ path }) => path === walk.tree));
       yield run;
     }
     if (!isFound) throw new NothingThenError(walk.tree, captureNoteOn(this.point));
+  }
+
+  /** Lists a whole tree. It need not decide where to descend, so its batches go across directories. */
+  private async *all(top: PathNode, position: readonly Buffer[] | undefined): AsyncGenerator<ListingStep[]> {
+    const run: ListingStep[] = [];
+    const way = position ? await this.walk.wayTo(top, position) : [top];
+    for (const [depth, node] of way.entries())
+      await this.arrive(run, node, await this.ownOf(node), depth, position !== undefined);
+    const topDepth = depthOf(top.path);
+    const below = hasEntries(top, this.reader) ? this.walk.below(top, position) : [];
+    for await (const batch of rebatched(below, BATCH_MAX)) {
+      const owns = await this.ownsOf(batch, false);
+      for (const [at, found] of batch.entries()) {
+        // An obstacle without bytes is a directory that cannot be listed, and stands for its entries.
+        const depth = depthOf(found.path) - topDepth + Number(isObstacle(found) && !found.bytes);
+        while ((this.open.at(-1)?.depth ?? -1) >= depth) run.push(await this.close());
+        if (isObstacle(found)) run.push(await this.obstacle(found, depth));
+        else if (this.open.length > 0 || isParent(found)) await this.arrive(run, found, owns[at], depth, false);
+        else run.push(this.stepAfter([], [], found.path, owns[at], depth, false));
+      }
+      yield run.splice(0);
+    }
+    while (this.open.length > 0) run.push(await this.close());
+    yield run;
   }
 
   private async *visit(
@@ -113,31 +141,47 @@ export class PastListing {
     depth: number,
     inside?: readonly Buffer[],
   ): AsyncGenerator<ListingStep[]> {
+    const run: ListingStep[] = [];
+    const next = await this.arrive(run, node, found, depth, inside !== undefined);
+    if (run.length > 0) yield run;
+    const isSearch = typeof next === "object" && depth === this.depthMax && inside === undefined;
+    if (next && !(isSearch && (await this.heads.heldNothingBelow(node, this.point, this.reader.signal))))
+      yield* this.entries(node, depth + 1, inside);
+    if (this.open.at(-1) === next) yield [await this.close()];
+  }
+
+  /** Adds the step of `node` to `run`, and says whether to enter it. Or it makes the node open, and returns that. */
+  private async arrive(
+    run: ListingStep[],
+    node: PathNode,
+    found: PastState | undefined,
+    depth: number,
+    isResumed: boolean,
+  ): Promise<Open | boolean> {
     const own = this.uncovered(found);
-    const isParent = hasEntries(node, this.reader);
-    const isSent = inside !== undefined && depth < (this.from?.openDepth ?? 0);
+    const isFilled = hasEntries(node, this.reader);
+    const isSent = isResumed && depth < (this.from?.openDepth ?? 0);
     const isWanted = !isSent && depth <= this.depthMax && this.reader.rights.mayRead(node.path);
     const isDirectory = isEntry(own) && own.file.type === "directory";
-    if (!isWanted || isDirectory || !isParent) {
-      const enters = isParent && (depth < this.depthMax || !isDirectory);
-      if (!isSent && (own || !enters)) yield [await this.step(node.path, own, depth, enters)];
-      if (enters) yield* this.entries(node, depth + 1, inside);
-      return;
+    if (!isWanted || isDirectory || !isFilled) {
+      const enters = isFilled && (depth < this.depthMax || !isDirectory);
+      if (!isSent && (own || !enters)) run.push(await this.step(node.path, own, depth, enters));
+      return enters;
     }
-    const isInDoubt = inside !== undefined && depth <= (this.from?.doubtDepth ?? -1);
-    const open: Open = { path: node.path as FilePath, depth, own, doubts: isInDoubt ? 0 : undefined };
-    this.open.push(open);
-    const isSearch = depth === this.depthMax && inside === undefined;
-    if (!isSearch || !(await this.heads.heldNothingBelow(node, this.point, this.reader.signal)))
-      yield* this.entries(node, depth + 1, inside);
-    if (this.open.at(-1) !== open) return;
-    this.open.pop();
-    // No descendant has proven that this directory existed. If some had an unknown state, the directory is unknown too.
-    // Report that only for the top path and at the depth limit. In between, the unknown descendants are listed
-    // themselves.
-    const saysDoubt = open.doubts !== undefined && (depth === this.depthMax || depth === 0);
-    const state = own ?? (saysDoubt ? { path: node.path, why: IN_DOUBT } : undefined);
-    yield [await this.step(node.path, state, depth, false)];
+    const isInDoubt = isResumed && depth <= (this.from?.doubtDepth ?? -1);
+    this.open.push({ path: node.path as FilePath, depth, own, doubts: isInDoubt ? 0 : undefined });
+    return this.open.at(-1)!;
+  }
+
+  /**
+   * Ends the deepest open path, of which no descendant has proven that it was a directory. If some had an unknown state,
+   * the directory is unknown too. That is reported only for the top path and at the depth limit. In between, the unknown
+   * descendants are listed themselves.
+   */
+  private close(): Promise<ListingStep> {
+    const { path, depth, own, doubts } = this.open.pop()!;
+    const saysDoubt = doubts !== undefined && (depth === this.depthMax || depth === 0);
+    return this.step(path, own ?? (saysDoubt ? { path, why: IN_DOUBT } : undefined), depth, false);
   }
 
   private async *entries(
@@ -151,12 +195,7 @@ export class PastListing {
     for (let count = depth > this.depthMax ? BATCH_MIN : BATCH_MAX; ; count = Math.min(BATCH_MAX, 2 * count)) {
       const batch: Child[] = [];
       let next = await children.next();
-      // Descend while the walk still has the paths below these entries, or it reads them twice.
-      for (let descends = false; !next.done; next = await children.next()) {
-        const { found, endsRun } = next.value;
-        descends ||= depth < this.depthMax && !isObstacle(found) && found.hasBelow;
-        if (batch.push(next.value) === count || (descends && endsRun)) break;
-      }
+      while (!next.done && batch.push(next.value) < count) next = await children.next();
       const owns = await this.ownsOf(
         batch.map(({ found }) => found),
         depth > this.depthMax,
@@ -177,7 +216,7 @@ export class PastListing {
 
   private async obstacle({ path, why, bytes }: WalkObstacle, depth: number): Promise<ListingStep> {
     const { states } = await this.step(path, { path, why }, depth, false);
-    return { states, position: bytes && this.positionAt(bytes) };
+    return { states, position: bytes && this.positionAt(bytes.toString("latin1")) };
   }
 
   /** Lists the state `own`, preceded by the open ancestors whose existence it proves. */
@@ -185,17 +224,28 @@ export class PastListing {
     const proven = isEntry(own) ? this.open.splice(0) : [];
     if (isEntry(own)) this.searched = 0;
     const stateOf = async ({ path }: Open) => directoryState(path, await this.past.parentAt(path));
-    const states = proven.length > 0 ? await allOf(proven.map(stateOf)) : [];
+    return this.stepAfter(proven, proven.length > 0 ? await allOf(proven.map(stateOf)) : [], path, own, depth, enters);
+  }
+
+  /** `states` are those of the `proven` ancestors. */
+  private stepAfter(
+    proven: readonly Open[],
+    states: PastState[],
+    path: string,
+    own: PastState | undefined,
+    depth: number,
+    enters: boolean,
+  ): ListingStep {
     for (const each of this.open) if (own || each.doubts !== undefined) each.doubts = (each.doubts ?? 0) + 1;
     if (own && depth <= this.depthMax) states.push(own);
     const last = proven.at(-1);
     const after = depth <= this.depthMax || !last ? path : last.depth === this.depthMax ? last.path : undefined;
     const hasPosition = depth > 0 && after !== undefined && this.reader.rights.mayRead(after);
     const slash = enters && after === path ? "/" : "";
-    return { states, position: hasPosition ? this.positionAt(Buffer.from(after + slash)) : undefined };
+    return { states, position: hasPosition ? this.positionAt(headKeyOf(after) + slash) : undefined };
   }
 
-  private positionAt(after: Buffer): ListingPosition {
+  private positionAt(after: string): ListingPosition {
     const openDepth = this.open[0]?.depth ?? after.length + 1;
     return { after, openDepth, doubtDepth: this.open.findLast(({ doubts }) => doubts !== undefined)?.depth ?? -1 };
   }
@@ -223,11 +273,13 @@ export class PastListing {
     // on, first try to rule each path out by the head tables (the index of newest revisions), which is cheaper than
     // reading records.
     this.searched = isSearch ? this.searched + nodes.length : 0;
-    const isLong = this.searched > 2 * BATCH_MAX;
+    const isLong = this.searched > BATCH_MAX;
     const empty = isLong ? await allOf(nodes.map((node) => this.heads.heldNothing(node, this.point))) : [];
     const open = nodes.filter((_, at) => !empty[at]);
-    const answers = open.length > 0 ? await this.past.ofWalked(open) : [];
+    const answers = open.length > 0 ? await this.past.ofWalked(open.map(({ path, row }) => ({ path, row, isManaged: true }))) : [];
     const states = new Map(answers.map((answer) => [answer.path as string, pastStateOf(answer)]));
     return found.map((each) => (isObstacle(each) ? undefined : states.get(each.path)));
   }
 }
+
+const depthOf = (path: string): number => (path === "" ? 0 : path.split("/").length);

@@ -1,8 +1,10 @@
+import { NO_HISTORY } from "./revisions-at.js";
+import type { RevisionOrError } from "./revisions-at.js";
+import type { Skips } from "./scope-walk.js";
+import { eachOf } from "../model/async/each.js";
 import { missingPacks } from "../history/store/missing-packs.js";
-import { BATCH_PATHS_MAX } from "../history/store/tree-reader.js";
 import { BATCH, mapBatches, rebatched } from "../model/async/batches.js";
 import { allOf } from "../model/async/each.js";
-import { yieldIfDue } from "../model/async/event-loop.js";
 import { asHint } from "../model/async/hint.js";
 import type { UncapturedPaths } from "../model/captured-state.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
@@ -28,17 +30,16 @@ import { liveStampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
 import { ParentsThen } from "./parents-then.js";
 import { fileOf, NOTHING, type PastContent, type PastPath, plainOf, type SourceRevision } from "./past-content.js";
-import { orThrow, type ReadAhead, readAhead, revisionAt, revisionsAt } from "./revisions-at.js";
+import { orThrow, revisionAt, revisionsAt } from "./revisions-at.js";
 import { type ScopeRequest, scopeWalk } from "./scope-walk.js";
 import { storedRights } from "./stored-rights.js";
 import { unchangedSince } from "./unchanged-paths.js";
 
-const NO_HISTORY: RevisionAtPoint = { revision: undefined, next: undefined, undated: undefined };
 export const WRITTEN_LATER =
   "was written by another program later, so what it held and whether it existed then is not known";
 const MAY_BE_LOST = "may have existed then: it looks older, and the history has lost records through damage";
 const OUT_OF_REACH = "lies in a directory that the service may not enter";
-/** The most paths in a batch that `PastTree.within` yields. At most `BATCH` of them require reading a record. */
+/** The most paths in a batch that `PastTree.within` yields. */
 const PATHS_MAX = 256;
 
 /**
@@ -50,14 +51,7 @@ type Whole = UncapturedPaths | LastCapture;
 export type { PastPath };
 
 /** A path to look up. `isManaged` is false if a walk has seen that it had no revisions. */
-type AskedPath = Pick<PathNode, "path" | "isManaged">;
-
-/** A path that the walk has found. `answer` is its past state, if that is known without reading a record. */
-interface WalkedPath {
-  readonly found: PathNode | WalkObstacle;
-  readonly answer: PastPath | undefined;
-  readonly ahead: ReadAhead;
-}
+type WalkedPath = Pick<PathNode, "path" | "isManaged" | "row">;
 
 /**
  * Determines what the paths of a tree held at a point: a content, nothing, or unknown. Restores, exports, listings and
@@ -109,46 +103,21 @@ export class PastTree {
    * Yields each path of `scope` that exists or has revisions, in batches and in the order of listings. A directory that
    * cannot be listed comes a second time, as not known. `onPath` may throw to end the search.
    */
-  async *within(scope: ScopeRequest["scope"], onPath?: () => void): AsyncGenerator<PastPath[]> {
-    const { parts, point, isInPlace } = this;
+  async *within(scope: ScopeRequest["scope"], onPath?: () => void, skips?: Skips): AsyncGenerator<PastPath[]> {
+    const { parts, point, snapshot, isInPlace } = this;
     this.parents?.copy(scope.path);
     this.leftOut = await leftOutIn(scope.path, point);
     if (!scope.tree) return yield await this.of([scope.path as FilePath]);
-    const walk = scopeWalk(parts, this.directories, { scope, point, isInPlace, leftOut: this.leftOut, onPath });
-    yield* mapBatches(this.batchesOf(walk), async (batch) => {
-      const open = batch.flatMap(({ found, answer }) => (answer || isObstacle(found) ? [] : found));
-      const answers = (await this.answersFor(open, batch[0]?.ahead)).values();
-      return batch.map(({ answer }) => answer ?? answers.next().value!);
-    });
-  }
-
-  /** Cuts the walk into batches. A restore in place gets the answers for its unchanged paths here. */
-  private async *batchesOf(walk: AsyncIterable<(PathNode | WalkObstacle)[]>): AsyncGenerator<WalkedPath[]> {
-    const { parts, point, snapshot } = this;
-    const isCovered = this.isInPlace && point && (snapshot || point.captures);
+    const isCovered = isInPlace && point && (snapshot || point.captures);
     const unchangedAmong = isCovered ? await unchangedSince(parts, point) : undefined;
-    for await (const window of rebatched(walk, BATCH_PATHS_MAX)) {
-      const nodes = window.filter((each): each is PathNode => !isObstacle(each));
-      const seen: PathNode[] = [];
-      for (const node of isCovered ? nodes : []) {
-        const whole = snapshot ?? (await this.wholeOf(node.path));
-        if (whole && this.hasSeen(whole, node.path)) seen.push(node);
-      }
-      const unchanged = await unchangedAmong?.(seen);
-      const open = nodes.filter((node) => !unchanged?.has(node));
-      const ahead = point && (await readAhead(parts, open, point));
-      const batch: WalkedPath[] = [];
-      let unanswered = 0;
-      for (const found of window) {
-        const answer = isObstacle(found) ? unknownAt(found) : unchanged?.get(found);
-        if (!answer) unanswered += 1;
-        if (batch.push({ found, answer, ahead }) < PATHS_MAX && unanswered < BATCH) continue;
-        yield batch.splice(0);
-        unanswered = 0;
-        await yieldIfDue();
-      }
-      if (batch.length > 0) yield batch;
-    }
+    const walk = scopeWalk(parts, this.directories, { scope, point, isInPlace, leftOut: this.leftOut, onPath, skips });
+    yield* mapBatches(rebatched(walk, PATHS_MAX), async (batch) => {
+      const nodes = batch.filter((each): each is PathNode => !isObstacle(each));
+      const wholes = unchangedAmong ? await this.wholesOf(nodes) : [];
+      const unchanged = await unchangedAmong?.(nodes.filter(({ path }, at) => this.hasSeen(wholes[at], path)));
+      const answers = (await this.ofWalked(nodes.filter((node) => !unchanged?.has(node)))).values();
+      return batch.map((each) => (isObstacle(each) ? unknownAt(each) : (unchanged?.get(each) ?? answers.next().value!)));
+    });
   }
 
   /**
@@ -183,48 +152,39 @@ export class PastTree {
 
   /** Returns what each of `paths` held at the point. */
   of(paths: readonly FilePath[]): Promise<PastPath[]> {
-    return this.answersFor(paths.map((path) => ({ path, isManaged: true })));
-  }
-
-  /** As `of`, for paths that a walk has found with their rows of the head tables. */
-  async ofWalked(nodes: readonly PathNode[]): Promise<PastPath[]> {
-    const ahead = this.point && (await readAhead(this.parts, nodes, this.point));
-    const asked = nodes.map(({ path }) => ({ path, isManaged: true }));
-    return await this.answersFor(asked, ahead);
+    return this.ofWalked(paths.map((path) => ({ path, isManaged: true })));
   }
 
   /**
-   * Stats the live files first and reads the history second. If the service replaces a file in between, it has saved
-   * the old file as a revision, so nothing is missed.
+   * As `of`, for paths that a walk has found. It stats the live files first and reads the history second. If the service
+   * replaces a file in between, it has saved the old file as a revision, so nothing is missed.
    */
-  private async answersFor(asked: readonly AskedPath[], ahead?: ReadAhead): Promise<PastPath[]> {
-    const paths = asked.map(pathOf);
-    const wholes = new Map<FilePath, Whole | undefined>();
-    for (const path of paths) wholes.set(path, this.snapshot ?? (await this.wholeOf(path)));
-    const hasCaptured = (path: FilePath, whole = wholes.get(path)): boolean => !!whole && this.hasSeen(whole, path);
+  async ofWalked(asked: readonly WalkedPath[]): Promise<PastPath[]> {
+    const wholes = await this.wholesOf(asked);
+    const captured = asked.map(({ path }, at) => this.hasSeen(wholes[at], path));
     // The history alone gives the past state of a captured path. So stat such a path only for a restore in place, which
     // must know what it replaces. Exports and listings then work even if the live tree is inaccessible.
-    const needsLive = (path: FilePath): boolean => this.isInPlace || !hasCaptured(path);
+    const needsLive = (_: unknown, at: number): boolean => this.isInPlace || !captured[at];
     // If the batch fails, each path is examined separately, so that an error affects only its own path.
-    const lives = await asHint(this.directories.entriesAt(paths.filter(needsLive)));
-    const needsHistory = ({ path, isManaged }: AskedPath, live = lives?.get(path as FilePath)): boolean =>
+    const lives = await asHint(this.directories.entriesAt(asked.filter(needsLive).map(pathOf)));
+    const needsHistory = ({ isManaged }: WalkedPath, at: number, live: FileInfo | undefined): boolean =>
       live && hasContent(live.type)
-        ? live.revision > 0 || live.externallyChanged || (isManaged && hasCaptured(path as FilePath))
+        ? live.revision > 0 || live.externallyChanged || (isManaged && captured[at]!)
         : !live || isManaged || !this.isInPlace;
-    const wanted = asked.filter((each) => needsHistory(each)).map(pathOf);
     // After a failed batch, the history is read only once the path's own stat has succeeded.
-    const found = lives && this.point ? await revisionsAt(this.parts, wanted, this.point, ahead) : [];
-    const thens = new Map(found.map((then, at) => [wanted[at]!, then]));
-    const answer = async (each: AskedPath): Promise<PastPath> => {
+    const wanted = lives ? asked.filter((each, at) => needsHistory(each, at, lives.get(pathOf(each)))) : [];
+    const found = this.point ? await revisionsAt(this.parts, wanted, this.point) : [];
+
+    const answer = async (each: WalkedPath, at: number, known: RevisionOrError | undefined): Promise<PastPath> => {
       const path = pathOf(each);
       let live: FileInfo | undefined;
       try {
-        live = needsLive(path) ? (lives ?? (await this.directories.entriesAt([path]))).get(path) : undefined;
-        const then = orThrow(thens.get(path) ?? (needsHistory(each, live) ? await this.thenOf(path) : NO_HISTORY));
-        const held = await this.heldAt(path, live, then, wholes.get(path));
+        live = needsLive(each, at) ? (lives ?? (await this.directories.entriesAt([path]))).get(path) : undefined;
+        const then = orThrow(known ?? (needsHistory(each, at, live) ? await this.thenOf(path) : NO_HISTORY));
+        const held = await this.heldAt(path, live, then, wholes[at]);
         const revision = held.is === "content" ? then.revision : undefined;
-        const isAhead = this.isInPlace && live && (await this.isAhead(live, then, wholes.get(path)));
-        return { path, live, held, revision, isCaptured: hasCaptured(path), ...(isAhead && { isAhead }) };
+        const isAhead = this.isInPlace && live && (await this.isAhead(live, then, wholes[at]));
+        return { path, live, held, revision, isCaptured: captured[at]!, ...(isAhead && { isAhead }) };
       } catch (error) {
         if (isDenied(error)) return { path, live: undefined, held: { is: "unknown", why: OUT_OF_REACH } };
         const source = this.asDeleted(error);
@@ -234,7 +194,28 @@ export class PastTree {
         return { path, live: undefined, held: { is: "unknown", why: `had a revision then that ${what}`, error } };
       }
     };
-    return await allOf(asked.map(answer));
+    const answers: PastPath[] = [];
+    const others: [at: number, then: RevisionOrError | undefined][] = [];
+    let next = 0;
+    for (const [at, each] of asked.entries()) {
+      const path = pathOf(each);
+      const then = each === wanted[next] ? found[next++] : undefined;
+      const isPlain = then && !("error" in then) && !lives?.get(path) && (captured[at] || !wholes[at]);
+      const held = isPlain ? this.fileAt(then, captured[at]!) : undefined;
+      if (isPlain && held) answers[at] = { path, live: undefined, held, revision: then.revision, isCaptured: captured[at]! };
+      else others.push([at, then]);
+    }
+    await eachOf(others, BATCH, async ([at, then]) => {
+      answers[at] = await answer(asked[at]!, at, then);
+    });
+    return answers;
+  }
+
+  /** `heldAt` without a wait, for a file or link of which the history alone tells. Undefined for anything else. */
+  private fileAt(then: RevisionAtPoint, isCaptured: boolean): PastContent | undefined {
+    const source = then.undated ? undefined : fileOf(then.revision);
+    if (!source || isCaptured) return source && { is: "content", source };
+    return { is: "content", source, note: doubtOf(source, undefined, then, this.point) };
   }
 
   /** A path whose records are all lost looks as if it had never existed. */
@@ -248,6 +229,11 @@ export class PastTree {
     return this.lostRecords;
   }
 
+  private async wholesOf(asked: readonly WalkedPath[]): Promise<(Whole | undefined)[]> {
+    if (!this.point?.captures) return asked.map(() => this.snapshot);
+    return await allOf(asked.map(({ path }) => this.wholeOf(path)));
+  }
+
   private async wholeOf(path: string): Promise<Whole | undefined> {
     return this.snapshot ?? (await this.point?.captures?.of(path));
   }
@@ -256,9 +242,9 @@ export class PastTree {
    * Whether `whole` covers `path`. A snapshot without `hasAllNames` may have skipped some names, so a restore in place
    * must not take their absence as a reason to delete them.
    */
-  private hasSeen(whole: Whole, path: string): boolean {
+  private hasSeen(whole: Whole | undefined, path: string): boolean {
     const mayLackNames = this.isInPlace && this.snapshot && !this.snapshot.hasAllNames;
-    return isCaptured(whole, path) && !(mayLackNames && oldSnapshotsMayLack(path));
+    return !!whole && isCaptured(whole, path) && !(mayLackNames && oldSnapshotsMayLack(path));
   }
 
   /**

@@ -37,7 +37,7 @@ export async function recentPast(
   let found = await revisions.headsOf(paths);
   const { snapshot } = point;
   const numbers = snapshot ? await allOf(paths.map((path) => revisions.numberIn(snapshot, path))) : [];
-  const lasts = await allOf(paths.map(async (path) => await point.captures?.of(path)));
+  const lasts = point.captures ? await allOf(paths.map(async (path) => await point.captures?.of(path))) : [];
   let walks = found.map(
     (head, at): Walk | undefined =>
       head && { at, head, named: numbers[at], foundMs: lasts[at]?.foundMs, next: undefined },

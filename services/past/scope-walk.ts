@@ -14,6 +14,12 @@ import { TreeWalk, type WalkFilter } from "./tree-walk.js";
 const UNREADABLE = "is a directory that the service may not list, so its entries are not known";
 const UNLISTED = "could not be listed";
 
+/** Names the paths that a walk need not yield, or not enter, because its caller knows them already. */
+export interface Skips {
+  path(node: PathNode): false | Promise<boolean>;
+  below(directory: PathNode): Promise<boolean>;
+}
+
 export interface ScopeRequest {
   readonly scope: PathScope & { readonly path: FilePath | "" };
   /** The past time or snapshot to read; undefined for the live tree. */
@@ -26,6 +32,7 @@ export interface ScopeRequest {
   readonly leftOut: readonly string[];
   /** Is called for each path, selected or not, and may throw to end the walk. */
   readonly onPath?: (() => void) | undefined;
+  readonly skips?: Skips | undefined;
 }
 
 /**
@@ -64,13 +71,20 @@ class ScopeFilter implements WalkFilter {
     this.unmet = leftOut.toSorted(byComponents).reverse();
   }
 
-  shows({ path, live, isManaged }: PathNode): boolean | Promise<boolean> {
-    if (!live && !isManaged) return false;
+  shows(node: PathNode): boolean | Promise<boolean> {
+    if (!node.live && !node.isManaged) return false;
+    const isSkipped = this.request.skips?.path(node);
+    return isSkipped ? isSkipped.then((skips) => !skips && this.examines(node.path)) : this.examines(node.path);
+  }
+
+  private examines(path: string): boolean | Promise<boolean> {
     this.request.onPath?.();
     return this.selects(path);
   }
 
-  async enters({ path }: PathNode): Promise<boolean> {
+  async enters(directory: PathNode): Promise<boolean> {
+    const { path } = directory;
+    if (await this.request.skips?.below(directory)) return false;
     return !(await this.globs.excludesAllBelow(path)) && !(await this.snapshotGlobs?.excludesAllBelow(path));
   }
 

@@ -44,8 +44,6 @@ export interface WalkRequest {
 export interface Child {
   readonly found: PathNode | WalkObstacle;
   readonly inside?: readonly Buffer[];
-  /** To find the next entry, the walk may have to read on, and drop the paths below this and earlier entries. */
-  readonly endsRun?: boolean;
 }
 
 /**
@@ -121,8 +119,13 @@ export class TreeWalk {
     if (resumed) yield { found: resumed, inside: position.slice(1) };
     for await (const entries of this.entriesIn(directory, position[0]))
       for (const found of entries)
-        if (isObstacle(found) || (await this.request.filter.shows(found)))
-          yield { found, endsRun: found === entries.at(-1) };
+        if (isObstacle(found) || (await this.request.filter.shows(found))) yield { found };
+  }
+
+  /** `directory`, and the directories in it that contain the cursor, as far as the filter lets the walk enter them. */
+  async wayTo(directory: PathNode, position: readonly Buffer[]): Promise<PathNode[]> {
+    const resumed = (await this.request.filter.enters(directory, true)) && (await this.resumedIn(directory, position));
+    return [directory, ...(resumed ? await this.wayTo(resumed, position.slice(1)) : [])];
   }
 
   /** The entry of `directory` that contains the cursor; undefined if the cursor does not lie below any entry. */

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { Cluster } from "./cluster.js";
 import { Caller, Ledger } from "./ledger.js";
 
@@ -10,6 +12,9 @@ const LEASE_MS = 500;
 const TARGETS = ["counter-0.dat", "counter-1.dat", "counter-2.dat"];
 /** Large enough that a writer is mostly between taking its baton and publishing, where a pause is most dangerous. */
 const HELD_UP_BYTES = 400_000;
+
+const isStopped = (pid: number): boolean =>
+  globSync(`/proc/${pid}/task/*/status`).every((file) => /^State:\tT/m.test(readFileSync(file, "utf8")));
 
 test(`I3: in ${ROUNDS} rounds a replica stopped for longer than its lease never overwrites what another one wrote meanwhile`, {
   timeout: 60_000 + ROUNDS * 40_000,
@@ -42,6 +47,8 @@ test(`I3: in ${ROUNDS} rounds a replica stopped for longer than its lease never 
     await sleep(100 + Math.random() * 200);
     zombie.replica.signal("SIGSTOP");
     stop.abort();
+    // A thread that is still in its rename would commit between the stat and the write below, and rightly so.
+    await until(() => isStopped(zombie.replica.pid));
     // The second replica reads the files and writes on top of them. The stopped one must never overwrite these
     // revisions.
     const reported = await Promise.all(

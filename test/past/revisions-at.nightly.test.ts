@@ -1,4 +1,4 @@
-/** `revisionsAt`, held against `Timeline` on random histories. */
+/** `revisionsAt`, held against `Timeline` on random histories with moves, purges, captures and damage. */
 import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import { test } from "node:test";
@@ -11,12 +11,12 @@ import type { Point } from "../../services/read/query/timeline.js";
 import { capture, plant } from "../capture/engine/fixture.js";
 import { pack, policy, prune } from "../history/kept.js";
 import { snap } from "../history/snapshots/fixture.js";
-import { type Core, toWrite, World } from "../support/core.js";
+import { type Core, toRemove, toWrite, World } from "../support/core.js";
 import { FIRST_SEED } from "../support/seed.js";
 
 const FILES = ["t/a", "t/b", "t/d/c", "t/d.e"] as FilePath[];
 const PATHS = [...FILES, "t", "t/d", "t/never"] as FilePath[];
-const ACTS = ["write", "write", "write", "write all", "remove", "edit", "lose", "capture", "pack"] as const;
+const ACTS = ["write", "write", "write", "write all", "remove", "edit", "lose", "capture", "pack", "move", "purge"] as const;
 
 /** A snapshot alone decides about its captured paths, so their answers need not have the later revisions. */
 function canonicalFormOf(answer: RevisionOrError, path: FilePath, { snapshot }: Point): unknown {
@@ -31,7 +31,7 @@ async function compare(core: Core, points: readonly Point[]): Promise<number> {
   let errors = 0;
   for (const [number, each] of points.entries()) {
     const point = await withCaptures({ ...each, askedMs: Date.now() }, "t", await core.history.captures());
-    const answers = await revisionsAt(core, PATHS, point);
+    const answers = await revisionsAt(core, PATHS.map((path) => ({ path })), point);
     for (const [at, path] of PATHS.entries()) {
       const alone = await core.timeline.at(path, point).catch((error: unknown) => ({ error }));
       if ("error" in alone) errors += 1;
@@ -47,7 +47,7 @@ test("each path has the timeline's revision at times, operations and snapshots, 
   const core = await world.core();
   const acts = fc.sample(fc.tuple(fc.constantFrom(...ACTS), fc.constantFrom(...FILES)), {
     seed: FIRST_SEED,
-    numRuns: 32,
+    numRuns: 40,
   });
   const points: Point[] = [];
   const change = async (paths: readonly FilePath[], text: string) => {
@@ -63,6 +63,16 @@ test("each path has the timeline's revision at times, operations and snapshots, 
     if (act === "edit") plant(world.root, { [path]: "outside".repeat(number + 1) });
     if (act === "lose") rmSync(`${world.root}/${path}`, { force: true });
     if (act === "capture" || number % 16 === 7) await capture(core, "t" as FilePath);
+    const other = FILES[(FILES.indexOf(path) + 1) % FILES.length]!;
+    if (act === "move" || act === "purge") await change([path], String(number));
+    if (act === "move") {
+      const arrival = { ...toRemove(other), kind: "MOVE", source: { from: "path", path } } as const;
+      await core.changeAll([{ ...toRemove(path), kind: "MOVE" }, arrival]);
+    }
+    if (act === "purge") {
+      await core.remove(path);
+      await core.history.purge({ path, revision: 0, isRecursive: false, dryRun: false, permitEdit: () => undefined });
+    }
     if (act === "pack") await pack(core);
     points.push({ timeMs: Date.now(), askedMs: 0 });
     if (number % 8 !== 7) continue;

@@ -23,8 +23,8 @@ export const BULK_PLANTS: readonly Plant[] = [
   {
     name: "the bulk read of a snapshot leaves out the last path of each full batch",
     file: "services/past/past-tree.js",
-    text: "batch.splice(0)",
-    planted: "batch.splice(0).slice(0, -1)",
+    text: "return batch.map(",
+    planted: "return batch.slice(0, PATHS_MAX - 1).map(",
     suite: "bulk reads",
     says: /deep-equal/,
   },

@@ -44,7 +44,7 @@ export const SUITES = {
   "bulk reads": {
     file: "test/past/snapshot-states.nightly.test.js",
     env: {},
-    only: "several windows",
+    only: "several batches",
     isInProcess: true,
   },
   "queued changes": { file: "test/write/pipeline/groups.slow.test.js", env: {}, only: "^I5:", isInProcess: true },

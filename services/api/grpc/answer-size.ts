@@ -17,7 +17,8 @@ function boundOf(value: unknown): number {
   if (typeof value !== "object" || value === null) return 0;
   if (value instanceof Uint8Array) return value.length;
   let bytes = 0;
-  for (const name in value) bytes += 24 + 3 * name.length + boundOf((value as Record<string, unknown>)[name]);
+  if (Array.isArray(value)) for (const each of value) bytes += 24 + boundOf(each);
+  else for (const name in value) bytes += 24 + 3 * name.length + boundOf((value as Record<string, unknown>)[name]);
   return bytes;
 }
 

@@ -1,5 +1,8 @@
+import { toWire } from "../../model/wire.js";
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { ListFilesResponseSchema } from "#gen/file_ops_service_pb.js";
+import { ListPastResponseSchema } from "#gen/history_service_pb.js";
 import { type ContentChunk, ContentChunkSchema } from "#gen/common_pb.js";
 import { type EncodedMessage, PreEncodedAnswer } from "./frames.js";
 
@@ -13,15 +16,19 @@ const DATA = data.number;
 const OFFSET = offset.number;
 const CRC32C = crc32c.number;
 
+/** The answers that have a message for each path of a tree. `toWire` supports all their fields. */
+const LONG_LISTS = new Set([ListFilesResponseSchema, ListPastResponseSchema].map(({ name }): string => name));
+
 /**
  * Returns the encoder for messages of type `schema`. Chunks of content, which are nearly all bytes of a download, are
  * encoded by hand: the library would copy their data into a buffer that grows by doubling.
  */
 export function encoderOf(schema: DescMessage): (message: object) => EncodedMessage {
+  const toBytes = LONG_LISTS.has(schema.name) ? toWire : toBinary;
   const encode = (message: object): EncodedMessage =>
     message instanceof PreEncodedAnswer
       ? message.pieces
-      : [toBinary(schema, create(schema, message as MessageInitShape<DescMessage>))];
+      : [toBytes(schema, create(schema, message as MessageInitShape<DescMessage>))];
   const chunk = schema.fields.find((field) => field.message === ContentChunkSchema && field.oneof?.name === "part");
   if (!chunk) return encode;
   return (message) => {

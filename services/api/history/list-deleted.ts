@@ -34,7 +34,6 @@ export const listDeleted =
       past,
       readerWalk(past, tree, [undefined], context, id),
       context,
-      request.summarize,
     );
     const shown = (info: RevisionInfo | undefined) => info && toRevision(volumeName, info, context.rights);
     const entryOf = (path: FilePath, gone: DeletedPath): DeletedEntry => {
@@ -45,7 +44,7 @@ export const listDeleted =
       if (tree === "" || (await past.files.peekAnyway(tree)))
         refuse("path", "exists, so it has no deletion to take back");
       const captured = (await history.captures()).filter(({ path }) => context.rights.mayReadAll(path));
-      const found = await summaryOf(tree, deleted.scan(true, undefined), captured);
+      const found = await summaryOf(tree, deleted.scan(true, undefined, true), captured);
       const summary = found.file ? { file: entryOf(tree, found.file) } : found;
       return { summary: { ...summary, ...(await wayBeforeDamage({ alarms, past, history }, tree, summary, context)) } };
     }

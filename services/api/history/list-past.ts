@@ -81,14 +81,16 @@ export const listPast =
     let added = nothingAdded();
     let last: ListingPosition | undefined;
     const take = (): void => {
-      for (const list of ["files", "unknown", "notes"] as const) page[list].push(...(added[list] as never[]));
+      page.files.push(...added.files);
+      page.unknown.push(...added.unknown);
+      page.notes.push(...added.notes);
       added = nothingAdded();
     };
     const endAt = ({ openDepth, doubtDepth, after }: ListingPosition) => {
-      page.nextPageToken = toToken([id, Math.trunc(point.timeMs), openDepth, doubtDepth, after.toString("latin1")]);
+      page.nextPageToken = toToken([id, Math.trunc(point.timeMs), openDepth, doubtDepth, after]);
       return page;
     };
-    const from = after && { after, openDepth: Number(open), doubtDepth: Number(doubt) };
+    const from = after && { after: after.toString("latin1"), openDepth: Number(open), doubtDepth: Number(doubt) };
     const add = (states: readonly PastState[]): void => {
       for (const state of states) {
         const noted = (note: string) => create(PathNoteSchema, { path: state.path, note });

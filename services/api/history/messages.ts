@@ -4,8 +4,10 @@ import { toFileInfo } from "../grpc/messages.js";
 
 /** Converts a historical entry to an item of a listing, without extended attributes. */
 export function toListedEntry(volume: string, { file, isDated }: PastEntry): FileInfo {
-  const message = toFileInfo(volume, { ...file, xattrs: undefined, plainMode: undefined, selinuxType: undefined });
-  if (!isDated) delete message.updateTime;
+  const message = toFileInfo(volume, file);
+  message.xattrs = {};
+  message.plainMode = message.selinuxType = undefined;
+  if (!isDated) message.updateTime = undefined;
   return message;
 }
 

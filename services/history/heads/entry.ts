@@ -42,6 +42,10 @@ export const isTombstone = ({ value }: HeadRow): boolean => value[0]! <= 1;
 export const dueMsOf = ({ value }: HeadRow): number => value.readDoubleLE(1);
 export const revisionOf = ({ value }: HeadRow): number => value.readDoubleLE(9);
 
+export const timeMsOf = ({ value }: HeadRow): number => value.readDoubleLE(17);
+export const operationOf = ({ value }: HeadRow): OperationId =>
+  value.toString("latin1", FIXED_BYTES, FIXED_BYTES + value[73]!) as OperationId;
+
 export function toRow(entry: HeadEntry, allocate: (sizeBytes: number) => Buffer = Buffer.allocUnsafe): HeadRow {
   const { operation, sha256 } = entry;
   const etag = entry.etag === ETAG_OF_STAT ? "" : (entry.etag ?? "");

@@ -1,3 +1,4 @@
+import { packsOf } from "./manifest.js";
 import { Emitter } from "../../model/async/emitter.js";
 import { Serial } from "../../model/async/serial.js";
 import type { OperationId } from "../../model/operation.js";
@@ -51,6 +52,15 @@ const cutWaitMsOf = ({ instant }: Manifest): number =>
 
 /** The number with which the name of a manifest or a pack begins. */
 export const numberOf = (name: string): number => Number.parseInt(name, 10);
+
+/**
+ * A cheap test of whether the manifest of `generation` already included `operation`. A pack with the number N in its name
+ * is first listed by manifest N + 1. False proves nothing, since the operation may have been merged into a newer pack.
+ */
+export function isPackedBy(manifest: Manifest, operation: OperationId, generation: number): boolean {
+  const packs = packsOf(manifest, operation);
+  return packs.length > 0 && packs.every(({ name }) => numberOf(name) < generation);
+}
 
 /** The pointer file that exists while the manifest `name` is current. */
 export const batonOfManifest = (name: string): string => `${HISTORY}/${BATON}${name}`;

@@ -1,3 +1,4 @@
+import type { RevisionId } from "../../model/delta.js";
 import { fromBinary } from "@bufbuild/protobuf";
 import { ContentPackSchema, PackedBodySchema, PackedChangeSchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
@@ -61,6 +62,24 @@ export class StoredChange {
     return this.change.number(CHANGE.revision);
   }
 
+  /** The generation of the first manifest that had it; 0 if it was packed before format 3. */
+  get generation(): number {
+    return stampOf(this.pack)?.generation ?? this.packed.number(PACKED.generation);
+  }
+
+  /** The change before this one; its revision is 0 if there is none. */
+  get base(): Omit<RevisionId, "path"> {
+    const operation = this.change.text(CHANGE.baseOperationId) as OperationId;
+    return { operation, revision: this.change.number(CHANGE.baseRevision) };
+  }
+
+  /** Whether the service has deleted the path or moved it away, and has found no change of another program there. */
+  get isOwnRemoval(): boolean {
+    const { change } = this;
+    const isOwn = !change.has(CHANGE.content) && !change.has(CHANGE.captured) && !change.has(CHANGE.external);
+    return isOwn && REMOVALS.includes(change.number(CHANGE.kind));
+  }
+
   get isDirectory(): boolean {
     return OF_DIRECTORY.includes(this.change.number(CHANGE.kind));
   }
@@ -95,7 +114,7 @@ export class StoredChange {
       record: decodeRecord(this.record, this.timeMs),
       body: this.bodyIn(PACKED.body),
       externalBody: this.bodyIn(PACKED.externalBody),
-      generation: stampOf(this.pack)?.generation ?? this.packed.number(PACKED.generation),
+      generation: this.generation,
     };
   }
 
@@ -110,6 +129,7 @@ export class StoredChange {
   }
 }
 
+const REMOVALS = [stored.ChangeKind.DELETE, stored.ChangeKind.MOVE, stored.ChangeKind.REMOVE_DIRECTORY];
 const OF_DIRECTORY = [stored.ChangeKind.MAKE_DIRECTORY, stored.ChangeKind.REMOVE_DIRECTORY];
 
 const digestedOf = (content: WireFields | undefined): Digested | undefined =>

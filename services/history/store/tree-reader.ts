@@ -1,3 +1,4 @@
+import { type RevisionId } from "../../model/delta.js";
 import { LRUCache } from "lru-cache";
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import { asHint } from "../../model/async/hint.js";
@@ -29,6 +30,9 @@ const SLICE_ITEMS = 128;
 const WAITING_MAX = 8;
 /** How many blocks are read at once when a batch goes through a pack in order. */
 const AHEAD_BLOCKS = 8;
+
+/** The most changes that are followed back from a head. For older states, a search is faster (revision-at.ts). */
+const CHANGES_MAX = 8;
 
 /** Synchronous access to the packs, within `TreeReader.map`. */
 export interface Lookup {
@@ -90,6 +94,25 @@ export class TreeReader {
   changes(keys: readonly (ChangeKey | undefined)[]): Promise<(LocatedChange | undefined)[]> {
     const decode = decoder();
     return this.map(keys, (key, lookup) => decode(key && lookup.find(key)));
+  }
+
+  /**
+   * Follows each path back from its packed head to its change in the manifest of `generation`, which is what a snapshot
+   * holds. "none" stands for a path that had none. A result is undefined as for `changes`, or after many later changes.
+   */
+  changesAt(heads: readonly RevisionId[], generation: number): Promise<(LocatedChange | "none" | undefined)[]> {
+    const decode = decoder();
+    return this.map(heads, (head, lookup) => {
+      for (let id = head, changes = 0; changes < CHANGES_MAX; changes++) {
+        const found = lookup.find(id);
+        // The numbers can differ if this record was lost for a while, and the next change was numbered without it.
+        if (found?.revision !== id.revision) break;
+        if (found.generation <= generation) return decode(found);
+        id = { ...found.base, path: head.path };
+        if (id.revision === 0) return "none";
+      }
+      return undefined;
+    });
   }
 
   private candidatesFor({ operation, path }: ChangeKey): readonly ListedPack[] {

@@ -1,3 +1,5 @@
+import { isPackedBy } from "../../history/manifest/manifests.js";
+import { type Head } from "../../storage/protocol/heads.js";
 import { entryOf } from "../../history/heads/entry.js";
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
@@ -6,7 +8,6 @@ import { batchesOf, eachOf } from "../../model/async/each.js";
 import type { RevisionId } from "../../model/delta.js";
 import { ancestorsOf, type FilePath, isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import { isPackedBy, type SnapshotState, SnapshotStates } from "../../past/snapshot-states.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
@@ -84,10 +85,10 @@ async function planDoubtful(
   report: RebuildReport,
 ): Promise<number> {
   let behindHeads = 0;
-  for await (const window of batchesOf(heads, BATCH_PATHS_MAX)) {
-    const states = await new SnapshotStates(archive, snapshot).from(window);
-    await eachOf(window, LOOKUPS_PARALLEL, async ({ path, revision: newest }) => {
-      const state = states.get(path) ?? (await searched(archive, snapshot, path));
+  for await (const batch of batchesOf(heads, BATCH_PATHS_MAX)) {
+    const states = await archive.reader().changesAt(batch, snapshot.generation);
+    await eachOf(batch, LOOKUPS_PARALLEL, async ({ path, revision: newest }, at) => {
+      const state = states[at] ?? (await searched(archive, snapshot, path));
       if (state === "none" || state?.change.revision !== newest) behindHeads += 1;
       if (!state)
         report.lose(`${JSON.stringify(path)}: the record of its revision in the snapshot is damaged or missing`);
@@ -101,7 +102,7 @@ async function planDoubtful(
  * Searches the packs for a path's revision in the snapshot. This is the fallback if the batch lookup fails, because the
  * path has changed often since the snapshot or its later records are damaged.
  */
-async function searched(archive: Archive, { generation }: Snapshot, path: FilePath): Promise<SnapshotState> {
+async function searched(archive: Archive, { generation }: Snapshot, path: FilePath): Promise<Head | "none" | undefined> {
   const revision = await archive.revisionAt(path, generation).catch(ignoreDamage);
   if (revision === 0) return "none";
   const record = revision === undefined ? undefined : await archive.at(path, revision).catch(ignoreDamage);

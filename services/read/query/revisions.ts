@@ -110,6 +110,22 @@ export class Revisions {
     );
   }
 
+  /** `headsOf` by path, each with the change before it if `wantsBase`. A path is missing where that has no answer. */
+  async newestOf(paths: readonly FilePath[], wantsBase: (head: Head) => boolean): Promise<Map<FilePath, Head[]>> {
+    const heads = paths.length > 0 ? (await this.headsOf(paths)).filter((head) => head !== undefined) : [];
+    const newest = new Map(heads.map((head) => [head.change.path, [head]]));
+    const later = heads.filter((head) => head.change.baseRevision > 0 && wantsBase(head)).map(({ change }) => change);
+    for (const [at, base] of (later.length > 0 ? await this.basesOf(later) : []).entries())
+      if (base?.change.revision === later[at]!.baseRevision) newest.get(base.change.path)?.push(base);
+    return newest;
+  }
+
+  /** `back` from the head, with what `newestOf` has found of the path. */
+  async *backFrom(path: FilePath, [head, base]: readonly Head[] = []): AsyncGenerator<RevisionInfo> {
+    if (head && base) yield* revisionsOf(path, head).reverse();
+    yield* this.back(path, base ?? head ?? (await this.head(path)));
+  }
+
   /** The number of the revision that `path` has in a snapshot; 0 for none. */
   async numberIn({ generation }: Snapshot, path: FilePath): Promise<number> {
     let isInDoubt = false;

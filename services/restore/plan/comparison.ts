@@ -1,3 +1,4 @@
+import { asHint } from "../../model/async/hint.js";
 import { allOf } from "../../model/async/each.js";
 import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import { isNoWider } from "../../model/attributes/directory-access.js";
@@ -54,6 +55,15 @@ export class RestoreComparison {
     const unseen = batch.flatMap(({ target, found, left }) => (found || left ? [] : target));
     const lives = await this.directories.entriesAt(unseen).catch(() => undefined);
     return await allOf(batch.map((selected) => this.stepOf(selected, lives)));
+  }
+
+  /** The step of a plain file in a missing directory. Undefined for anything else, and after any error. */
+  async ofNewFile({ target: path, source, problem, left, note }: SelectedPath): Promise<RestoreStep | undefined> {
+    if (source?.type !== "file" || source.hardLinkId || problem || left) return undefined;
+    const { revision: sourceRevision, sizeBytes } = source;
+    const idle = { path, type: "file", action: "UNCHANGED", revision: 0, sourceRevision, sizeBytes, note, seen: "" } as const;
+    const step = await asHint(this.toward(source, undefined, idle));
+    return step && this.intents.allows(step) ? step : undefined;
   }
 
   private async stepOf(

@@ -154,13 +154,15 @@ export class TreeLayout {
    * Adds to `steps` the removal of the empty directories below `directory`. Returns false if any other entry would
    * remain.
    */
-  private async findEmpty(directory: FilePath, steps: SpillList<RestoreStep>): Promise<boolean> {
-    for await (const entry of this.dependencies.listing.entriesBelow(directory, true, new Uint8Array())) {
+  private async findEmpty(directory: FilePath, steps: SpillList<RestoreStep>, serves = directory): Promise<boolean> {
+    for await (const entry of this.dependencies.listing.entriesBelow(directory, false, new Uint8Array())) {
       if (isLeftOut(entry)) return false;
       const type = await this.typeOf(entry.path);
+      // A directory that an earlier step removes has been searched for that step.
       if (type === "") continue;
       if (type !== "directory" || (await this.rules.mustStay?.(entry.path))) return false;
-      await steps.push(await this.clearing(entry.path, type, directory));
+      await steps.push(await this.clearing(entry.path, type, serves));
+      if (!(await this.findEmpty(entry.path, steps, serves))) return false;
     }
     return true;
   }

@@ -1,3 +1,7 @@
+import { MissingTree } from "./missing-tree.js";
+import { UnchangedTree } from "./unchanged-tree.js";
+import { omitsAny } from "../../read/query/snapshot-scope.js";
+import { asHint } from "../../model/async/hint.js";
 import { inBatches, mapBatches } from "../../model/async/batches.js";
 import { allOf } from "../../model/async/each.js";
 import { chained, flattened, type Items, mapped, repeatable } from "../../model/async/sequences.js";
@@ -44,7 +48,10 @@ import { Parents } from "./parents.js";
 import type { SelectedPath } from "./selection.js";
 import { Selection } from "./selection.js";
 
-type Outline = Omit<RestorePlan, "before">;
+interface Outline extends Omit<RestorePlan, "before"> {
+  /** Steps that change nothing, and that no pass of the planner needs to see. */
+  readonly unchanged?: Items<RestoreStep> | undefined;
+}
 
 /** At most this many unchanged files get a step, and so appear in the job's results. Further ones are only counted. */
 export const UNCHANGED_LISTED = { filesMax: 10_000 };
@@ -62,6 +69,7 @@ export class Planner {
   remarks: Remarks = {};
   /** The unchanged files beyond `UNCHANGED_LISTED`, which have no step. */
   unlisted = { files: 0, bytes: 0 };
+  private listed = 0;
   private examined = 0;
   private readonly intents: RestoreIntents;
   /**
@@ -93,12 +101,12 @@ export class Planner {
     const { spill } = this;
     const { dryRun, tree, allowWriters } = this.job.request;
     this.demandRead();
-    const { steps, after, drops: listed } = dryRun ? await this.outline() : await this.reopened(reopening);
+    const { steps, after, drops: listed, unchanged = [] } = dryRun ? await this.outline() : await this.reopened(reopening);
     this.demandRead();
     const fitting = new Fitting(this.dependencies, this.job, spill, this.stop);
     const { room, batches, drops, filesPossibleWork } = await fitting.run(steps, this.stepless, listed);
     Object.assign(this.remarks, { room, filesPossibleWork });
-    if (dryRun) return { steps: await withoutListingErrors(spill, steps), after, drops, before: [] };
+    if (dryRun) return { steps: chained(unchanged, await withoutListingErrors(spill, steps)), after, drops, before: [] };
     if (room && !fits(room)) throw noSpaceForRestore(this.job.request, room);
     const { limits, volume } = this.dependencies;
     using touched = await spill.setOf(steps, directoriesOf);
@@ -111,7 +119,8 @@ export class Planner {
     const isBulk = tree && kindOf(this.job.request).takesLease && volume.kind === "local";
     const grouped = repeatable(() => withTransactions(spill, steps, limits.restoreGroupMin, isBulk));
     return {
-      steps: batches ?? (allowWriters ? steps : grouped),
+      // They come last, since a transaction is named by the position of its first step.
+      steps: chained(batches ?? (allowWriters ? steps : grouped), unchanged),
       drops,
       after,
       before: await statesBefore(this.dependencies, spill, this.directories, touched, tree),
@@ -136,14 +145,19 @@ export class Planner {
     const first = await this.outline();
     let last = first;
     while (await reopening.run(last.steps)) {
-      this.directories = new FoundDirectories(this.dependencies);
-      this.hardLinks = new HardLinks(this.spill);
-      this.stepless = this.spill.list();
-      this.examined = 0;
+      this.reset();
       last = await this.ofPoint();
     }
-    const { steps, after, drops } = this.planId ? first : last;
-    return { steps: await reopening.applyTo(steps, last.steps), after, drops };
+    const { steps, after, drops, unchanged } = this.planId ? first : last;
+    return { steps: await reopening.applyTo(steps, last.steps), after, drops, unchanged };
+  }
+
+  private reset(): void {
+    this.directories = new FoundDirectories(this.dependencies);
+    this.hardLinks = new HardLinks(this.spill);
+    this.stepless = this.spill.list();
+    this.unlisted = { files: 0, bytes: 0 };
+    this.examined = this.listed = 0;
   }
 
   /** The dry run whose steps this job takes over. */
@@ -183,7 +197,7 @@ export class Planner {
     return await jobs.readPlan(id);
   }
 
-  private async ofPoint(): Promise<Outline> {
+  private async ofPoint(plansMissing = MissingTree.suits(this.dependencies, this.job.request)): Promise<Outline> {
     const { dependencies, job, spill } = this;
     const { request, createTimeMs } = job;
     const { isInPlace, deletesExtra } = kindOf(request);
@@ -204,8 +218,18 @@ export class Planner {
     const comparison = this.comparison((source) =>
       isInPlace ? sources.at(source, directoriesThen) : sources.within(request.path, source, directoriesThen),
     );
-    const compared = this.compare(selection.run(this.onPath), comparison, directoriesThen);
-    using selected = await this.stepsOf(withoutNeeded(withoutCovered(spill, compared)));
+    const isThere = request.path === "" || (await asHint(this.directories.at(request.path)))?.type === "directory";
+    using proven = isThere ? UnchangedTree.of(dependencies, request, point, spill) : undefined;
+    using selected = spill.list<RestoreStep>();
+    const unchanged = spill.list<RestoreStep>();
+    // `NewerLogs` looks beside each unchanged file for a log that the snapshot leaves out.
+    const into = omitsAny(request.snapshot) ? selected : unchanged;
+    for await (const batch of proven?.steps(this.onPath) ?? [])
+      for (const step of batch) if (this.isListed(step)) await into.push(step);
+    using missing = new MissingTree(this.directories, comparison, spill);
+    const paths = selection.run(this.onPath, proven);
+    const compared = this.compare(plansMissing ? missing.rest(paths) : paths, comparison, directoriesThen);
+    await this.collect(selected, withoutNeeded(withoutCovered(spill, compared)));
     const wanted = await logs.addTo(selected, selection, comparison);
     const mayRead = (path: string): boolean => dependencies.rights.allows(job, "read", path);
     this.remarks = {
@@ -213,7 +237,7 @@ export class Planner {
       pointNote: noteOn(point, { tree: request.path, mayRead }),
       alarm: alarm?.incident,
     };
-    if (selected.length === 0 && (await past.hasLostRecords())) this.remarks.hasLostRecords = true;
+    if (selected.length + unchanged.length === 0 && (await past.hasLostRecords())) this.remarks.hasLostRecords = true;
     const parents = new Parents(past, this.newParentSearch(), request, spill);
     const parentOf = (directory: FilePath) => parents.at(directory);
     const { snapshot } = request;
@@ -225,10 +249,14 @@ export class Planner {
     const mustStay = async (directory: FilePath) => isInPlace && (await isExcluded(directory));
     const allowed = await leavingMovedIn(dependencies, job, spill, wanted, this.stop);
     const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay });
+    if (!(await missing.isHeldBy(steps))) {
+      this.reset();
+      return await this.ofPoint(false);
+    }
     const timeOf = (directory: FilePath) => parents.timeOf(directory);
     const after = await timesAfter(dependencies, job, spill, this.directories, steps, this.times, timeOf);
-    const all = chained(await parents.leftBeside(steps), steps);
-    return { steps: chained(all, await switchSteps(dependencies, request, all)), after };
+    const all = chained(await parents.leftBeside(steps), await steps.pushAll(missing.steps));
+    return { steps: chained(all, await switchSteps(dependencies, request, chained(all, unchanged))), after, unchanged };
   }
 
   private async ofArchive(): Promise<Outline> {
@@ -246,7 +274,8 @@ export class Planner {
       for (const { target, type, mode } of batch) if (type === "directory") await modes.set(target, mode);
       return batch.map(selectedOf);
     });
-    using wanted = await this.stepsOf(this.compare(selected, this.comparison()));
+    using wanted = this.spill.list<RestoreStep>();
+    await this.collect(wanted, this.compare(selected, this.comparison()));
     // An archive need not have the directories above its entries.
     const madeAgainAt = this.newParentSearch();
     const parentOf = async (path: FilePath) =>
@@ -293,28 +322,24 @@ export class Planner {
     return flattened(compared);
   }
 
-  /**
-   * Collects the steps, omitting unchanged files beyond `UNCHANGED_LISTED`. A dry run omits none: the job that later
-   * applies its plan must report every file that has changed in between.
-   */
-  private async stepsOf(compared: Items<ComparedPath>): Promise<SpillList<RestoreStep>> {
-    const { dryRun, makeRoom } = this.job.request;
-    const steps = this.spill.list<RestoreStep>();
-    let listed = 0;
-    this.unlisted = { files: 0, bytes: 0 };
-    for await (const each of compared) {
-      if (dryRun || this.planId || !needsNothing(each) || ++listed <= UNCHANGED_LISTED.filesMax) {
-        await steps.push(each.step);
-        continue;
-      }
-      this.unlisted.files += 1;
-      this.unlisted.bytes += each.step.sizeBytes;
-      if (makeRoom) await this.stepless.push(each.step.path);
-    }
-    return steps;
+  private async collect(steps: SpillList<RestoreStep>, compared: Items<ComparedPath>): Promise<void> {
+    for await (const each of compared)
+      if (!needsNothing(each) || this.isListed(each.step)) await steps.push(each.step);
+      else if (this.job.request.makeRoom) await this.stepless.push(each.step.path);
   }
 
-  private async arrange(wanted: Items<RestoreStep>, rules: LayoutRules): Promise<Items<RestoreStep>> {
+  /**
+   * Whether the plan keeps the step of an unchanged path. Beyond `UNCHANGED_LISTED`, this counts it instead. A dry run
+   * omits none: the job that later applies its plan must report every file that has changed in between.
+   */
+  private isListed({ sizeBytes }: RestoreStep): boolean {
+    if (this.job.request.dryRun || this.planId || ++this.listed <= UNCHANGED_LISTED.filesMax) return true;
+    this.unlisted.files += 1;
+    this.unlisted.bytes += sizeBytes;
+    return false;
+  }
+
+  private async arrange(wanted: Items<RestoreStep>, rules: LayoutRules): Promise<SpillList<RestoreStep>> {
     const { dependencies, spill, intents, directories } = this;
     const steps = await this.hardLinks.applyTo(wanted);
     return await new TreeLayout(dependencies, spill, intents, rules, directories).arrange(steps, this.stop);

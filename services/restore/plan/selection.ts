@@ -1,3 +1,4 @@
+import type { Skips } from "../../past/scope-walk.js";
 import { ArgumentInvalidError, PathNotPlainError } from "../../errors/index.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { hasContent } from "../../model/link.js";
@@ -60,12 +61,12 @@ export class Selection {
   ) {}
 
   /** Yields batches. `onPath` is called for each path that is looked at, and may throw to end the search. */
-  async *run(onPath?: () => void): AsyncGenerator<SelectedPath[]> {
+  async *run(onPath?: () => void, skips?: Skips): AsyncGenerator<SelectedPath[]> {
     const spared = new Spared(this.request);
     const globs = new TreeGlobs(this.request);
     let isEmpty = true;
     let untouched: SelectedPath | undefined;
-    for await (const paths of this.past.within(this.request, onPath)) {
+    for await (const paths of this.past.within(this.request, onPath, skips)) {
       const batch: SelectedPath[] = [];
       for (const each of paths) {
         if (this.request.makeRoom && each.held.is === "nothing" && !each.live) await this.onVanished?.(each.path);

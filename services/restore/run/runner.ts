@@ -1,3 +1,4 @@
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { drawFor } from "../../admission/call-memory.js";
 import { permitOf } from "../../admission/shares.js";
 import { LimitExceededError, SnapshotEditedError, SnapshotNotFoundError } from "../../errors/index.js";
@@ -320,6 +321,12 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     this.recorder.begin(this.openWork);
     for await (const group of this.open.groups()) {
       using _drawn = memory.draw("plans", weightOf(group));
+      // A job that applies a dry run looks at each path again.
+      if (!this.job.request.planId && group.every(([, step]) => !step.change)) {
+        this.stop.throwIfAborted();
+        await this.closeAll(group, (step) => step);
+        continue;
+      }
       const parts = await groupInSlices(group, ([, step]) => step.part ?? step.group);
       if (parts.size > 1) await this.carryOutTransaction(transactions, group[0]?.[1].group, group, signal, true);
       for (const [transaction, part] of parts) {
@@ -345,9 +352,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     this.recorder.progress.currentPath = steps[0].path;
     await this.reclaiming.before(steps);
     const results = await transactions.carryOut(transaction, steps, signal, isBulk);
-    for await (const [position, step] of inSlices(placed))
-      if (results.has(step)) await this.close(position, step, results.get(step) as RestoreStep);
-    await this.recorder.keepUp();
+    await this.closeAll(placed, (step) => results.get(step));
   }
 
   private async carryOutWave(
@@ -400,6 +405,21 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   /** Marks a step as done without waiting for the log, so that a job can wind down on a full volume. */
   private async close(position: number, step: RestoreStep, result: RestoreStep): Promise<void> {
     if (result.discards) await this.reclaiming.noteDiscarded(result);
+    this.record(position, step, result);
+  }
+
+  /** `note` for those of the steps that have a result. */
+  private async closeAll(steps: readonly IndexedStep[], resultOf: (step: RestoreStep) => RestoreStep | undefined) {
+    for (const [at, [position, step]] of steps.entries()) {
+      const result = resultOf(step);
+      if (result?.discards) await this.reclaiming.noteDiscarded(result);
+      if (result) this.record(position, step, result);
+      if (at % BATCH === 0) await yieldIfDue();
+    }
+    await this.recorder.keepUp();
+  }
+
+  private record(position: number, step: RestoreStep, result: RestoreStep): void {
     this.openWork -= workOf(step);
     this.open.delete(position);
     if (result.error) this.dependencies.rights.failed(this.job, result.error, step.path);

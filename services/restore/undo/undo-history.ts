@@ -1,3 +1,7 @@
+import { type Head } from "../../storage/protocol/heads.js";
+import { BATCH } from "../../model/async/batches.js";
+import { eachOf } from "../../model/async/each.js";
+import { asHint } from "../../model/async/hint.js";
 import { isJobId } from "../../jobs/job-store.js";
 import { TREE_JOB_LABEL } from "../../jobs/tree-job-label.js";
 import { sameMetadata } from "../../model/attributes/file-metadata.js";
@@ -62,7 +66,7 @@ const removed = (revision: number, disposition = "is no longer kept"): UndoRevis
 });
 
 /** The time of the record counts, because a file of another program may be older than the revision before it. */
-const isTooOld = ({ record }: RevisionInfo, cause: Cause): boolean =>
+const isTooOld = ({ record }: Pick<Head, "record">, cause: Cause): boolean =>
   (cause.by === "capture" || cause.by === "labels") && record.timeMs < (cause.sinceMs ?? 0);
 
 function isCaused(info: RevisionInfo, cause: Cause): boolean {
@@ -140,13 +144,19 @@ async function revisionOf(info: RevisionInfo, cause: Cause, moveEnds: MoveEndFin
 export class UndoHistory {
   private constructor(private readonly revisions: ReadonlyMap<number, UndoRevision>) {}
 
-  static async read({ revisions, journals }: RestoreDependencies, path: FilePath, cause: Cause): Promise<UndoHistory> {
+  /** `newest` is what `Revisions.newestOf` has found of the path. */
+  static async read(
+    { revisions, journals }: RestoreDependencies,
+    path: FilePath,
+    cause: Cause,
+    newest?: readonly Head[],
+  ): Promise<UndoHistory> {
     const moveEnds = new MoveEndFinder(journals, revisions);
     const found = new Map<number, UndoRevision>();
     let expected = 0;
     let hasSelected = false;
     let newer: RevisionInfo | undefined;
-    for await (const info of revisions.back(path, await revisions.head(path))) {
+    for await (const info of revisions.backFrom(path, newest)) {
       const each =
         info.kind === "LOST"
           ? removed(info.revision, "is lost")
@@ -167,6 +177,17 @@ export class UndoHistory {
     }
     if (expected > 0) found.set(expected, removed(expected));
     return new UndoHistory(found);
+  }
+
+  /** As `read` for a batch. A path whose history cannot be read is missing, and `read` then throws its error. */
+  static async readAll(dependencies: RestoreDependencies, paths: readonly FilePath[], cause: Cause) {
+    const wantsBase = (head: Head) => !isTooOld(head, cause);
+    const newest = await asHint(dependencies.revisions.newestOf(paths, wantsBase));
+    const histories = new Map<FilePath, UndoHistory | undefined>();
+    await eachOf(paths, BATCH, async (path) =>
+      histories.set(path, await asHint(UndoHistory.read(dependencies, path, cause, newest?.get(path)))),
+    );
+    return histories;
   }
 
   get head(): UndoRevision | undefined {

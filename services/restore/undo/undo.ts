@@ -1,3 +1,6 @@
+import { batchesOf } from "../../model/async/each.js";
+import { mapBatches } from "../../model/async/batches.js";
+import { asHint } from "../../model/async/hint.js";
 import { AccessDeniedError } from "../../errors/index.js";
 import { inBatches } from "../../model/async/batches.js";
 import { byText, yieldIfDue } from "../../model/async/event-loop.js";
@@ -39,6 +42,12 @@ import { UndoScope } from "./undo-scope.js";
  * file is removed from its new name only if its old name was restored.
  */
 const PASSES_MAX = 4;
+
+/** How many paths have their newest records in memory at once. */
+const PATHS_MAX = 256;
+
+/** The live entry at a path, if a batch has read it. */
+type Peeked = { readonly live: FileInfo | undefined } | undefined;
 
 const UNPROVEN = "no complete capture had it before, so it may have been there already";
 
@@ -120,12 +129,22 @@ export class Undo {
     for await (const path of parents.keys()) await changed.add(path);
     if (this.cause.by === "restore")
       for await (const path of this.dependencies.jobs.narrowedBy(this.cause.id)) await changed.add(path);
-    const plan = async (path: FilePath): Promise<UndoPath | undefined> => {
-      const found = await this.pathOf(path, await parents.has(path), true);
-      return found.steps.length + found.ends.length > 0 ? found : undefined;
+    const plan = async (batch: readonly FilePath[]): Promise<(UndoPath | undefined)[]> => {
+      const histories = await UndoHistory.readAll(this.dependencies, batch, this.cause);
+      // The live entries are read after the histories, as in `pathOf`.
+      const selected = batch.filter((path) => histories.get(path)?.hasSelected);
+      const lives = (await asHint(this.dependencies.files.peekAll(selected))) ?? [];
+      const known = new Map(lives.map((live, at) => [selected[at]!, { live }]));
+      const planOne = async (path: FilePath): Promise<UndoPath | undefined> => {
+        const found = await this.pathOf(path, await parents.has(path), true, histories.get(path), known.get(path));
+        return found.steps.length + found.ends.length > 0 ? found : undefined;
+      };
+      const planned: (UndoPath | undefined)[] = [];
+      for await (const some of inBatches(batch, planOne)) planned.push(...some);
+      return planned;
     };
     const paths = earlier ? changed.keys() : await this.paths();
-    return await spill.listOf(flattened(inBatches(this.selected(paths, onPath), plan)));
+    return await spill.listOf(flattened(mapBatches(batchesOf(this.selected(paths, onPath), PATHS_MAX), plan)));
   }
 
   /**
@@ -150,13 +169,10 @@ export class Undo {
     this.capture = await UndoCapture.of(dependencies, record);
     this.cause = this.capture.cause;
     // Include a path whose history is unreadable: the capture may have changed it, and its step reports the error.
-    const isFound = (each: FilePath) =>
-      UndoHistory.read(dependencies, each, this.cause).then(
-        ({ hasSelected }) => hasSelected,
-        () => true,
-      );
-    const candidates = this.capture.candidates(path, this.stop);
-    const found = inBatches(candidates, async (each) => ((await isFound(each)) ? each : undefined));
+    const found = mapBatches(batchesOf(this.capture.candidates(path, this.stop), PATHS_MAX), async (batch) => {
+      const histories = await UndoHistory.readAll(dependencies, batch, this.cause);
+      return batch.filter((each) => histories.get(each)?.hasSelected ?? true);
+    });
     return await this.spill.listOf(flattened(found));
   }
 
@@ -252,12 +268,12 @@ export class Undo {
 
   private readonly mayRead = (path: FilePath): boolean => this.dependencies.rights.allows(this.job, "read", path);
 
-  private async pathOf(path: FilePath, isParent: boolean, isSelected = false): Promise<UndoPath> {
+  private async pathOf(path: FilePath, isParent: boolean, isSelected = false, read?: UndoHistory, peeked?: Peeked): Promise<UndoPath> {
     try {
-      const history = await UndoHistory.read(this.dependencies, path, this.cause);
+      const history = read ?? (await UndoHistory.read(this.dependencies, path, this.cause));
       const { cause } = this;
       const visits = cause.by === "labels" && !cause.isLastOnly ? history.visits() : new Map<UndoRevision, number>();
-      const { steps, fromRevision } = await this.stepsOf(path, history, visits);
+      const { steps, fromRevision } = await this.stepsOf(path, history, visits, peeked);
       const mtimeNs = isSelected ? history.directoryTimeBefore : undefined;
       if (mtimeNs !== undefined) await this.times.set(path, mtimeNs);
       const ends = endsOf(path, history, visits, steps[0]?.action === "LEFT" ? undefined : fromRevision);
@@ -272,6 +288,7 @@ export class Undo {
     path: FilePath,
     history: UndoHistory,
     visits: ReadonlyMap<UndoRevision, number>,
+    peeked: Peeked,
   ): Promise<{ steps: RestoreStep[]; fromRevision?: number }> {
     const { cause } = this;
     if (history.hasOnlyMinor) return { steps: [] };
@@ -280,7 +297,7 @@ export class Undo {
     const onTop = other ? changes.indexOf(other) : changes.length;
     const isLastOnly = cause.by === "labels" && cause.isLastOnly;
     const oldest = changes[(isLastOnly ? Math.min(onTop, 1) : onTop) - 1];
-    const step = oldest && (await this.stepBefore(path, history, oldest));
+    const step = oldest && (await this.stepBefore(path, history, oldest, peeked));
     // `isBuried`: a change to undo lies below somebody else's change, which the user is told. Retention may have
     // removed the buried revision, so a removed revision counts too. That does not apply to an undo by caller or
     // labels, which reads all paths of a tree, including those that no selected change has touched.
@@ -298,6 +315,7 @@ export class Undo {
     path: FilePath,
     history: UndoHistory,
     oldest: UndoRevision,
+    peeked: Peeked,
   ): Promise<RestoreStep | undefined> {
     const { head = oldest } = history;
     const before = history.heldBefore(oldest);
@@ -309,7 +327,7 @@ export class Undo {
     // removed or replaced a directory, there must have been one.
     const type = oldest.kind === "REMOVE_DIRECTORY" || oldest.before ? "directory" : typeOf(before);
     if (type === "" && typeOf(head.held) === "") return undefined;
-    const live = await this.liveAt(path);
+    const live = await this.liveAt(path, peeked);
     if (!isLeftBy(head, live)) return left(idle(path), "another program changed it afterwards");
     if (this.capture && !history.before(oldest) && !(await this.capture.wasAbsent(path, oldest.recordedMs ?? 0)))
       return left(idle(path), UNPROVEN);
@@ -349,8 +367,8 @@ export class Undo {
     return [removal(live, await this.newest(path))];
   }
 
-  private async liveAt(path: FilePath): Promise<FileInfo | undefined> {
-    const live = await this.dependencies.files.peek(path);
+  private async liveAt(path: FilePath, peeked?: Peeked): Promise<FileInfo | undefined> {
+    const live = peeked ? peeked.live : await this.dependencies.files.peek(path);
     return live && (await this.oldNames.drop(path)) ? undefined : live;
   }
 

@@ -1,0 +1,117 @@
+import { BATCH_PATHS_MAX } from "../../history/store/tree-reader.js";
+import type { FilePath } from "../../model/paths/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { PackedHeads } from "../../past/packed-heads.js";
+import type { PathNode } from "../../past/directory-merge.js";
+import type { Point } from "../../read/query/timeline.js";
+import type { RestoreDependencies } from "../dependencies.js";
+import type { RestoreRequest } from "../request.js";
+import type { RestoreStep } from "../step.js";
+import type { Skips } from "../../past/scope-walk.js";
+import type { Snapshot } from "../../model/snapshot.js";
+import { Spill } from "../../volume/spill/spill.js";
+import { SpillMap } from "../../volume/spill/spill-map.js";
+import type { Stat } from "../../volume/volume.js";
+import { globsOf } from "../../read/query/snapshot-scope.js";
+import { isTombstone } from "../../history/heads/entry.js";
+import { isWithin } from "../../model/paths/path.js";
+import { kindOf } from "../kinds.js";
+import { omitsAny } from "../../read/query/snapshot-scope.js";
+import { packedPager } from "../../past/known-pages.js";
+import { parentOf } from "../../model/paths/path.js";
+import { untouchedAmong } from "../../past/live-stats.js";
+import { timeMsOf } from "../../history/heads/entry.js";
+import { isWhole } from "../../model/snapshot.js";
+import { etagOf } from "../../storage/protocol/heads.js";
+
+/**
+ * Proves the entries of a tree unchanged since a snapshot by their head rows and stats alone, so that a restore in place
+ * plans only the others. A directory with the inode and ctime of its head has the same permissions and names. So the
+ * restore reads neither its record nor, unless something in it has changed, its entries.
+ */
+export class UnchangedTree implements Skips, Disposable {
+  /** The paths with a row that are not proven, and the proven directories above them. */
+  private readonly open: SpillMap<string, "itself" | "below">;
+
+  private constructor(
+    private readonly dependencies: RestoreDependencies,
+    private readonly top: FilePath | "",
+    private readonly point: Point & { readonly snapshot: Snapshot },
+    spill: Spill,
+  ) {
+    this.open = spill.map();
+  }
+
+  /** Undefined unless the snapshot knows all names, and the request makes nothing of an unchanged path but a count. */
+  static of(dependencies: RestoreDependencies, request: RestoreRequest, point: Point, spill: Spill) {
+    const { snapshot, path, tree, include, exclude, overwrite, makeRoom, rescue } = request;
+    const isPlain = tree && include.length + exclude.length === 0 && overwrite !== "never" && !makeRoom && !rescue;
+    if (!isPlain || !kindOf(request).isInPlace || dependencies.volume.kind !== "local") return undefined;
+    if (!snapshot?.hasAllNames || !snapshot.hasCapture || !isWhole(snapshot) || snapshot.erased) return undefined;
+    return isWithin(path, snapshot.path) ? new UnchangedTree(dependencies, path, { ...point, snapshot }, spill) : undefined;
+  }
+
+  /** Yields the steps of the proven entries. Read them all before the walk begins. */
+  async *steps(onPath: () => void): AsyncGenerator<RestoreStep[]> {
+    const { dependencies, top, point } = this;
+    const heads = new PackedHeads(dependencies);
+    await heads.prepare([undefined]);
+    const globs = omitsAny(point.snapshot) ? globsOf(point.snapshot) : undefined;
+    const pageAfter = await packedPager(dependencies.archive, top);
+    for (let after: string = top, isLast = false; !isLast; ) {
+      const page = await pageAfter(after, BATCH_PATHS_MAX);
+      const nodes = page.paths.map(({ path, row }) => ({ path, row, live: undefined, hasBelow: false, isManaged: true }));
+      const valid = await heads.validAt(nodes, [point, undefined]);
+      const stats = await untouchedAmong(dependencies.volume, valid, false);
+      const steps: RestoreStep[] = [];
+      for (const node of nodes) {
+        const [head, stat] = [valid.get(node), stats.get(node)];
+        const isOld = head !== undefined && head.timeMs <= point.snapshot.timeMs;
+        // The walk shows it if it finds an entry there.
+        if (isOld && head.type === "nothing") continue;
+        if (isOld && stat && this.isPlain(head, stat) && (!globs || (await globs.selects(node.path)))) {
+          onPath();
+          steps.push(stepOf(head));
+        } else await this.note(node.path);
+      }
+      yield steps;
+      [after, isLast] = [page.paths.at(-1)?.path ?? after, page.isLast];
+    }
+  }
+
+  path({ path, row, live }: PathNode): false | Promise<boolean> {
+    // A row that has changed since `steps` is newer than the snapshot.
+    if (!row || timeMsOf(row) > this.point.snapshot.timeMs || (live && isTombstone(row))) return false;
+    return this.open.get(path).then((open) => open !== "itself");
+  }
+
+  async below(directory: PathNode): Promise<boolean> {
+    return (await this.path(directory)) && !(await this.open.has(directory.path));
+  }
+
+  [Symbol.dispose](): void {
+    this.open[Symbol.dispose]();
+  }
+
+  /**
+   * Only the record tells the other names of a hard link. A later capture with other excludes may have renewed the
+   * ctime of a directory without seeing all its names.
+   */
+  private isPlain({ type, isLinked, isUnsteady, ctimeNs }: HeadEntry, { links }: Stat): boolean {
+    if (type === "directory") return Number(ctimeNs / 1_000_000n) < this.point.snapshot.timeMs;
+    return links === 1 && !isLinked && !isUnsteady;
+  }
+
+  private async note(path: FilePath): Promise<void> {
+    await this.open.set(path, "itself");
+    for (let above = parentOf(path); above.length > this.top.length; above = parentOf(above as FilePath))
+      if (await this.open.update(above, (open) => open ?? "below")) return;
+  }
+}
+
+function stepOf({ path, type, revision, sizeBytes, operation }: HeadEntry): RestoreStep {
+  const action = "UNCHANGED";
+  if (type === "directory") return { path, type, action, revision: 0, sourceRevision: revision, sizeBytes: 0, seen: type };
+  const shown = type === "link" ? ({ type: "symlink", sizeBytes: 0 } as const) : ({ type: "file", sizeBytes } as const);
+  return { path, type: shown.type, action, revision, sourceRevision: revision, sizeBytes: shown.sizeBytes, seen: etagOf(operation) };
+}
