@@ -13,17 +13,18 @@ export const TICK_MS = 10;
  *
  * A directory that was explicitly created or captured has a revision. An implicitly created one has none, but the
  * record of its later removal has its mode and mtime. Such a directory existed at the point if that mtime is more than
- * a tick earlier. The margin keeps a change made at the point from counting as earlier.
+ * a tick earlier. The margin keeps a change made at the point from counting as earlier. A later change of its
+ * permissions does not say when it was made, so there the mtime of the live directory decides likewise.
  *
  * - `isSeen`: a snapshot or a complete capture covers the path.
  * - `isNeeded`: an entry lay in the directory at the point, which proves that the directory existed.
- * - `isThere`: the path is a directory now.
+ * - `liveMtimeNs`: that of the directory which is at the path now, if any.
  */
 export function directoryThen(
   { revision, next }: RevisionAtPoint,
   { timeMs, isSeen }: { readonly timeMs: number; readonly isSeen: boolean },
   isNeeded: boolean,
-  isThere = false,
+  liveMtimeNs?: bigint,
 ): SourceRevision | undefined {
   const made = revision?.kind === "MAKE_DIRECTORY" ? changeOf(revision.record, revision.path) : undefined;
   const later = next?.kind.endsWith("_DIRECTORY") ? changeOf(next.record, next.path) : undefined;
@@ -35,13 +36,14 @@ export function directoryThen(
   const before = found ? { mode: found.directoryMode, rights: found.directoryRights } : later?.directoryBefore;
   const changedMs = removed?.mtimeNs ? Number(removed.mtimeNs / 1_000_000n) : Number.POSITIVE_INFINITY;
   const known = revision ?? next;
-  // Whether the mtime recorded at the removal proves how long the directory had existed. It may not: a restore can
-  // recreate a directory and set an old mtime. So distrust the mtime if it is older than `revision`, or if revisions
-  // between `revision` and `next` are missing.
-  const isDated = !revision || (changedMs >= revision.timeMs - TICK_MS && next?.revision === revision.revision + 1);
+  const sinceMs = !removed && before && liveMtimeNs ? Number(liveMtimeNs / 1_000_000n) : changedMs;
+  // Whether that mtime proves how long the directory had existed. It may not: a restore can recreate a directory and
+  // set an old mtime. So distrust the mtime if it is older than `revision`, or if revisions between `revision` and
+  // `next` are missing.
+  const isDated = !revision || (sinceMs >= revision.timeMs - TICK_MS && next?.revision === revision.revision + 1);
   // Infer from the later change that the directory existed at the point. Do not do so if a snapshot or a complete
   // capture includes the path, because that would have recorded the directory.
-  const isGuessed = !isSeen && ((isDated && changedMs < timeMs - TICK_MS) || (before && isThere));
+  const isGuessed = !isSeen && isDated && sinceMs < timeMs - TICK_MS;
   if (!known || !(made || isNeeded || isGuessed)) return undefined;
   // Choose the record that supplies the mode. If a snapshot or a complete capture includes the path, it is the revision
   // at the point. Otherwise prefer the record of the removal, which reflects any manual chmod since the creation.

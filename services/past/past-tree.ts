@@ -1,10 +1,6 @@
-import { NO_HISTORY } from "./revisions-at.js";
-import type { RevisionOrError } from "./revisions-at.js";
-import type { Skips } from "./scope-walk.js";
-import { eachOf } from "../model/async/each.js";
 import { missingPacks } from "../history/store/missing-packs.js";
 import { BATCH, mapBatches, rebatched } from "../model/async/batches.js";
-import { allOf } from "../model/async/each.js";
+import { allOf, eachOf } from "../model/async/each.js";
 import { asHint } from "../model/async/hint.js";
 import type { UncapturedPaths } from "../model/captured-state.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
@@ -30,7 +26,9 @@ import { liveStampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
 import { ParentsThen } from "./parents-then.js";
 import { fileOf, NOTHING, type PastContent, type PastPath, plainOf, type SourceRevision } from "./past-content.js";
-import { orThrow, revisionAt, revisionsAt } from "./revisions-at.js";
+import type { RevisionOrError } from "./revisions-at.js";
+import { NO_HISTORY, orThrow, revisionAt, revisionsAt } from "./revisions-at.js";
+import type { Skips } from "./scope-walk.js";
 import { type ScopeRequest, scopeWalk } from "./scope-walk.js";
 import { storedRights } from "./stored-rights.js";
 import { unchangedSince } from "./unchanged-paths.js";
@@ -116,7 +114,9 @@ export class PastTree {
       const wholes = unchangedAmong ? await this.wholesOf(nodes) : [];
       const unchanged = await unchangedAmong?.(nodes.filter(({ path }, at) => this.hasSeen(wholes[at], path)));
       const answers = (await this.ofWalked(nodes.filter((node) => !unchanged?.has(node)))).values();
-      return batch.map((each) => (isObstacle(each) ? unknownAt(each) : (unchanged?.get(each) ?? answers.next().value!)));
+      return batch.map((each) =>
+        isObstacle(each) ? unknownAt(each) : (unchanged?.get(each) ?? answers.next().value!),
+      );
     });
   }
 
@@ -202,7 +202,8 @@ export class PastTree {
       const then = each === wanted[next] ? found[next++] : undefined;
       const isPlain = then && !("error" in then) && !lives?.get(path) && (captured[at] || !wholes[at]);
       const held = isPlain ? this.fileAt(then, captured[at]!) : undefined;
-      if (isPlain && held) answers[at] = { path, live: undefined, held, revision: then.revision, isCaptured: captured[at]! };
+      if (isPlain && held)
+        answers[at] = { path, live: undefined, held, revision: then.revision, isCaptured: captured[at]! };
       else others.push([at, then]);
     }
     await eachOf(others, BATCH, async ([at, then]) => {
@@ -346,7 +347,12 @@ export class PastTree {
     const isThere = live?.type === "directory";
     const whole = await this.wholeOf(path);
     const isSeen = whole !== undefined && !isWrittenSince(then.revision, whole);
-    const recorded = this.point && directoryThen(then, { timeMs: this.point.timeMs, isSeen }, isParent, isThere);
+    const at = this.point && { timeMs: this.point.timeMs, isSeen };
+    let recorded = at && directoryThen(then, at, isParent, isThere ? live.mtimeNs : undefined);
+    // Other callers ask `parentAt` once they have met an entry. A restore in place does so only for missing directories.
+    const isChanged = then.next && changeOf(then.next.record, path)?.directoryBefore;
+    if (at && !recorded && !isSeen && isThere && isChanged && this.isInPlace && (await this.mayHaveHadEntries(path)))
+      recorded = directoryThen(then, at, true);
     // If a revision follows the point, the live directory is not the one from then, so use only what was recorded.
     if (!(recorded || isParent) || (isThere && then.next && this.isInPlace)) return recorded;
     if (live?.type !== "directory" || then.next) {
@@ -363,6 +369,13 @@ export class PastTree {
     if (recorded && (await this.hadRecordedRights(live, then))) return recorded;
     const changed = { ...source, mtimeNs: undefined };
     return this.parents && !this.isInPlace ? await this.parents.ofLive(changed) : changed;
+  }
+
+  private async mayHaveHadEntries(directory: FilePath): Promise<boolean> {
+    const past = new PastTree(this.parts, this.point, false, this.directories);
+    for await (const batch of past.within({ path: directory, tree: true, include: [], exclude: [] }))
+      if (batch.some(({ path, held }) => path !== directory && held.is !== "nothing")) return true;
+    return false;
   }
 
   /**

@@ -45,14 +45,12 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
     while (past.length < STEPS) {
       const there = past.at(-1)?.files ?? [];
       const old = there[below(there.length)]?.path ?? anyPath();
-      const isDirectory = there.some(({ path, type }) => path === old && type === FileType.DIRECTORY);
       const kind = below(9);
       const content = Buffer.from(`same\nstep ${past.length}\n`);
       const change = async () => {
         if (kind === 0) return await client.remove(old, { recursive: true });
         if (kind === 1) return (await client.move(old, anyPath())).result;
-        // A directory whose first revision is a new mode counts as older than that, since nothing says when it was made.
-        if (kind === 2) return isDirectory ? undefined : await client.setAttributes(old, { mode: 0o755 });
+        if (kind === 2) return await client.setAttributes(old, { mode: 0o755 });
         return await client.write(kind === 3 ? old : anyPath(), content);
       };
       const done = await change().catch((error: unknown) => assert(error instanceof SafefileError));
