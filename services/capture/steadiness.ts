@@ -3,6 +3,7 @@ import { eachOf } from "../model/async/each.js";
 import { asHint } from "../model/async/hint.js";
 import { sameBytes } from "../model/content.js";
 import { type FilePath, isWithin, parentOf, treesAbove } from "../model/paths/path.js";
+import { changeOf } from "../model/record.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { digestOf } from "../storage/objects/store.js";
@@ -19,18 +20,27 @@ const PASSES_MAX = 4;
 const REPEATS_MS_MIN = 3_000;
 /** The most grown files, and the most directories, that are examined after a pass. Any further one counts as changed. */
 const DOUBTS_MAX = 1_000;
-/** How long before a pass a change through the service may be dated that has set a ctime which counts as recent. */
+/** How long after the time of its record a change through the service may set a ctime. */
 const OWN_CHANGE_MS_MAX = 3_000;
+/** How much later than its entry a directory may get its ctime from one change through the service. */
+const OWN_LAG_NS = 50_000_000n;
+/** The most revisions of one path that are searched for such a change. */
+const REVISIONS_MAX = 256;
 const PARALLEL = 8;
 
 export interface SteadinessDependencies extends Pick<CaptureDependencies, "volume" | "journals"> {
-  readonly revisions: Pick<CaptureDependencies["revisions"], "head">;
+  readonly revisions: Pick<CaptureDependencies["revisions"], "head" | "back">;
   readonly captures: Pick<Captures, "comparison" | "onStored">;
 }
 
 type Summary = CaptureSummary & CompleteState;
 /** Runs one capture. `total` adds the counts of the earlier passes to those of this one. */
 type Pass = (total: (progress: CaptureProgress) => CaptureProgress) => Promise<Summary>;
+
+interface ChangedDirectory {
+  readonly ctimeNs: bigint;
+  readonly isNew: boolean;
+}
 
 /** What has been stored since a pass began, of the changes that were made since then. */
 class Findings {
@@ -39,15 +49,15 @@ class Findings {
   readonly changed = new Uncaptured();
   /** The heads of the files that have become larger. */
   readonly grown: HeadEntry[] = [];
-  /** The directories whose own times have changed, and whether each is new. */
-  readonly directories = new Map<string, boolean>();
+  /** The directories whose own times have changed. */
+  readonly directories = new Map<string, ChangedDirectory>();
   /** Whether a change of any age was stored, other than growth. */
   hasChanges = false;
 
   constructor(readonly beganNs: bigint) {}
 
   /** A changed directory may have lost an entry that no capture has seen. That matters only beside other changes. */
-  get doubtfulDirectories(): ReadonlyMap<string, boolean> {
+  get doubtfulDirectories(): ReadonlyMap<string, ChangedDirectory> {
     return this.hasChanges ? this.directories : new Map();
   }
 }
@@ -90,7 +100,8 @@ export class Steadiness implements Disposable {
       await this.checkGrown(findings);
       // The root of the volume has no revisions, so no capture reports it.
       const root = this.scope.tree === "" ? await this.dependencies.volume.peek("." as FilePath) : undefined;
-      if (root && root.ctimeNs >= findings.beganNs) findings.directories.set("", false);
+      if (root && root.ctimeNs >= findings.beganNs)
+        findings.directories.set("", { ctimeNs: root.ctimeNs, isNew: false });
       if (findings.changed.paths.length + findings.doubtfulDirectories.size === 0) return before;
       const endMs = performance.now();
       untilMs ||= endMs + Math.max(REPEATS_MS_MIN, (endMs - beganMs) / 2);
@@ -127,7 +138,8 @@ export class Steadiness implements Disposable {
       if (!isSelected) return;
       if (isGrown && findings.grown.length < DOUBTS_MAX) findings.grown.push(head);
       else if (!isDirectory) findings.changed.add(this.directoryOf(path));
-      else if (findings.directories.size < DOUBTS_MAX) findings.directories.set(path, head?.type !== "directory");
+      else if (findings.directories.size < DOUBTS_MAX)
+        findings.directories.set(path, { ctimeNs: sinceNs, isNew: head?.type !== "directory" });
       else findings.changed.add(path);
     };
     const selects = this.globs.selects(path, isDirectory);
@@ -153,21 +165,44 @@ export class Steadiness implements Disposable {
     this.scope.signal?.throwIfAborted();
   }
 
-  /** Counts the doubtful directories as changed, except those that a change through the service explains. */
-  private async checkDirectories({ doubtfulDirectories, changed, beganMs }: Findings): Promise<void> {
+  /**
+   * Counts the doubtful directories as changed, except those whose ctime a change through the service explains. A ctime
+   * shows only the last change, so what another program has removed before that one stays unknown.
+   */
+  private async checkDirectories(findings: Findings): Promise<void> {
+    const { doubtfulDirectories, changed } = findings;
     const { journals, revisions } = this.dependencies;
-    const open = new Map(doubtfulDirectories);
+    const open = new Set(doubtfulDirectories.keys());
     for (const path of open.size > 0 ? await journals.unpacked.paths() : []) {
-      if (!open.has(parentOf(path))) continue;
-      const head = await revisions.head(path);
-      if (!head || head.change.captured || head.record.timeMs < beganMs - OWN_CHANGE_MS_MAX) continue;
-      // The change has also made the parents that were missing.
-      for (const directory of treesAbove(path)) {
-        open.delete(directory);
-        if (!doubtfulDirectories.get(directory)) break;
+      const above = treesAbove(path);
+      const ownNs = above.some((each) => open.has(each)) ? await this.ownChangeNs(path, findings) : undefined;
+      if (ownNs === undefined) continue;
+      // The change has also made the parents that were missing, which the pass may not have met.
+      for (const directory of above) {
+        const found = doubtfulDirectories.get(directory);
+        if (found && found.ctimeNs <= ownNs) open.delete(directory);
+        if (!(found?.isNew ?? (directory !== "" && !(await revisions.head(directory))))) break;
       }
     }
-    for (const directory of open.keys()) changed.add(directory);
+    for (const directory of open) changed.add(directory);
+  }
+
+  /** The latest ctime that the service can have given the directory of `path` during the pass; undefined for none. */
+  private async ownChangeNs(path: FilePath, { beganMs, beganNs }: Findings): Promise<bigint | undefined> {
+    const { revisions, volume } = this.dependencies;
+    let count = 0;
+    for await (const { record } of revisions.back(path, await revisions.head(path))) {
+      if (record.timeMs < beganMs - OWN_CHANGE_MS_MAX || ++count > REVISIONS_MAX) break;
+      const change = changeOf(record, path);
+      // These leave the directory as it is.
+      if (!change || change.captured || change.inPlace || change.directoryBefore || change.kind === "ATTRIBUTES")
+        continue;
+      // A rename or a link dates the entry and its directory at once. A removal has only the time of its record.
+      const entry = await asHint(volume.peek(path));
+      if (entry) return entry.ctimeNs + OWN_LAG_NS;
+      return beganNs + BigInt(Math.ceil(record.timeMs + OWN_CHANGE_MS_MAX - beganMs)) * 1_000_000n;
+    }
+    return undefined;
   }
 }
 

@@ -1,7 +1,9 @@
 /** The passes of a snapshot's capture, with a program that acts between the walk and the reads of each. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { FilePath } from "../../services/model/paths/path.js";
+import { toAppend } from "../support/core.js";
 import { alarmFixture } from "./alarms/fixture.js";
 import { bytesOf, settle } from "./engine/fixture.js";
 
@@ -64,8 +66,29 @@ test("a snapshot's capture repeats only while other programs change the tree", a
   await t.test("changes through the service do not count", async () => {
     const write = async () => {
       for (const path of ["own/z/index", "own/z/more/new"]) await core.write(path, "own");
+      await core.changeAll([{ ...toAppend("own/z/more/new", "line"), inPlace: true }]);
+      await core.remove("own/a/data");
     };
-    assert.deepEqual(await passes("own", "echo 1 > z/index; echo > z/new", write, 60_000), [1, undefined]);
+    assert.deepEqual(await passes("own", "echo 1 > z/index; echo > z/new; echo > a/new", write, 60_000), [
+      1,
+      undefined,
+    ]);
+  });
+
+  await t.test("they hide no new file that another program moves away from beside them", async () => {
+    const before = "echo 1 > z/new; echo 1 > z/index";
+    const write = async () => {
+      await core.write("beside/z/own", "own");
+      // Within a few ticks, both changes would count as one.
+      await sleep(100);
+      return "mv z/new a/new";
+    };
+    assert.deepEqual(await passes("beside", before, write, 60_000), [1, ["beside/z"]]);
+    const append = async () => {
+      shell("logged", "mv z/new a/new");
+      await core.changeAll([{ ...toAppend("logged/z/log", "line"), inPlace: true }]);
+    };
+    assert.deepEqual(await passes("logged", before, append, 60_000), [1, ["logged/z"]]);
   });
 
   await t.test("what another capture stores before the snapshot is made counts", async () => {
