@@ -5,6 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { runHere } from "../clients/in-process.js";
 import { served } from "../clients/served.js";
+import { moment } from "../past/fixture.js";
 import { tempDir } from "../support/cli.js";
 
 test("a restored SQLite database is not paired with a newer log", async (t) => {
@@ -94,6 +95,21 @@ test("a restored SQLite database is not paired with a newer log", async (t) => {
     await client.remove("h/db");
     assert.equal((await run("restore", "h/db", "--as-of-operation", operationId)).code, 0);
     assert.deepEqual([exists("h/db"), exists("h/db-wal")], [true, false]);
+  });
+
+  await t.test("so it does if a capture of the database alone has made that revision", async () => {
+    change("i", "insert into t values (1), (2)");
+    assert.equal((await run("capture", "i")).code, 0);
+    await moment();
+    change("i", `insert into t values (3); ${CHECKPOINT}`);
+    fs.rmSync(`${volume}/i/db-wal`);
+    assert.equal((await run("capture", "i/db")).code, 0);
+    const point = await moment();
+    for (const args of [["i/db"], ["i", "--tree", "--include", "db"]]) {
+      await client.remove("i/db");
+      const { code, stderr } = await run("restore", ...args, "--as-of", point.toISOString());
+      assert.deepEqual([code, exists("i/db-wal"), rowsIn("i")], [0, false, 3], stderr);
+    }
   });
 
   await t.test(

@@ -1,9 +1,6 @@
-import { MissingTree } from "./missing-tree.js";
-import { UnchangedTree } from "./unchanged-tree.js";
-import { omitsAny } from "../../read/query/snapshot-scope.js";
-import { asHint } from "../../model/async/hint.js";
 import { inBatches, mapBatches } from "../../model/async/batches.js";
 import { allOf } from "../../model/async/each.js";
+import { asHint } from "../../model/async/hint.js";
 import { chained, flattened, type Items, mapped, repeatable } from "../../model/async/sequences.js";
 import { type Audience, audienceOf } from "../../model/attributes/audience.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -13,7 +10,7 @@ import { noteOn } from "../../past/lacking.js";
 import { lastEntrySearch } from "../../past/last-entries.js";
 import type { SourceRevision } from "../../past/past-content.js";
 import { PastTree } from "../../past/past-tree.js";
-import { globsOf } from "../../read/query/snapshot-scope.js";
+import { globsOf, omitsAny } from "../../read/query/snapshot-scope.js";
 import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
 import { FilePermissions } from "../../write/pipeline/rights.js";
 import { restorePointOf } from "../admission.js";
@@ -42,11 +39,13 @@ import { type ComparedPath, withoutCovered, withoutNeeded } from "./contradictio
 import { erasedSince } from "./erased-since.js";
 import { HardLinks } from "./hard-links.js";
 import { type LayoutRules, type Parent, TreeLayout } from "./layout.js";
+import { LogSteps } from "./log-steps.js";
+import { MissingTree } from "./missing-tree.js";
 import { leavingMovedIn } from "./moved-in.js";
-import { NewerLogs } from "./newer-logs.js";
 import { Parents } from "./parents.js";
 import type { SelectedPath } from "./selection.js";
 import { Selection } from "./selection.js";
+import { UnchangedTree } from "./unchanged-tree.js";
 
 interface Outline extends Omit<RestorePlan, "before"> {
   /** Steps that change nothing, and that no pass of the planner needs to see. */
@@ -101,12 +100,18 @@ export class Planner {
     const { spill } = this;
     const { dryRun, tree, allowWriters } = this.job.request;
     this.demandRead();
-    const { steps, after, drops: listed, unchanged = [] } = dryRun ? await this.outline() : await this.reopened(reopening);
+    const {
+      steps,
+      after,
+      drops: listed,
+      unchanged = [],
+    } = dryRun ? await this.outline() : await this.reopened(reopening);
     this.demandRead();
     const fitting = new Fitting(this.dependencies, this.job, spill, this.stop);
     const { room, batches, drops, filesPossibleWork } = await fitting.run(steps, this.stepless, listed);
     Object.assign(this.remarks, { room, filesPossibleWork });
-    if (dryRun) return { steps: chained(unchanged, await withoutListingErrors(spill, steps)), after, drops, before: [] };
+    if (dryRun)
+      return { steps: chained(unchanged, await withoutListingErrors(spill, steps)), after, drops, before: [] };
     if (room && !fits(room)) throw noSpaceForRestore(this.job.request, room);
     const { limits, volume } = this.dependencies;
     using touched = await spill.setOf(steps, directoriesOf);
@@ -207,7 +212,7 @@ export class Planner {
     const past = rescue
       ? new RescuedTree(dependencies, rescue, { spill, stop: this.stop }, point, this.directories)
       : new PastTree(dependencies, point, isInPlace, this.directories);
-    const logs = new NewerLogs(dependencies, job, spill, past);
+    const logs = new LogSteps(dependencies, job, spill, past, point);
     const onVanished = (path: FilePath) => this.stepless.push(path);
     const onExtra = (path: FilePath) => logs.noteExtra(path);
     const isErased = request.snapshot ? undefined : await erasedSince(dependencies.archive, point.timeMs);

@@ -5,6 +5,7 @@ import { type FilePath, isBelow, problemOfPath } from "../../model/paths/path.js
 import { mayBeDatabase } from "../../model/sqlite-files.js";
 import type { PastPath, PastTree } from "../../past/past-tree.js";
 import { globsOf, omitsAny } from "../../read/query/snapshot-scope.js";
+import type { Point } from "../../read/query/timeline.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
 import type { Spill, SpillSet } from "../../volume/spill/spill.js";
 import { type DatabaseLog, databaseOf, goneLog, isDatabaseLog, logsAmong, logsOf, wasLog } from "../database-logs.js";
@@ -23,7 +24,7 @@ const REMOVED = "SQLite would have applied this newer log to the restored databa
  * come back, since the log may hold the last commits of a database that stays. A log of the point that is gone by now
  * comes back likewise.
  */
-export class NewerLogs {
+export class LogSteps {
   /** The paths that may hold a log which the restore would leave behind. */
   private readonly suspects: SpillSet<FilePath>;
   private readonly globs: readonly TreeGlobs[];
@@ -33,6 +34,7 @@ export class NewerLogs {
     private readonly job: RestoreJob,
     private readonly spill: Spill,
     private readonly past: Pick<PastTree, "of">,
+    private readonly point: Point,
   ) {
     const { request } = job;
     const { include, exclude, snapshot } = request;
@@ -131,7 +133,11 @@ export class NewerLogs {
     const [database] = await this.past.of([databaseOf(path)]);
     if (held.is !== "content" || database?.held.is !== "content") return false;
     if (held.source.stamp) return true;
-    return isCaptured && database.revision?.isCaptured ? true : held.source.timeMs >= database.held.source.timeMs;
+    // The capture that has seen the log vouches for no revision that came after it, as by a capture of the database alone.
+    const capture = isCaptured ? await this.point.captures?.of(path) : undefined;
+    const { revision } = database;
+    if (capture && revision?.isCaptured && revision.record.timeMs <= capture.foundMs) return true;
+    return held.source.timeMs >= database.held.source.timeMs;
   }
 
   /** `ofDatabase` is the action of the database's step. An unchanged file may have none. */
