@@ -70,6 +70,7 @@ impl HeldLock {
         let term = Term { ends_at: asked_at + ttl, failure: None };
         let state =
             Arc::new(State { lost: locks.caller.channel.failover.closed.child_token(), term: Mutex::new(term) });
+        scoped.lost.get_or_init(|| state.lost.clone());
         let renewing = tokio::spawn(renew(locks.clone(), scoped.lock.lock_id.clone(), ttl, state.clone()));
         HeldLock { locks, scoped, state, renewing, is_released: false }
     }

@@ -25,6 +25,8 @@ pub(crate) struct ScopedLock {
     pub(crate) is_released: AtomicBool,
     /// The `HeldLock` is gone.
     pub(crate) is_dropped: AtomicBool,
+    /// Is cancelled once the lock is known to be lost.
+    pub(crate) lost: OnceLock<CancellationToken>,
     /// Set for the lock of a leader. Cancelling it marks the lock as lost.
     pub(crate) lead_lost: OnceLock<CancellationToken>,
 }

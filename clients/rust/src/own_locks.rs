@@ -102,12 +102,14 @@ impl OwnLocks {
     }
 
     /// The ids of the locks whose loss fences a change although they are not in its scope. Any task may be part of a
-    /// running scope, unless it names a lock or is in a scope itself.
+    /// running scope, unless it names a lock or is in a scope itself. Locks that are known to be lost come first.
     fn fencing_blocks(&self, volume: &str, lock_id: &str) -> Vec<String> {
-        let blocks = locked(&self.blocks).clone();
+        let mut blocks = locked(&self.blocks).clone();
         if is_named(lock_id) || self.enclosing("").iter().any(|it| blocks.iter().any(|block| Arc::ptr_eq(it, block))) {
             return Vec::new();
         }
+        // Each key is read once, since a lock may be lost during the sort.
+        blocks.sort_by_cached_key(|it| !it.lost.get().is_some_and(|lost| lost.is_cancelled()));
         let mut ids = Vec::new();
         for block in blocks.iter().filter(|it| fences(it, volume)) {
             if ids.len() < BLOCKS_MAX && !ids.contains(&block.lock.lock_id) {

@@ -3,8 +3,8 @@
  * leader, does the work. The others are its followers.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { LookUpResult } from "../../index/redis/index.js";
-import { namesLocks } from "../../locks/client-locks/client-locks.js";
 import type { Leases } from "../../locks/leases/leases.js";
 import type { OperationId } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
@@ -87,14 +87,14 @@ export class Grouping {
 
   /**
    * Whether a change may join a group. Changes with a precondition may not, because only the first of several that
-   * expect the same revision can succeed. Changes under a client lock may not either, because they wait in a separate
-   * queue.
+   * expect the same revision can succeed. Changes that need a client lock to be held may not either, because they wait
+   * in a separate queue.
    */
   private mayShare(operation: Operation): boolean {
-    const { intents, checks, isAlone, under, standing } = operation;
+    const { intents, checks, isAlone, under, standing, underLock, fencingLocks } = operation;
     const [intent] = intents;
     if (!intent || intents.length + checks.length > 1 || isAlone || under || standing) return false;
-    if (namesLocks(operation)) return false;
+    if (underLock !== undefined || fencingLocks?.length) return false;
     const { source, kind, precondition } = intent;
     if (source?.from !== "bytes" && source?.from !== "append") return false;
     const isPlain = (kind === "WRITE" || kind === "APPEND") && !needsOwnFile(intent);
@@ -129,7 +129,8 @@ const GROUP_BYTES_MAX = 480 * 1024;
 
 /**
  * Whether `operation` may join `members`. The members share one new file, so they must agree on the kind of change and
- * on the mode. A retry of a member's request must not join, or the change would be applied twice. It runs after the
+ * on the mode. They must also name the same releasable locks, because only the leader checks them, and only it can be
+ * stopped (I3). A retry of a member's request must not join, or the change would be applied twice. It runs after the
  * group, and then gets the original's outcome (I5).
  */
 function fits(operation: Operation, members: readonly Candidate[]): boolean {
@@ -137,7 +138,8 @@ function fits(operation: Operation, members: readonly Candidate[]): boolean {
   const isAlike =
     mayShareFile(intentOf(first), intentOf(operation)) &&
     first.umask === operation.umask &&
-    first.keepRights === operation.keepRights;
+    first.keepRights === operation.keepRights &&
+    isDeepStrictEqual(first.releasableLocks ?? [], operation.releasableLocks ?? []);
   const isRepeated = members.some((member) => isSameRequest(member.operation, operation));
   return isAlike && first.priority === operation.priority && !isRepeated;
 }

@@ -8,6 +8,7 @@ import type { FilePath } from "../../../services/model/paths/path.js";
 import { ioError, type Tamper, toWrite, World } from "../../support/core.js";
 import { until } from "../../support/eventually.js";
 import { tempVolume } from "../../support/volume.js";
+import { groupsOf, LOG, queued } from "../../write/pipeline/queued.js";
 import { depose, ENDS, freeze, intercept, lead, outcomeOf, WAYS } from "./deposed.js";
 
 const FILE = "d/file" as FilePath;
@@ -170,5 +171,25 @@ test("I3: a change that names a releasable lock outlasts its release, and fails 
       assert.equal(await readFile(`${root}/${FILE}`, "utf8"), outcome === "OK" ? "new" : "old");
       await ENDS.release(other, next);
     }
+  await until("no marker is left", async () => (await readdir(`${root}/.safefile/dependents`)).length === 0);
+});
+
+test("I3: changes that name the same releasable lock share a group commit, and its loss stops all of it", async (t) => {
+  const { one, other, tamper, root } = await start(t);
+  const old = await lead(one, undefined, true);
+  const write = (text: string, named = {}) => ({ intents: [toWrite(LOG, text)], ...named });
+  const block = { releasableLocks: [old.entry.id] };
+  const mixed = [write("a", block), write("b", block), write("c"), write("d", block), write("e", block)];
+  assert.deepEqual(groupsOf(await Promise.all(await queued(one, mixed))), [2, 1, 2]);
+
+  using frozen = freeze(tamper, (call) => /^rename \S+\/staging\/\S+ \S+\/log$/.test(call));
+  const receipts = await queued(one, [write("f", block), write("g", block), write("h", block)]);
+  await frozen.at;
+  await ENDS.expiry(other, old);
+  await lead(other);
+  frozen[Symbol.dispose]();
+  for (const receipt of receipts) await assert.rejects(receipt, { reason: "LOCK_LOST" });
+  assert.equal(await readFile(`${root}/${LOG}`, "utf8"), "e");
+  assert.equal((await other.revisions.head(LOG))?.change.revision, mixed.length);
   await until("no marker is left", async () => (await readdir(`${root}/.safefile/dependents`)).length === 0);
 });
