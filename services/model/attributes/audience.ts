@@ -26,8 +26,9 @@ interface Admission {
   readonly others: boolean;
 }
 
-/** The users whom each of these admits. An empty audience is everybody. */
+/** The users whom each of these admits. */
 export type Audience = readonly Admission[];
+export const EVERYBODY: Audience = [];
 
 /** The users who have one of `bits`. The owner is always among them, since an owner can change the mode. */
 export function audienceOf({ mode, owner, acl = NO_ACL }: Access, bits = ENTER): Audience {

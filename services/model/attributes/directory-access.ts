@@ -1,6 +1,6 @@
 import { type DirectoryRights, withMode } from "./acl.js";
 import { type Access, admitsNew, audienceOf, ENTER, READ } from "./audience.js";
-import { sameDirectoryRights } from "./file-metadata.js";
+import { sameDirectoryRights, widensMode } from "./file-metadata.js";
 
 /** All that decides who may use a directory. */
 export interface DirectoryAccess {
@@ -48,9 +48,12 @@ export function interimOf(live: DirectoryAccess, wanted: DirectoryAccess): Direc
 
 const octal = (mode: number): string => mode.toString(8).padStart(4, "0");
 
-/** What the user is told. Each message is `<path> <text>`. */
-export const openedText = (before: number, after: number): string =>
-  `is open to more users than before${before === after ? "" : ` (mode ${octal(after)}, not ${octal(before)})`}`;
+/** What the user is told if the directory was opened. Each message is `<path> <text>`. */
+export function openedText(before: DirectoryAccess, after: DirectoryAccess): string | undefined {
+  if (!admitsMore(before, after) && !widensMode(before.mode, after.mode)) return undefined;
+  const modes = before.mode === after.mode ? "" : ` (mode ${octal(after.mode)}, not ${octal(before.mode)})`;
+  return `is open to more users than before${modes}`;
+}
 
 export const narrowedText = (wanted: number, given: number): string =>
   `has the mode ${octal(given)}, not ${octal(wanted)}, since only a directory kept it private, and its directory is now more open. If others may read it, change its mode`;

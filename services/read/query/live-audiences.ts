@@ -1,25 +1,28 @@
 import { LRUCache } from "lru-cache";
-import { type Access, type Audience, audienceOf, narrowedMode } from "../../model/attributes/audience.js";
+import { type Access, type Audience, admitsNew, audienceOf, narrowedMode } from "../../model/attributes/audience.js";
 import { accessOf, type DirectoryAccess } from "../../model/attributes/directory-access.js";
 import { metadataOf } from "../../model/attributes/file-metadata.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
 import { volumeUser } from "../../volume/user.js";
-import { ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
+import { type EntryType, ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 
 const DIRECTORIES_MAX = 4_096;
 /** Another program may change a directory during a job, so what was read is used only this long. */
 const KEEP_MS = 1_000;
 
 /** Root and the service read everything anyway. */
-export const privilegedUsers = (): number[] => [0, volumeUser().uid];
+const privilegedUsers = (): number[] => [0, volumeUser().uid];
 
-/** `narrowedMode` on this volume. */
-export const safeModeOf = (
-  entry: Access & { readonly isDirectory: boolean },
-  above: Audience,
-  known: readonly Audience[],
-): number => narrowedMode(entry, above, known, privilegedUsers());
+/** `admitsNew` on this volume. */
+export const hasNewUsers = (audience: Audience, known: readonly Audience[], ...exempt: number[]): boolean =>
+  admitsNew(audience, known, [...privilegedUsers(), ...exempt]);
+
+/** `narrowedMode` on this volume; undefined if the entry may keep its mode. */
+export function narrowingOf(entry: Access, type: EntryType, above: Audience, known: readonly Audience[]) {
+  const mode = narrowedMode({ ...entry, isDirectory: type === "directory" }, above, known, privilegedUsers());
+  return mode === entry.mode ? undefined : { wanted: entry.mode, mode };
+}
 
 /** The permissions that a directory is about to get, if any. */
 export type PlannedAccess = (directory: FilePath) => Promise<Access | undefined> | Access | undefined;

@@ -1,13 +1,13 @@
-import { type Access, type Audience, admitsNew, audienceOf } from "../../model/attributes/audience.js";
+import { type Access, type Audience, audienceOf } from "../../model/attributes/audience.js";
 import { narrowedText } from "../../model/attributes/directory-access.js";
 import type { TreeIntent } from "../../model/large-change.js";
 import { type FilePath, parentOf } from "../../model/paths/path.js";
 import { rightsOf } from "../../past/stored-rights.js";
 import {
+  hasNewUsers,
   type LiveAudiences,
+  narrowingOf,
   type PlannedAccess,
-  privilegedUsers,
-  safeModeOf,
   UNKNOWN_GID,
 } from "../../read/query/live-audiences.js";
 import { volumeUser } from "../../volume/user.js";
@@ -47,9 +47,9 @@ export class Arrivals {
     const exposure = await this.exposureOf(step, planned);
     if (!exposure || !step.change) return step;
     const found = await this.entryOf(step, step.change);
-    const entry = { ...(this.isByMode(step) ? byModeAlone(found) : found), isDirectory: step.type === "directory" };
-    const narrowedMode = safeModeOf(entry, exposure.above, exposure.known);
-    if (narrowedMode === entry.mode) return step;
+    const entry = this.isByMode(step) ? byModeAlone(found) : found;
+    const narrowedMode = narrowingOf(entry, step.type, exposure.above, exposure.known)?.mode;
+    if (narrowedMode === undefined) return step;
     return narrowed({ ...step, change: { ...step.change, narrowedMode } }, entry.mode, narrowedMode);
   }
 
@@ -87,7 +87,7 @@ export class Arrivals {
     if (!known || step.type === "symlink") return undefined;
     const accesses = await this.live.accessesAbove(step.path, planned);
     const above = accesses.flatMap((each) => audienceOf(this.isByMode(step) ? byModeAlone(each) : each));
-    return admitsNew(above, known, privilegedUsers()) ? { above, known } : undefined;
+    return hasNewUsers(above, known) ? { above, known } : undefined;
   }
 
   private isByMode({ closedAbove }: RestoreStep): boolean {

@@ -1,13 +1,11 @@
 /** A job closes a directory before all its other steps, and opens it after them. */
 import {
-  admitsMore,
   type DirectoryAccess,
   interimOf,
   openedText,
   sameAccess,
   withDirectoryMode,
 } from "../../model/attributes/directory-access.js";
-import { widensMode } from "../../model/attributes/file-metadata.js";
 import { rightsOf, storedRights } from "../../past/stored-rights.js";
 import { volumeUser } from "../../volume/user.js";
 import type { Volume } from "../../volume/volume.js";
@@ -40,9 +38,10 @@ export async function directorySteps(
   const live = await volume.accessOf(step.path);
   if (!live) return [step];
   const wanted = accessAfter(step.change, live);
-  const isOpened = admitsMore(live, wanted) || widensMode(live.mode, wanted.mode);
-  const note = [step.note, `It ${openedText(live.mode, wanted.mode)}.`].filter(Boolean).join(" ");
-  const named = isOpened ? { ...step, isOpened, note } : step;
+  const opened = openedText(live, wanted);
+  const named = opened
+    ? { ...step, isOpened: true, note: [step.note, `It ${opened}.`].filter(Boolean).join(" ") }
+    : step;
   const interim = interimOf(live, wanted);
   if (sameAccess(interim, wanted)) return [{ ...named, round: FIRST_ROUND }];
   const { reopens: _, ...change } = step.change;

@@ -1,5 +1,5 @@
 import { batchesOf } from "../../model/async/each.js";
-import { type Access, type Audience, admitsNew, audienceOf } from "../../model/attributes/audience.js";
+import { type Access, type Audience, audienceOf, EVERYBODY } from "../../model/attributes/audience.js";
 import { accessOf, isNoWider } from "../../model/attributes/directory-access.js";
 import { sameBytes } from "../../model/content.js";
 import type { FileInfo } from "../../model/file-info.js";
@@ -8,7 +8,7 @@ import { TICK_MS } from "../../past/directory-then.js";
 import { MovedDirectories } from "../../past/moved-directories.js";
 import type { PastPath } from "../../past/past-tree.js";
 import { isLeftOut } from "../../read/query/listing.js";
-import { privilegedUsers, safeModeOf } from "../../read/query/live-audiences.js";
+import { hasNewUsers, narrowingOf } from "../../read/query/live-audiences.js";
 import { isDenied } from "../../volume/denied.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { PastDirectories } from "./past-directories.js";
@@ -45,8 +45,6 @@ export interface OpeningContext {
   readonly signal: AbortSignal;
 }
 
-const EVERYBODY: readonly Audience[] = [[]];
-
 /**
  * Finds the entries that opening a directory would show to new users. An entry that is as it was at the job's point may
  * get the readers that it had then, and one that the job has brought those of its source. Any other gets none. The walk
@@ -64,7 +62,7 @@ export class ExposedEntries {
   }
 
   async *below(directory: FilePath, reach: Reach, owner: number): AsyncGenerator<Exposed> {
-    if (!admitsNew(reach.after, [reach.before], privilegedUsers())) return;
+    if (!hasNewUsers(reach.after, [reach.before])) return;
     const { listing, files } = this.dependencies;
     try {
       for await (const batch of batchesOf(listing.entriesBelow(directory, false, new Uint8Array()), BATCH)) {
@@ -83,7 +81,7 @@ export class ExposedEntries {
     } catch (error) {
       if (!isDenied(error)) throw error;
       // What a user keeps even from the service is that user's own.
-      if (admitsNew(reach.after, [reach.before], [...privilegedUsers(), owner])) yield { path: directory };
+      if (hasNewUsers(reach.after, [reach.before], owner)) yield { path: directory };
     }
   }
 
@@ -92,11 +90,11 @@ export class ExposedEntries {
     const found = await this.sources.live.directory(path);
     if (!found) return;
     const access = (await this.context.planned(path)) ?? accessOf(found);
-    if (await this.isNewer(live, then)) {
-      const mode = safeModeOf({ ...access, isDirectory: true }, reach.after, [reach.before]);
-      if (mode !== access.mode && (await this.context.mayNarrow(live))) return yield { path, live, mode };
+    const narrowing = narrowingOf(access, "directory", reach.after, [reach.before]);
+    if (narrowing && (await this.isNewer(live, then))) {
+      if (await this.context.mayNarrow(live)) return yield { path, live, mode: narrowing.mode };
       // The files of a directory that was moved here have old ctimes, so they would pass for old.
-      if (mode !== access.mode && (await this.isMovedIn(path))) return yield { path };
+      if (await this.isMovedIn(path)) return yield { path };
     }
     const own = audienceOf(access);
     yield* this.below(path, { before: [...reach.before, ...own], after: [...reach.after, ...own] }, access.owner.uid);
@@ -120,9 +118,9 @@ export class ExposedEntries {
   private async file(live: FileInfo, then: PastPath, { before, after }: Reach): Promise<Exposed[]> {
     const path = live.path as FilePath;
     const known = [before, ...((await this.context.brought(live)) ?? (await this.audiencesThen(live, then)))];
-    const access = admitsNew(after, known, privilegedUsers()) && (await this.sources.live.file(path));
-    const mode = access && safeModeOf({ ...access, isDirectory: false }, after, known);
-    return access && mode !== access.mode ? [{ path, live, mode: mode as number }] : [];
+    const access = hasNewUsers(after, known) && (await this.sources.live.file(path));
+    const narrowing = access && narrowingOf(access, "file", after, known);
+    return narrowing ? [{ path, live, mode: narrowing.mode }] : [];
   }
 
   /** Who could reach the file at the point; nobody if it differs from what its path held then. */
@@ -130,10 +128,9 @@ export class ExposedEntries {
     const { past } = this.context;
     const source = held.is === "content" && held.source.type === "file" ? held.source : undefined;
     const hasBytes = source?.sha256 && live.sha256 && sameBytes(source.sha256, live.sha256);
-    if (hasBytes && isNoWider(live.mode & 0o044, source.mode))
-      return (await this.sources.at(source, past)) ?? EVERYBODY;
-    if (!this.isOld(live.revision > 0 ? await this.dependencies.volume.peek(path) : live)) return [];
-    return (await this.sources.at({ path, revision: 0, timeMs: 0 }, past)) ?? EVERYBODY;
+    const isSource = hasBytes && isNoWider(live.mode & 0o044, source.mode);
+    if (!isSource && !this.isOld(live.revision > 0 ? await this.dependencies.volume.peek(path) : live)) return [];
+    return (await this.sources.at(isSource ? source : { path, revision: 0, timeMs: 0 }, past)) ?? [EVERYBODY];
   }
 }
 

@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import { asHint } from "../../model/async/hint.js";
 import type { Items } from "../../model/async/sequences.js";
-import { type Access, type Audience, audienceOf } from "../../model/attributes/audience.js";
+import { type Access, type Audience, audienceOf, EVERYBODY } from "../../model/attributes/audience.js";
 import { accessOf, admitsMore } from "../../model/attributes/directory-access.js";
 import type { FileInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -100,7 +100,7 @@ export class Openings {
       const context = await this.contextOf(path, change, signal);
       using found = this.spill.list<RestoreStep>();
       for await (const each of new ExposedEntries(dependencies, sources, context).below(path, reach, now.owner.uid)) {
-        if (each.live && (await context.mayNarrow(each.live))) await found.push(narrowingOf(each));
+        if (each.live && (await context.mayNarrow(each.live))) await found.push(narrowingStep(each));
         // The service may not enter the directory before the job has given it the rights to.
         else if (!job.request.dryRun || each.live || (await this.isListable(each.path)))
           return this.staysClosed(step, each);
@@ -187,7 +187,7 @@ export class Openings {
         request.dryRun && !!(await planned.get(path).then((own) => own && !own.change.keepsDirectory)),
       mayNarrow: async (live) => {
         const path = live.path as FilePath;
-        if (!mayChange(live.owner) || live.hardLinkId || !this.executor.intents.allows(narrowingOf({ path, live })))
+        if (!mayChange(live.owner) || live.hardLinkId || !this.executor.intents.allows(narrowingStep({ path, live })))
           return false;
         for (const scope of scopes) if (!(await scope.selects(path, live.type === "directory"))) return false;
         return !(await point.captures?.excludes(path));
@@ -200,7 +200,7 @@ export class Openings {
     const head = await this.dependencies.revisions.head(live.path as FilePath);
     const isOwn = head?.record.requestId.startsWith(requestPrefixOf(this.job.id)) && head.change.kind !== "ATTRIBUTES";
     const isLive = live.type === "directory" || live.revision === head?.change.revision;
-    return isOwn && isLive ? (step.sourceAudiences ?? [[]]) : undefined;
+    return isOwn && isLive ? (step.sourceAudiences ?? [EVERYBODY]) : undefined;
   }
 
   private async readPlan(): Promise<SpillMap<FilePath, Planned>> {
@@ -214,7 +214,7 @@ export class Openings {
 const mayChange = (owner: FileInfo["owner"]): boolean => owner?.uid === volumeUser().uid || hasCapability("FOWNER");
 
 /** Its action is KEPT, since the entry keeps its content. */
-function narrowingOf({ path, live, mode = 0 }: Exposed): RestoreStep {
+function narrowingStep({ path, live, mode = 0 }: Exposed): RestoreStep {
   const type = live?.type === "directory" ? "directory" : "file";
   const change: StepChange =
     type === "file" ? { kind: "ATTRIBUTES", mode } : { kind: "MAKE_DIRECTORY", keepsDirectory: true, mode };

@@ -45,7 +45,11 @@ export class PastDirectories {
 
   /** Takes a directory that the caller has read from `tree`, which saves reading it again. */
   note(source: SourceRevision): void {
-    if (source.revision > 0 && source.rights) this.found.set(source.path, asHandled(this.judge(source.path, source)));
+    if (source.revision === 0 || !source.rights) return;
+    const judging = this.judge(source.path, source);
+    // It may be that nobody waits for it.
+    judging.catch(() => undefined);
+    this.found.set(source.path, judging);
   }
 
   /** The directories above `path`, from `top` down. */
@@ -83,10 +87,4 @@ export class PastDirectories {
     if (snapshot && snapshot.hasCapture !== false) return { ...known, knownMs: Number.POSITIVE_INFINITY };
     return { ...known, knownMs: Math.max(source.timeMs, (await captures?.of(path))?.foundMs ?? 0) };
   }
-}
-
-/** It may be that nobody waits for a noted directory. */
-function asHandled<Result>(promise: Promise<Result>): Promise<Result> {
-  promise.catch(() => undefined);
-  return promise;
 }

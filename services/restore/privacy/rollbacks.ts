@@ -1,10 +1,11 @@
+import type { Access } from "../../model/attributes/audience.js";
 import { CLOSED_MODE, narrowedText } from "../../model/attributes/directory-access.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { Warnings } from "../../model/warnings.js";
 import type { PastParts } from "../../past/dependencies.js";
 import { fileOf } from "../../past/past-content.js";
-import { safeModeOf, UNKNOWN_GID } from "../../read/query/live-audiences.js";
+import { narrowingOf, UNKNOWN_GID } from "../../read/query/live-audiences.js";
 import { SourceAudiences } from "./source-audiences.js";
 
 /** `intents`, with a mode for each rollback that shows its revision to no new user. `parents` are made with them. */
@@ -16,13 +17,9 @@ export async function narrowedRollbacks(
 ): Promise<readonly Intent[]> {
   if (!intents.some(({ kind }) => kind === "ROLLBACK")) return intents;
   const sources = new SourceAudiences(parts);
-  const made = new Map(parents.map((each) => [each.path, each]));
-  const planned = (path: FilePath) => {
-    const { mode = CLOSED_MODE, rights } = made.get(path) ?? {};
-    return made.has(path)
-      ? { mode, owner: rights?.owner ?? { uid: 0, gid: UNKNOWN_GID }, acl: rights?.acl }
-      : undefined;
-  };
+  const made = new Map<FilePath, Access>();
+  for (const { path, mode = CLOSED_MODE, rights } of parents)
+    made.set(path, { mode, owner: rights?.owner ?? { uid: 0, gid: UNKNOWN_GID }, acl: rights?.acl });
   const guarded: Intent[] = [];
   for (const intent of intents) {
     const { path, kind, source, isLink } = intent;
@@ -30,11 +27,10 @@ export async function narrowedRollbacks(
     const revision = isFile ? await parts.revisions.find(path, source.revision) : undefined;
     const { content } = revision ?? {};
     const known = content && (await sources.of(fileOf(revision)!));
-    const mode =
-      known && safeModeOf({ ...content, isDirectory: false }, await sources.live.above(path, planned), known);
-    const isNarrowed = content && mode !== undefined && mode !== content.mode;
-    if (isNarrowed) warnings.add(`${path} ${narrowedText(content.mode, mode)}.`);
-    guarded.push(isNarrowed ? { ...intent, mode } : intent);
+    const narrowing =
+      known && narrowingOf(content, "file", await sources.live.above(path, (at) => made.get(at)), known);
+    if (narrowing) warnings.add(`${path} ${narrowedText(narrowing.wanted, narrowing.mode)}.`);
+    guarded.push(narrowing ? { ...intent, mode: narrowing.mode } : intent);
   }
   return guarded;
 }

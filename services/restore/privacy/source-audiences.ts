@@ -9,7 +9,7 @@ import type { PastParts } from "../../past/dependencies.js";
 import { withCaptures } from "../../past/lacking.js";
 import type { SourceRevision } from "../../past/past-content.js";
 import { ignoreUnknown, PastTree } from "../../past/past-tree.js";
-import { LiveAudiences, privilegedUsers } from "../../read/query/live-audiences.js";
+import { hasNewUsers, LiveAudiences } from "../../read/query/live-audiences.js";
 import { isOutside } from "../../read/query/timeline.js";
 import { parentsIn } from "../../storage/journal/stored-parents.js";
 import { PastDirectories } from "./past-directories.js";
@@ -71,7 +71,7 @@ export class SourceAudiences {
       const live = await this.live.directory(directory);
       now.push(live ? audienceOf(accessOf(live)) : (assumed[at] ?? []));
     }
-    return !admitsNew(now.flat(), known, privilegedUsers());
+    return !hasNewUsers(now.flat(), known);
   }
 
   private async recordedWith({ path, parents, operation, foundMs }: Source): Promise<Map<FilePath, Audience>> {

@@ -5,10 +5,9 @@
 
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { forEachInSlices, mapInSlices } from "../../model/async/event-loop.js";
-import { admitsNew } from "../../model/attributes/audience.js";
 import { accessOf } from "../../model/attributes/directory-access.js";
 import { baseNameOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
-import { LiveAudiences, privilegedUsers, safeModeOf } from "../../read/query/live-audiences.js";
+import { hasNewUsers, LiveAudiences, narrowingOf } from "../../read/query/live-audiences.js";
 import { entriesIn, peekAnew, type WalkedEntry, walk } from "../../read/query/tree.js";
 import type { EntryType, Volume } from "../../volume/volume.js";
 import { assertCopied } from "./copies.js";
@@ -98,9 +97,8 @@ async function narrowingAt(live: LiveAudiences, work: TreeWork, path: FilePath, 
   const known = [await live.above(path, undefined, work.path)];
   if (type === "symlink" || known[0]?.length === 0) return undefined;
   const above = await live.above(targetOf(work, path));
-  if (!admitsNew(above, known, privilegedUsers())) return undefined;
+  if (!hasNewUsers(above, known)) return undefined;
   const directory = type === "directory" ? await live.directory(path) : undefined;
   const entry = directory ? accessOf(directory) : await live.file(path);
-  const mode = entry && safeModeOf({ ...entry, isDirectory: type === "directory" }, above, known);
-  return entry && mode !== undefined && mode !== entry.mode ? { wanted: entry.mode, mode } : undefined;
+  return entry && narrowingOf(entry, type, above, known);
 }

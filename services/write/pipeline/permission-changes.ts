@@ -1,4 +1,4 @@
-import { admitsMore, type DirectoryAccess, openedText } from "../../model/attributes/directory-access.js";
+import { type DirectoryAccess, openedText } from "../../model/attributes/directory-access.js";
 import { widensMode } from "../../model/attributes/file-metadata.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -28,7 +28,7 @@ export class PermissionChanges {
   }
 
   noteDirectory(path: FilePath, before: DirectoryAccess, after: DirectoryAccess): void {
-    if (admitsMore(before, after) || widensMode(before.mode, after.mode))
-      this.warnings.add(`${path} ${openedText(before.mode, after.mode)}`);
+    const text = openedText(before, after);
+    if (text) this.warnings.add(`${path} ${text}`);
   }
 }
