@@ -1,8 +1,8 @@
+import { yieldIfDue } from "../model/async/event-loop.js";
 import { isPackedBy } from "../history/manifest/manifests.js";
 import { LRUCache } from "lru-cache";
 import { fromRow } from "../history/heads/entry.js";
 import { eachOf } from "../model/async/each.js";
-import { forEachInSlices } from "../model/async/event-loop.js";
 import { entriesAtMost } from "../model/cache-limit.js";
 import type { OperationId } from "../model/operation.js";
 import { type FilePath, isBelow } from "../model/paths/path.js";
@@ -58,12 +58,13 @@ export class PackedHeads {
     const heads = new Map<PathNode, HeadEntry>();
     // Without a scan of the journals, any head entry may be outdated.
     if (!unpacked && !points.every((point) => point?.snapshot)) return heads;
-    await forEachInSlices(nodes, (node) => {
+    await yieldIfDue();
+    for (const node of nodes) {
       const entry = node.row && fromRow(node.row);
       // Omit paths with unpacked changes. Also omit a path such as `a` whose head is not a directory, if the history
       // has a path such as `a/b`. Writing `a/b` may have made `a` a directory without giving it a revision.
       if (entry && !unpacked?.has(entry.path) && (entry.type === "directory" || !node.hasBelow)) heads.set(node, entry);
-    });
+    }
     for (const point of points.filter((each) => each !== undefined)) {
       // Group the entries that must get the same answer, and check one of each group. A snapshot has all changes of an
       // operation or none, so group by operation. If the point is a time, the answer also depends on when the path was

@@ -282,4 +282,8 @@ export class PastListing {
   }
 }
 
-const depthOf = (path: string): number => (path === "" ? 0 : path.split("/").length);
+function depthOf(path: string): number {
+  let depth = Number(path !== "");
+  for (let at = path.indexOf("/"); at >= 0; at = path.indexOf("/", at + 1)) depth += 1;
+  return depth;
+}

@@ -227,8 +227,11 @@ export class Planner {
     for await (const batch of proven?.steps(this.onPath) ?? [])
       for (const step of batch) if (this.isListed(step)) await into.push(step);
     using missing = new MissingTree(this.directories, comparison, spill);
-    const paths = selection.run(this.onPath, proven);
-    const compared = this.compare(plansMissing ? missing.rest(paths) : paths, comparison, directoriesThen);
+    const paths = mapped(selection.run(this.onPath, proven), (batch) => {
+      for (const { source } of batch) if (source?.type === "directory") directoriesThen.note(source);
+      return batch;
+    });
+    const compared = this.compare(plansMissing ? missing.rest(paths) : paths, comparison);
     await this.collect(selected, withoutNeeded(withoutCovered(spill, compared)));
     const wanted = await logs.addTo(selected, selection, comparison);
     const mayRead = (path: string): boolean => dependencies.rights.allows(job, "read", path);
@@ -306,11 +309,9 @@ export class Planner {
   private compare(
     selected: AsyncIterable<readonly SelectedPath[]>,
     comparison: RestoreComparison,
-    directoriesThen?: PastDirectories,
   ): AsyncIterable<ComparedPath> {
     const compared = mapBatches(selected, async (batch) => {
       this.stop.throwIfAborted();
-      for (const { source } of batch) if (source?.type === "directory") directoriesThen?.note(source);
       const steps = await comparison.stepsOf(batch);
       for (const { target, source } of batch)
         if (source?.type === "directory" && source.mtimeNs !== undefined) await this.times.set(target, source.mtimeNs);
