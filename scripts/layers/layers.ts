@@ -8,10 +8,11 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["api", "migration", "node-arguments.ts"],
   ["capture", "trees/jobs", "mirror/rebuild", "restore/tar"],
   ["mirror", "restore", "integrity/repair"],
-  ["past", "integrity/verify", "capture/engine", "trees"],
-  ["integrity/salvage", "capture/engine/walk.ts"],
+  ["capture/engine"],
   ["capture/problems.ts", "capture/verdicts"],
   ["capture/engine/difference.ts"],
+  ["past", "integrity/verify", "trees"],
+  ["integrity/salvage"],
   // The history knows none of its users. Its top starts the work of the folders below it.
   ["history"],
   ["history/purge"],

@@ -1,20 +1,19 @@
-import type { LeftOutEntry } from "../capture/engine/difference.js";
-import { Walk } from "../capture/engine/walk.js";
 import { LimitExceededError, PathNotFoundError } from "../errors/index.js";
 import { headKeyOf } from "../history/heads/entry.js";
 import type { History } from "../history/history.js";
 import { HISTORY_FIGURES, type HistoryPart } from "../history/holders/holdings.js";
 import { storeBytesOf } from "../history/usage.js";
 import { forEachInSlices, sortedByInSlices, yieldIfDue } from "../model/async/event-loop.js";
-import { type FilePath, isWithin, parentOf } from "../model/paths/path.js";
+import { type FilePath, isReserved, isWithin, parentOf, problemOfPath } from "../model/paths/path.js";
 import { isDenied } from "../volume/denied.js";
 import { scannerOf } from "../volume/scan/call-scanner.js";
-import type { Scanner } from "../volume/scan/scanner.js";
-import type { Stat } from "../volume/volume.js";
+import { type Scanner, type SizedEntry, nameBatchesOf, textOfSpelling } from "../volume/scan/scanner.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { statOf } from "./live-stats.js";
 
 export const ROWS_MAX = 250_000;
+/** How many directories the scanner is asked for at once, and how many may wait for that on each level. */
+const DIRECTORIES = { asked: 16, waitingMax: 512 };
 const FIGURES = ["liveFiles", "liveBytes", ...HISTORY_FIGURES] as const;
 
 export type UsageRow = Record<(typeof FIGURES)[number], number> & { readonly path: string; isDirectory: boolean };
@@ -81,41 +80,58 @@ export class TreeUsage {
   private async addLive(): Promise<boolean> {
     const { volume } = this.parts;
     const { tree } = this.request;
-    const { rights, signal } = this.reader;
     const top = tree === "" ? undefined : await statOf(volume, tree);
     if (tree !== "" && !top) return false;
-    this.rowAt(tree).isDirectory ||= !top;
-    const filter = {
-      selects: async (path: string) => rights.mayReadUnnamed(parentOf(path as FilePath)),
-      excludesAllBelow: async (path: string) => !rights.mayReadIn(path),
-    };
-    for await (const run of new Walk(strictScannerOf(scannerOf(volume, rights.mayReadAll(tree))), filter, "").of(
-      tree,
-      top,
-    )) {
-      signal.throwIfAborted();
-      await yieldIfDue();
-      for (const each of run)
-        if (!("path" in each)) this.skip(each.leftOut);
-        else if (each.path === tree || this.shows(each.path))
-          this.add(each.path, each.stat ?? (await this.statAgain(each.path)));
-    }
+    this.add(tree, top ?? { type: "directory", sizeBytes: 0 });
+    if (!top || top.type === "directory") await this.addBelow(scannerOf(volume), [tree]);
     return true;
   }
 
-  private add(path: FilePath, stat: Stat | undefined): void {
-    if (!stat) return;
+  private async addBelow(scanner: Scanner, directories: string[]): Promise<void> {
+    const { rights, signal } = this.reader;
+    while (directories.length > 0) {
+      const lists = await scanner.sizes(directories.splice(-DIRECTORIES.asked), rights.mayReadAll(this.request.tree));
+      const unlisted: string[] = [];
+      for (const [directory, listed] of lists) {
+        if (listed.is === "unreadable") this.skip(directory, listed.code);
+        if (listed.is !== "directory") continue;
+        for (const [names, isFirst] of nameBatchesOf(listed.names)) {
+          const stats = isFirst ? listed.stats : await scanner.stats(directory, names);
+          for (let at = 0; at < names.length; at++) {
+            const name = textOfSpelling(names[at]!);
+            const path = (directory ? `${directory}/${name}` : name) as FilePath;
+            if (problemOfPath(path)) {
+              this.leftOut += Number(!isReserved(name) && rights.mayReadUnnamed(directory));
+              continue;
+            }
+            const isShown = this.shows(path);
+            const stat = stats[at] ?? (isShown ? await this.statAgain(path) : undefined);
+            if (stat && isShown) this.add(path, stat);
+            const mayHaveMore = stat ? stat.type === "directory" : !isShown;
+            if (mayHaveMore && !lists.has(path) && rights.mayReadIn(path)) unlisted.push(path);
+          }
+          signal.throwIfAborted();
+          await (unlisted.length < DIRECTORIES.waitingMax ? yieldIfDue() : this.addBelow(scanner, unlisted));
+        }
+      }
+      await this.addBelow(scanner, unlisted);
+    }
+  }
+
+  private add(path: string, stat: SizedEntry): void {
     const row = this.rowOf(path, stat.type === "directory");
     row.liveFiles += Number(stat.type !== "directory");
     row.liveBytes += stat.type === "file" ? stat.sizeBytes : 0;
   }
 
-  private skip(entry: LeftOutEntry | undefined): void {
-    const isUnlisted = entry?.reason === "unreadable" && this.reader.rights.mayRead(entry.path.slice(0, -1));
-    this.leftOut += Number(isUnlisted || entry?.reason === "name");
+  /** Throws any error but a denial, so that a failing disk gives no figures that are too small. */
+  private skip(directory: string, code: string | undefined): void {
+    const error = Object.assign(new Error(`${code}: ${directory}/ cannot be listed`), { code });
+    if (!isDenied(error)) throw error;
+    this.leftOut += Number(this.reader.rights.mayRead(directory));
   }
 
-  /** The walk has no stat of a mount point, and does not say why one has failed. */
+  /** The scanner has no stat of a mount point, and does not say why one has failed. */
   private statAgain(path: FilePath) {
     return statOf(this.parts.volume, path).catch((error: unknown) => {
       if (!isDenied(error)) throw error;
@@ -156,18 +172,4 @@ export class TreeUsage {
     this.rows.set(path, row);
     return row;
   }
-}
-
-/** A scanner whose listings throw any error but a denial, so that a failing disk gives no figures that are too small. */
-function strictScannerOf(scanner: Scanner): Pick<Scanner, "list" | "stats"> {
-  return {
-    stats: (directory, names) => scanner.stats(directory, names),
-    async list(directory) {
-      const listed = await scanner.list(directory);
-      if (listed.is !== "unreadable") return listed;
-      const error = Object.assign(new Error(`${listed.code}: ${directory}/ cannot be listed`), { code: listed.code });
-      if (isDenied(error)) return listed;
-      throw error;
-    },
-  };
 }

@@ -26,6 +26,13 @@ export function readSmallSync(directory: number): LiveEntry[] | undefined {
   }
 }
 
+/**
+ * A sort key in UTF-8 byte order, as page tokens are compared. JavaScript sorts by UTF-16, which differs beyond U+FFFF,
+ * so the key has one character for each byte.
+ */
+export const sortKeyOf = ({ name }: LiveEntry): string =>
+  /^[ -~]*$/.test(name) ? name : Buffer.from(name).toString("latin1");
+
 /** All entries of the directory `at`. */
 export async function readEntries(at: string): Promise<LiveEntry[]> {
   const path = onDisk(at);

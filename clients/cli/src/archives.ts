@@ -1,3 +1,4 @@
+import { TransferGarbage } from "./transfer-garbage.js";
 import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { createGzip } from "node:zlib";
@@ -45,9 +46,11 @@ export async function exportTree(context: CommandContext, typed: string, options
   const progress = isStdout && output.json ? { ...context, progress: false } : context;
   // The announced size does not hold if other programs change their files meanwhile.
   let sizeBytes = 0;
+  const garbage = new TransferGarbage();
   const chunks = (async function* () {
     for await (const data of counted(progress, "export", download, download.sizeBytes)) {
       sizeBytes += data.length;
+      garbage.note(sizeBytes);
       yield data;
     }
   })();

@@ -5,7 +5,7 @@ import {
   type ListedDirectory,
   type Scanner,
   type ScanObstacle,
-  STATS_MAX,
+  nameBatchesOf,
   textOfSpelling,
 } from "../../volume/scan/scanner.js";
 import type { Stat } from "../../volume/volume.js";
@@ -112,14 +112,7 @@ export class Walk {
     listed: ListedDirectory,
   ): AsyncGenerator<(Walked | SkippedEntry)[]> {
     const prefix = parent.path && `${parent.path}/`;
-    for (let at = 0; at < listed.names.length; ) {
-      const isFirst = at === 0;
-      const names: string[] = [];
-      while (names.length < STATS_MAX && at < listed.names.length) {
-        const end = listed.names.indexOf("/", at);
-        names.push(listed.names.slice(at, end));
-        at = end + 1;
-      }
+    for (const [names, isFirst] of nameBatchesOf(listed.names)) {
       if (names.every((name) => `${key}${name}0` <= this.afterKey)) continue;
       const stats = isFirst ? listed.stats : await this.scanner.stats(parent.path, names);
       const entries: (Walked | SkippedEntry)[] = [];

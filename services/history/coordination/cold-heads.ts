@@ -81,7 +81,7 @@ export class ColdHeads implements ColdPaths {
   }
 
   private coldHeadOf(head: HeadEntry | undefined): ColdHead {
-    return { last: head?.operation ?? NO_OPERATION, epochFloor: this.known.epochFloor ?? 0 };
+    return { last: head?.operation ?? NO_OPERATION, epochFloor: this.known.epochFloor ?? 0, entry: head };
   }
 
   async headForWriter(path: FilePath): Promise<ColdHead> {

@@ -17,6 +17,12 @@ const UNUSED_BLOCKS_MAX = 12;
  */
 const keyOf = ({ ref }: PackFile, { offset, length }: Block): string => `${ref.name}/${offset}/${length}`;
 
+export interface PieceCopy {
+  readonly piece: Piece;
+  readonly at: number;
+  readonly into: Uint8Array;
+}
+
 /**
  * The cache of decompressed content blocks, with read-ahead.
  *
@@ -42,8 +48,14 @@ export class ContentBlocks {
 
   /** Copies `piece`, a byte range of one block, from its offset `at` until `into` is full. Returns the byte count. */
   async copy(file: PackFile, piece: Piece, at: number, into: Uint8Array, readsAhead = false): Promise<number> {
+    await this.copyAll(file, [{ piece, at, into }], readsAhead);
+    return Math.min(into.length, piece.length - at);
+  }
+
+  /** As `copy`, for pieces of one block. */
+  async copyAll(file: PackFile, copies: readonly PieceCopy[], readsAhead = false): Promise<void> {
     const outside = () => new PackDamagedError(file.ref.name, 0, "a piece lies outside its block");
-    const block = file.blocks[piece.block];
+    const block = file.blocks[copies[0]!.piece.block];
     if (!block) throw outside();
     const key = keyOf(file, block);
     let raw = this.cache.get(key);
@@ -53,8 +65,10 @@ export class ContentBlocks {
     raw ??= await loading;
     // The cache may have evicted and freed the block during the await. If so, read it again.
     if ((raw.buffer as ArrayBuffer).detached) raw = await file.read(block);
-    if (piece.offset + piece.length > raw.length) throw outside();
-    return raw.copy(into, 0, piece.offset + at, piece.offset + piece.length);
+    for (const { piece, at, into } of copies) {
+      if (piece.offset + piece.length > raw.length) throw outside();
+      raw.copy(into, 0, piece.offset + at, piece.offset + piece.length);
+    }
   }
 
   private load(file: PackFile, block: Block): Promise<Buffer> {

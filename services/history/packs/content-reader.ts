@@ -1,10 +1,16 @@
+import { lengthOf } from "../../model/delta.js";
+import { asHint } from "../../model/async/hint.js";
+import { eachOf } from "../../model/async/each.js";
 import { ChunkSize } from "../../memory/chunk-size.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { unless, type Volume } from "../../volume/volume.js";
-import { AHEAD_BYTES, ContentBlocks } from "./content-blocks.js";
+import { AHEAD_BYTES, ContentBlocks, type PieceCopy } from "./content-blocks.js";
 import { DigestCheck } from "./digest-check.js";
 import { PackDamagedError, type PackRef, type Piece } from "./pack.js";
 import type { PackFile } from "./pack-file.js";
+
+/** How many blocks `readAll` reads at once. On a network volume, each costs round trips. */
+const BLOCKS_PARALLEL = 4;
 
 /**
  * Reads a packed content by concatenating its "pieces", which are byte ranges in pack blocks or in separate object
@@ -33,7 +39,7 @@ export class ContentReader {
   ): AsyncGenerator<Uint8Array> {
     const { sha256, sizeBytes } = content;
     const mismatch = () => new PackDamagedError(pieces[0]?.pack.name ?? "", 0, "a content does not match its digest");
-    if (pieces.reduce((sum, { length }) => sum + length, 0) !== sizeBytes) throw mismatch();
+    if (lengthOf(pieces) !== sizeBytes) throw mismatch();
     const end = Math.min(sizeBytes, offset + limit);
     if (!digest && pieces.some(({ object }) => object))
       for (const piece of new Map(pieces.flatMap((each) => (each.object ? [[each.object, each]] : []))).values())
@@ -57,6 +63,30 @@ export class ContentReader {
       else if (digest && !digest.matchesWith(part)) throw mismatch();
       yield part;
     }
+  }
+
+  /**
+   * Reads contents that lie in blocks into one new buffer, and each of their blocks once. Blocks are verified, but not
+   * the digests of the contents. A content that cannot be read is undefined, and `read` tells why.
+   */
+  async readAll(contents: readonly (readonly Piece[] | undefined)[]): Promise<(Buffer | undefined)[]> {
+    const all = Buffer.allocUnsafeSlow(contents.reduce((sum, pieces = []) => sum + lengthOf(pieces), 0));
+    const copies: (PieceCopy & { readonly index: number })[] = [];
+    let end = 0;
+    const read = contents.map((pieces, index) => {
+      const start = end;
+      for (const piece of pieces ?? []) {
+        copies.push({ piece, at: 0, into: all.subarray(end, end + piece.length), index });
+        end += piece.length;
+      }
+      return pieces && all.subarray(start, end);
+    });
+    const byBlock = Map.groupBy(copies, ({ piece }) => `${piece.pack.name}/${piece.block}`);
+    await eachOf(byBlock.values(), BLOCKS_PARALLEL, async (some) => {
+      const copying = this.packs.file(some[0]!.piece.pack).then((file) => this.blocks.copyAll(file, some));
+      if (!(await asHint(copying.then(() => true)))) for (const { index } of some) read[index] = undefined;
+    });
+    return read;
   }
 
   /**

@@ -206,7 +206,7 @@ export class Packs implements PackDependencies {
     for await (const batch of this.storedBatches(ref, scan, 1)) yield* batch;
   }
 
-  /** As `storedPaths`, a batch for each block. A pack thread unpacks up to `blocksAheadMax` blocks at a time. */
+  /** As `storedPaths`, a batch for each block. It unpacks up to `blocksAheadMax` blocks at a time. */
   async *storedBatches(ref: PackRef, scan: ScanOptions, blocksAheadMax?: number): AsyncGenerator<StoredPath[]> {
     const file = await this.file(ref);
     const incomplete = new Set<string>();
@@ -369,12 +369,15 @@ const directoryBytesOf = (blocks: readonly Block[]): number =>
 
 /** A read takes several turns of the event loop, in each of which the scan has a slice. */
 const RUNS_AHEAD = 3;
+/** To unpack so many runs costs less than to start a thread. */
+const RUNS_INLINE_MAX = 32;
 
 /** `scanned` for all blocks of revisions. The next runs of blocks are unpacked while the caller works on this one. */
 async function* scannedInRuns(file: PackFile, scan: ScanOptions, blocksMax: number | undefined) {
   const runs = runsOf(file.blocksOf(BlockKind.revisions), blocksMax);
+  const isLarge = runs.length > RUNS_INLINE_MAX;
   // The blocks of a run that fails are read one by one, which uses their parity, and finds the one at fault.
-  const read = (run: readonly Block[] = []) => (run.length > 1 ? asHint(file.readRun(run, true)) : undefined);
+  const read = (run: readonly Block[] = []) => (run.length > 1 ? asHint(file.readRun(run, isLarge)) : undefined);
   const ahead = runs.slice(0, RUNS_AHEAD).map(read);
   try {
     for (const [at, run] of runs.entries()) {

@@ -88,7 +88,6 @@ function kindOf(code: number): string {
   return code === 0xfffd || (code >= 0xd800 && code < 0xe000) ? "the invalid character" : "the invisible character";
 }
 
-const characters = new Intl.Segmenter("en", { granularity: "grapheme" });
 
 /** How many codes a message shows: one letter may carry hundreds of combining marks. */
 const CODES_MAX = 4;
@@ -100,7 +99,8 @@ function codesOf(text: string): string {
 
 /** Names the first character that NFC would write differently, and how. */
 function otherSpellingIn(path: string): string {
-  for (const { segment, index } of characters.segment(path)) {
+  // The segmenter is made here, because the first one takes a twelfth of the time of a short command.
+  for (const { segment, index } of new Intl.Segmenter("en", { granularity: "grapheme" }).segment(path)) {
     const nfc = segment.normalize("NFC");
     if (nfc !== segment) return `${codesOf(segment)} at position ${placeOf(path, index)} should be ${codesOf(nfc)}`;
   }

@@ -1,3 +1,4 @@
+import { sortKeyOf } from "../../volume/live-entries.js";
 import { LRUCache } from "lru-cache";
 import { LimitExceededError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
@@ -29,6 +30,7 @@ const QUIET_FINE_MS = 100;
  * its next page is treated as the start of a new listing. That costs at most one extra read of the directory.
  */
 const LISTINGS_MAX = 10_000;
+const SLICE_ENTRIES = 128;
 
 interface Sorted {
   readonly entries: readonly LiveEntry[];
@@ -69,15 +71,15 @@ export class Directories {
   }
 
   /**
-   * The entries from the name `from` on. `listing` is the same for all pages of one listing. Throws as
+   * The entries from the name `from` on, in slices. `listing` is the same for all pages of one listing. Throws as
    * `Volume.listLive` does.
    */
-  async read(directory: FilePath | "", from: Uint8Array, listing?: string): Promise<Iterable<LiveEntry>> {
+  async read(directory: FilePath | "", from: Uint8Array, listing?: string): Promise<Iterable<LiveEntry[]>> {
     const since = (listing ? this.listings.get(listing) : undefined) ?? this.reads;
     if (listing) this.listings.set(listing, since);
     const entries = await this.sorted(directory, since);
     const first = firstIndex(entries.length, (at) => Buffer.compare(Buffer.from(entries[at]!.name), from) >= 0);
-    return startingAt(entries, first);
+    return slicesOf(entries, first);
   }
 
   private async sorted(directory: FilePath | "", since: number): Promise<readonly LiveEntry[]> {
@@ -93,7 +95,7 @@ export class Directories {
     const found = await this.volume.listLive(directory);
     if (found.length > this.entriesMax)
       throw new LimitExceededError({ field: "path", limit: `${this.entriesMax} entries in one directory` });
-    const entries = await sortedByInSlices(found, keyOf);
+    const entries = await sortedByInSlices(found, sortKeyOf);
     if (entries.length < LARGE_ENTRIES) this.large.delete(directory);
     else {
       const isQuiet = before && quietFromMs(before) < startMs;
@@ -103,9 +105,9 @@ export class Directories {
   }
 }
 
-/** Iterates from the index `first`. `slice` would copy the rest of the directory for each page. */
-function* startingAt(entries: readonly LiveEntry[], first: number): Generator<LiveEntry> {
-  for (let at = first; at < entries.length; at++) yield entries[at] as LiveEntry;
+/** The entries from the index `first` on. One `slice` would copy the rest of the directory for each page. */
+export function* slicesOf(entries: readonly LiveEntry[], first: number): Generator<LiveEntry[]> {
+  for (let at = first; at < entries.length; at += SLICE_ENTRIES) yield entries.slice(at, at + SLICE_ENTRIES);
 }
 
 const quietFromMs = ({ ctimeNs }: Stat): number =>
@@ -113,10 +115,3 @@ const quietFromMs = ({ ctimeNs }: Stat): number =>
 
 const isSame = (one: Stat | undefined, other: Stat | undefined): boolean =>
   one !== undefined && one.inode === other?.inode && one.device === other.device && one.ctimeNs === other.ctimeNs;
-
-/**
- * A sort key in UTF-8 byte order, as page tokens are compared. JavaScript sorts by UTF-16, which differs beyond U+FFFF,
- * so the key has one character for each byte.
- */
-const keyOf = (entry: LiveEntry): string =>
-  /^[ -~]*$/.test(entry.name) ? entry.name : Buffer.from(entry.name).toString("latin1");

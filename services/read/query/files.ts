@@ -1,3 +1,4 @@
+import { type ColdHead } from "../../storage/protocol/baton.js";
 import { heavyReads } from "../../admission/heavy-reads.js";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/async/each.js";
@@ -143,15 +144,15 @@ export class Files {
     const infos: (FileInfo | undefined)[] = [];
     const open: [at: number, path: FilePath, found: Surveyed | undefined][] = [];
     const lists = surveyed?.map((each) => (each?.stat.type === "file" ? each.names : undefined));
-    const batons = lists ? await this.batons.inLists(paths, locations, lists) : [];
-    const cold = paths.filter((_, at) => isCold(batons[at]));
-    const entries = (cold.length > 0 ? await asHint(this.heads.packed.headsOf(cold)) : undefined)?.values();
+    const entries: (HeadEntry | undefined)[] = paths.map(() => undefined);
+    const onCold = (at: number, { entry }: ColdHead) => (entries[at] = entry);
+    const batons = lists ? await this.batons.inLists(paths, locations, lists, onCold) : [];
     const touched: TouchedFile[] = [];
     for (const [at, path] of paths.entries()) {
-      const entry = isCold(batons[at]) ? entries?.next().value : undefined;
+      const entry = entries[at];
       const stat = surveyed?.[at]?.stat;
       const found = stat && { stat, baton: batons[at] };
-      infos[at] = found && (withoutHistory(path, found) ?? byEntry(entry, found));
+      infos[at] = found && (withoutHistory(path, found) ?? byEntry(entry, stat));
       if (!infos[at]) open.push([at, path, found]);
       if (entry && stat && isTouched(entry, stat)) touched.push({ entry, stat });
     }
@@ -411,16 +412,12 @@ function withoutHistory(path: FilePath, { stat, baton }: Surveyed): FileInfo | u
   return baton === "none" ? noRevisionOf(path, stat, false) : undefined;
 }
 
-const isCold = (baton: Surveyed["baton"]): baton is Baton => typeof baton === "object" && baton.isCold === true;
-
 /**
  * Identifies a file's revision without reading its record, by its entry in the head tables. That is certain to be
- * current only for a cold path, which has no baton on disk. Undefined for other paths, and if the stat does not match.
+ * current only for a cold path, which has no baton on disk. Undefined if the stat does not match.
  */
-function byEntry(entry: HeadEntry | undefined, { stat, baton }: Surveyed): FileInfo | undefined {
-  const isHead = isCold(baton) && entry?.type === "file" && entry.operation === baton.last;
-  return isHead && isProven(entry, stat) ? untouchedFile(entry, stat) : undefined;
-}
+const byEntry = (entry: HeadEntry | undefined, stat: Stat): FileInfo | undefined =>
+  entry?.type === "file" && isProven(entry, stat) ? untouchedFile(entry, stat) : undefined;
 
 function revisionOf(head: Head) {
   const { revision, content } = head.change;

@@ -158,8 +158,9 @@ export class ListedFiles {
   }
 }
 
-/** The digest may be a view that keeps a whole record in memory. */
-const apart = (info: FileInfo): FileInfo => ({ ...info, sha256: info.sha256 && new Uint8Array(info.sha256) });
+/** A digest from a record may be a view that keeps the whole record in memory. */
+const apart = (info: FileInfo): FileInfo =>
+  info.isUntouched ? info : { ...info, sha256: info.sha256 && new Uint8Array(info.sha256) };
 
 const missingIn = (infos: readonly unknown[]): number[] => [...infos.keys()].filter((at) => !infos[at]);
 

@@ -1,14 +1,29 @@
+import { asHint } from "../../model/async/hint.js";
+import { listAhead, threadVolumes } from "../../volume/thread/thread.js";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { baseNameOf, type FilePath, parentOf, problemOfPath } from "../../model/paths/path.js";
 import { isDenied } from "../../volume/denied.js";
 import { codeOf, type EntryType, type LiveEntry, NotPlainError, unless, type Volume } from "../../volume/volume.js";
-import { Directories } from "./directories.js";
+import { Directories, slicesOf } from "./directories.js";
 import type { Files } from "./files.js";
 
 /** The most entries per yielded batch. Batching is faster, because a `yield` costs more than processing one entry. */
 const RUN_ENTRIES = 128;
+/** How many entries one round trip to the I/O thread lists ahead. Writes wait about a millisecond for it. */
+const AHEAD_ENTRIES = 256;
+
+/** The state of one call of `runsBelow`. */
+interface Descent {
+  readonly recursive: boolean;
+  readonly id: string | undefined;
+  /** The entries that are not yielded yet. */
+  readonly run: ListedPath[];
+  /** The directories that are still to be entered, the next one last. */
+  readonly coming: FilePath[];
+  readonly ahead: Map<string, LiveEntry[] | undefined>;
+}
 
 /**
  * A directory entry that the API cannot address, for example because its path is too long or it is the file system's
@@ -42,10 +57,10 @@ export class Listing {
   private readonly directories: Directories;
 
   constructor(
-    volume: Volume,
+    private readonly volume: Volume,
     readonly files: Pick<Files, "peekAll">,
     /** The most entries of one directory; a larger one is refused with LIMIT_EXCEEDED. */
-    entriesMax: number,
+    private readonly entriesMax: number,
   ) {
     this.directories = new Directories(volume, entriesMax);
   }
@@ -82,40 +97,52 @@ export class Listing {
   }
 
   /** Like `entriesBelow`, in batches. */
-  runsBelow(
+  async *runsBelow(
     directory: FilePath | "",
     recursive: boolean,
     after: Uint8Array,
     id?: string,
   ): AsyncGenerator<ListedPath[]> {
     const within = directory === "" ? after : after.subarray(Buffer.byteLength(directory) + 1);
-    return this.below(directory, recursive, within.length === 0 ? [] : namesIn(within), true, id);
+    const descent: Descent = { recursive, id, run: [], coming: [], ahead: new Map() };
+    yield* this.below(directory, within.length === 0 ? [] : namesIn(within), true, descent);
+    yield descent.run;
   }
 
   private async *below(
     directory: FilePath | "",
-    recursive: boolean,
-    after: readonly Uint8Array[],
+    [from = NOTHING, ...rest]: readonly Uint8Array[],
     isTop: boolean,
-    id: string | undefined,
+    descent: Descent,
   ): AsyncGenerator<ListedPath[]> {
-    const [from = NOTHING, ...rest] = after;
-    const entries = await this.entries(directory, from, isTop, id);
-    if (entries === "unreadable") return yield unreadableAfter(directory as FilePath, from);
-    let isFirst = true;
-    const run: ListedPath[] = [];
-    for (const entry of entries) {
-      const isListed = isFirst && Buffer.compare(Buffer.from(entry.name), from) === 0;
-      isFirst = false;
-      const found = inDirectory(directory, entry);
-      if (!isListed) run.push(found);
-      const isEntered = recursive && entry.type === "directory" && !isLeftOut(found);
-      if (!isEntered && run.length < RUN_ENTRIES) continue;
-      yield run.splice(0);
+    const { recursive, id, run, coming } = descent;
+    const listed = isTop || from.length > 0 ? undefined : await this.ahead(directory, descent);
+    const entries = listed ? slicesOf(listed, 0) : await this.entries(directory, from, isTop, id);
+    if (entries === "unreadable") return void run.push(...unreadableAfter(directory as FilePath, from));
+    let isFirst = from.length > 0;
+    for (const some of entries) {
+      const all = some.map((entry) => inDirectory(directory, entry));
+      for (const found of recursive ? all.toReversed() : []) if (isDirectory(found)) coming.push(found.path);
+      for (const found of all) {
+        const isListed = isFirst && Buffer.compare(Buffer.from(some[0]!.name), from) === 0;
+        isFirst = false;
+        if (!isListed && run.push(found) >= RUN_ENTRIES) yield run.splice(0);
+        if (recursive && isDirectory(found)) yield* this.below(coming.pop()!, isListed ? rest : [], false, descent);
+      }
       await yieldIfDue();
-      if (isEntered) yield* this.below(found.path, true, isListed ? rest : [], false, id);
     }
-    yield run;
+  }
+
+  /** On a local volume, lists a directory together with the next ones. Undefined if it must be read alone. */
+  private async ahead(directory: string, { coming, ahead }: Descent): Promise<LiveEntry[] | undefined> {
+    const local = threadVolumes.get(this.volume);
+    if (local && !ahead.has(directory)) {
+      const wanted = [directory, ...coming.slice(-AHEAD_ENTRIES / 4).reverse()].filter((each) => !ahead.has(each));
+      for (const each of (await asHint(listAhead(local.root, wanted, AHEAD_ENTRIES))) ?? []) ahead.set(...each);
+    }
+    const entries = ahead.get(directory);
+    ahead.delete(directory);
+    return entries && entries.length <= this.entriesMax ? entries : undefined;
   }
 
   private async entries(
@@ -123,7 +150,7 @@ export class Listing {
     from: Uint8Array,
     isTop: boolean,
     id: string | undefined,
-  ): Promise<Iterable<LiveEntry> | "unreadable"> {
+  ): Promise<Iterable<LiveEntry[]> | "unreadable"> {
     try {
       return (await unless(isTop ? [] : ["ENOENT", "ENOTDIR"], this.directories.read(directory, from, id))) ?? [];
     } catch (error) {
@@ -141,6 +168,9 @@ const NOTHING = new Uint8Array();
 const SLASH = "/".charCodeAt(0);
 
 export const isLeftOut = (found: ListedPath): found is LeftOut => "problem" in found;
+
+const isDirectory = (found: ListedPath): found is Exclude<ListedPath, LeftOut> =>
+  found.type === "directory" && !isLeftOut(found);
 
 /** Returns the path of an entry of `directory`, or a `LeftOut` with the reason why the API cannot address the entry. */
 function inDirectory(directory: FilePath | "", entry: LiveEntry): ListedPath {

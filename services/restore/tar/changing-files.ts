@@ -138,9 +138,6 @@ export class ChangingFiles {
     if (wanted === undefined) return undefined;
     if (!before?.content) return { entry: undefined };
     const { content, revision } = before;
-    const entry = storedEntry(before);
-    return {
-      entry: entry.link ? entry : { ...entry, read: () => readStoredContent(store, content, path, revision, false) },
-    };
+    return { entry: storedEntry(before, () => readStoredContent(store, content, path, revision, false)) };
   }
 }

@@ -1,3 +1,9 @@
+import { hash } from "node:crypto";
+import { lookUpPieces } from "../../history/store/layouts.js";
+import { bodySeenOf, isListedIn } from "../../history/packs/packed-change.js";
+import { freeBuffer } from "../../model/spent-buffers.js";
+import { type Content, sameBytes } from "../../model/content.js";
+import { forEachInSlices, mapInSlices } from "../../model/async/event-loop.js";
 import { BackupVersionError } from "../../errors/index.js";
 import { BATCH_PATHS_MAX, type LocatedChange } from "../../history/store/tree-reader.js";
 import { mapBatches } from "../../model/async/batches.js";
@@ -28,12 +34,14 @@ import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-w
 import { hardLinkEntry, linkEntry, placeholderEntry, storedEntry } from "./written-entries.js";
 
 /**
- * How many entries are looked up in one batch. It is small because two batches are in flight, and each entry may hold a
- * journal record of a megabyte.
+ * The most entries of a batch that need calls of their own. It is small because two batches are in flight, and each of
+ * these entries may hold a journal record of a megabyte.
  */
-const PARALLEL = 16;
-/** Contents up to this size are read ahead with their batch, so that their I/O overlaps. */
+const SINGLES_MAX = 16;
+/** The content of such an entry is read ahead with its batch up to this size, so that their I/O overlaps. */
 const AHEAD_BYTES_MAX = 64 * 1024;
+/** The most bytes of packed contents that a batch reads together. A larger content is streamed at its turn. */
+const BATCH_BYTES_MAX = 2 * 1024 * 1024;
 /**
  * Records are read from packs in large batches, called windows. This is the estimated memory per entry of a window,
  * including its record and its share of the read-ahead contents.
@@ -64,7 +72,16 @@ interface Member {
 /** A member with its entry. That is undefined for a live file that must be read at its turn. */
 interface Found {
   readonly member: Member;
-  readonly entry: WrittenEntry | undefined;
+  entry: WrittenEntry | undefined;
+  /** Set if the batch reads this packed content. */
+  readonly content?: Content | undefined;
+}
+
+/** How contents are read, where entries are not only measured. */
+interface Reading {
+  readonly skipDigests: boolean;
+  /** Prepares an entry that was looked up alone. */
+  ready(entry: WrittenEntry, each: Member): Promise<WrittenEntry | undefined>;
 }
 
 /**
@@ -79,10 +96,10 @@ export class Exports {
   /** `onHeld` is called with the number of bytes in memory, and throws if they are too many. */
   async open(request: ExportRequest, signal: AbortSignal, onHeld: (bytes: number) => void): Promise<Export> {
     await using onFailure = new AsyncDisposableStack();
-    const held = { spillBytes: 0, windowBytes: 0 };
+    const held = { spillBytes: 0, windowBytes: 0, batchBytes: 0 };
     const hold = (now: Partial<typeof held>): void => {
       Object.assign(held, now);
-      onHeld(held.spillBytes + held.windowBytes);
+      onHeld(held.spillBytes + held.windowBytes + held.batchBytes);
     };
     const spill = onFailure.use(new Spill(this.parts.volume, (spillBytes) => hold({ spillBytes })));
     const plan = new ExportPlan(this.parts, request, signal);
@@ -93,7 +110,7 @@ export class Exports {
         ? entry
         : { ...entry, path: nameOf(entry.path), ...(entry.hardLinkOf && { hardLinkOf: nameOf(entry.hardLinkOf) }) };
     const all = spill.list<Member>();
-    let sizeBytes = END_BYTES;
+    let [sizeBytes, storedBytes] = [END_BYTES, 0];
     let isSizeEstimated = request.skipDamaged === true;
     for await (const window of batchesOf(
       membersOf(plan.select(spill), spill, archivedPath !== tree),
@@ -101,12 +118,16 @@ export class Exports {
     )) {
       if (all.length === 0) hold({ windowBytes: WINDOW_ENTRY_BYTES * window.length });
       const unsized = window.filter(({ archivedBytes }) => archivedBytes === 0);
-      for await (const batch of this.entriesOf(unsized, signal, async (entry) => entry))
+      for await (const batch of this.entriesOf([unsized], signal))
         for (const { member, entry } of batch) member.archivedBytes = entry ? archivedBytesOf(renamed(entry)) : 0;
-      for (const each of window) sizeBytes += each.archivedBytes;
+      for (const { planned, archivedBytes } of window) {
+        sizeBytes += archivedBytes;
+        if (planned.from === "revision") storedBytes += archivedBytes;
+      }
       isSizeEstimated ||= window.some(({ planned }) => planned.from === "live");
       await all.pushAll(window);
     }
+    hold({ batchBytes: Math.min(storedBytes, 2 * BATCH_BYTES_MAX) });
     const kept = onFailure.move();
     const damaged = request.skipDamaged ? new DamagedFiles(signal, this.onDamage) : undefined;
     return {
@@ -133,7 +154,7 @@ export class Exports {
   ): AsyncGenerator<WrittenEntry[]> {
     const changing = new ChangingFiles(this.parts, spill, signal);
     const take = async (planned: LiveExportEntry): Promise<TakenFile> => {
-      const same = await this.entryOf(planned, undefined, skipDigests).then(readAhead).catch(ignoreOvertaken);
+      const same = await this.entryOf(planned, skipDigests).then(readAhead).catch(ignoreOvertaken);
       if (same && (point || same.sizeBytes <= AHEAD_BYTES_MAX || !seemsInUse(planned, same.sizeBytes)))
         return { entry: same, isAsSelected: true, [Symbol.dispose]: () => undefined };
       // Only the selected state is known to be that of a point in the past.
@@ -148,7 +169,7 @@ export class Exports {
       planned.from === "live" && entry.sizeBytes > AHEAD_BYTES_MAX ? undefined : await readAhead(entry);
     // The first names of hard links that the archive lacks, or has with another content.
     using unlinkable = spill.set<FilePath>();
-    for await (const batch of this.entriesOf(all, signal, ready, skipDigests)) {
+    for await (const batch of this.entriesOf(batchesOf(all, BATCH_PATHS_MAX), signal, { ready, skipDigests })) {
       const entries: WrittenEntry[] = [];
       for (const { member, entry } of batch) {
         const { planned, firstName } = member;
@@ -161,7 +182,7 @@ export class Exports {
           if (taken.entry) yield [renamed(taken.entry)];
           continue;
         }
-        const named = renamed(found ?? (await this.entryOf(planned, undefined, skipDigests)));
+        const named = renamed(found ?? (await this.entryOf(planned, skipDigests)));
         if (!damaged || planned.from !== "revision") {
           entries.push(named);
           continue;
@@ -176,43 +197,70 @@ export class Exports {
     }
   }
 
-  /** Looks up the entries in batches, each as `ready` returns it. */
-  private async *entriesOf(
-    all: Items<Member>,
-    signal: AbortSignal,
-    ready: (entry: WrittenEntry, each: Member) => Promise<WrittenEntry | undefined>,
-    skipDigests = false,
-  ): AsyncGenerator<Found[]> {
-    const one = async (member: Member, change: LocatedChange | undefined): Promise<Found> => {
-      const { planned, firstName } = member;
-      const entry = await this.entryOf(planned, change, skipDigests)
-        .then((found) => ready(firstName ? hardLinkEntry(found, firstName) : found, member))
+  /** Looks up the entries in batches. The contents of a batch can be read only until the next one is asked for. */
+  private async *entriesOf(windows: Items<Member[]>, signal: AbortSignal, reading?: Reading): AsyncGenerator<Found[]> {
+    const skipDigests = reading?.skipDigests ?? false;
+    const alone = async (found: Found): Promise<void> => {
+      const { member } = found;
+      found.entry = await this.entryOf(member.planned, skipDigests)
+        .then((entry) => (reading ? reading.ready(linked(entry, member), member) : linked(entry, member)))
         .catch(ignoreOvertaken);
-      return { member, entry };
     };
-    for await (const window of batchesOf(all, BATCH_PATHS_MAX)) {
+    const complete = async (batch: readonly Found[]) => {
+      signal.throwIfAborted();
+      const singles = batch.filter(({ entry }) => !entry).map(alone);
+      const [bytes] = await allOf([reading && this.readTogether(batch, skipDigests), allOf(singles)]);
+      return [{ batch: batch as Found[], bytes }];
+    };
+    for await (const window of windows) {
       const changes = await this.parts.archive.reader().changes(window.map(revisionIdOf));
-      yield* mapBatches(batchesOf(window.keys(), PARALLEL), async (batch) => {
-        signal.throwIfAborted();
-        return await allOf(batch.map((at) => one(window[at]!, changes[at])));
-      });
+      const found = await mapInSlices(window.keys(), (at) => this.foundIn(window[at]!, changes[at], skipDigests));
+      for await (const [done] of mapBatches(cut(found), complete)) {
+        yield done!.batch;
+        if (done!.bytes) freeBuffer(done!.bytes);
+      }
     }
   }
 
-  private async entryOf(
-    each: ExportEntry,
-    change: LocatedChange | undefined,
-    skipDigests: boolean,
-  ): Promise<WrittenEntry> {
-    const { revisions, store } = this.parts;
+  /** The entry is undefined if it needs calls of its own. */
+  private foundIn(member: Member, change: LocatedChange | undefined, skipDigests: boolean): Found {
+    const { planned } = member;
+    if (planned.from !== "revision") return { member, entry: planned.from === "live" ? undefined : planned.entry };
+    const info = change && revisionsOf(planned.path, change).find(({ revision }) => revision === planned.revision);
+    if (!info || info.operation !== planned.operation) return { member, entry: undefined };
+    const entry = linked(this.revisionEntryOf(info, skipDigests), member);
+    return { member, entry, content: entry.read && entry.sizeBytes <= BATCH_BYTES_MAX ? info.content : undefined };
+  }
+
+  /**
+   * Gives the entries of a batch their packed contents, and returns one of those, which share a buffer. An entry whose
+   * content is damaged or was moved keeps its own `read`, which repairs or reports that at its turn (I18).
+   */
+  private async readTogether(batch: readonly Found[], skipDigests: boolean): Promise<Buffer | undefined> {
+    const { archive } = this.parts;
+    const reader = archive.reader();
+    const pieces = await reader.map(batch, ({ content }, lookup) => {
+      const body = content && bodySeenOf(content);
+      return body && isListedIn(reader.manifest, body) ? lookUpPieces(lookup, body) : undefined;
+    });
+    const contents = await archive.packs.contents.readAll(pieces);
+    await forEachInSlices(batch, (found, at) => {
+      const [bytes, content] = [contents[at], found.content];
+      if (!bytes || bytes.length !== content?.sizeBytes) return;
+      if (skipDigests || sameBytes(hash("sha256", bytes, "buffer"), content.sha256))
+        found.entry = { ...found.entry!, read: () => [bytes] };
+    });
+    return contents.find(Boolean);
+  }
+
+  private async entryOf(each: ExportEntry, skipDigests: boolean): Promise<WrittenEntry> {
     const { path } = each;
     if (each.from === "directory") return each.entry;
     if (each.from === "live") return await this.liveEntryOf(path, each.stamp);
     const { revision, operation } = each;
-    const packed = change && revisionsOf(path, change).find((info) => info.revision === revision);
     let info: RevisionInfo;
     try {
-      info = packed ?? (await revisions.find(path, revision));
+      info = await this.parts.revisions.find(path, revision);
     } catch (error) {
       const stamp = each.wasLive && isUnknown(error) ? await this.stampOfHead(path, revision) : undefined;
       if (!stamp) throw error;
@@ -220,10 +268,12 @@ export class Exports {
     }
     // The path was purged after it was selected, and a new file has reused the revision number.
     if (operation && info.operation !== operation) throw new BackupVersionError({ path, revision });
-    const entry = storedEntry(info);
-    return entry.link
-      ? entry
-      : { ...entry, read: () => readStoredContent(store, info.content!, path, revision, skipDigests) };
+    return this.revisionEntryOf(info, skipDigests);
+  }
+
+  private revisionEntryOf(info: RevisionInfo, skipDigests: boolean): WrittenEntry {
+    const { path, revision, content } = info;
+    return storedEntry(info, () => readStoredContent(this.parts.store, content!, path, revision, skipDigests));
   }
 
   /** In an export of the live tree: `entry` with the bytes of the live file, which must have the same digest. */
@@ -261,6 +311,22 @@ export class Exports {
 function ignoreOvertaken(error: unknown): undefined {
   if (!(error instanceof ExportOvertakenError)) throw error;
   return undefined;
+}
+
+const linked = (entry: WrittenEntry, { firstName }: Member): WrittenEntry =>
+  firstName ? hardLinkEntry(entry, firstName) : entry;
+
+/** Divides a window into batches. */
+function* cut(window: Found[]): Generator<Found[]> {
+  while (window.length > 0) {
+    let [singles, sizeBytes] = [0, 0];
+    const end = window.findIndex(({ entry, content }) => {
+      singles += Number(!entry);
+      sizeBytes += content?.sizeBytes ?? 0;
+      return singles > SINGLES_MAX || sizeBytes > BATCH_BYTES_MAX;
+    });
+    yield window.splice(0, end < 0 ? window.length : end);
+  }
 }
 
 const revisionIdOf = ({ planned: each }: Member) =>

@@ -1,3 +1,4 @@
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { isUtf8 } from "node:buffer";
 import { Header } from "tar";
 import { hasEntries, textOfAcl } from "../../model/attributes/acl.js";
@@ -22,7 +23,8 @@ const CHUNK_BYTES = 256 * 1024;
 export const END_BYTES = 2 * BLOCK_BYTES;
 /** The latest mtime that fits the 11 octal digits of a header. */
 const HEADER_MS_MAX = (8 ** 11 - 1) * 1000;
-const ZEROS = Buffer.alloc(END_BYTES);
+/** A full chunk may still get two paddings, a header, and then the next header or the end. */
+const SPARE_BYTES = 3 * BLOCK_BYTES + END_BYTES;
 const TYPES = { file: "File", directory: "Directory", symlink: "SymbolicLink" } as const;
 
 export interface WrittenEntry extends TarEntry, Omit<PartialMetadata, keyof TarEntry> {
@@ -34,7 +36,7 @@ export interface WrittenEntry extends TarEntry, Omit<PartialMetadata, keyof TarE
    * Yields the content, exactly `sizeBytes` bytes. It may still throw after the last byte, for example for a wrong
    * digest.
    */
-  readonly read?: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+  readonly read?: (() => AsyncIterable<Uint8Array> | readonly Uint8Array[]) | undefined;
 }
 
 /** How many bytes the entry takes in an archive. */
@@ -53,56 +55,67 @@ export function archivedBytesOf(entry: WrittenEntry): number {
  * So a corrupt file never arrives complete (I9).
  */
 export async function* writeTar(batches: AsyncIterable<readonly WrittenEntry[]>): AsyncGenerator<Uint8Array> {
-  const held: Uint8Array[] = [];
-  let heldBytes = 0;
-  const hold = (bytes: Uint8Array): void => {
-    held.push(bytes);
-    heldBytes += bytes.length;
+  let chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES + SPARE_BYTES);
+  let end = 0;
+  const header = new Header();
+  /** Appends zeros, and returns where they begin. */
+  const zeros = (sizeBytes: number): number => {
+    chunk.fill(0, end, end + sizeBytes);
+    end += sizeBytes;
+    return end - sizeBytes;
   };
-  function* pass(data: Uint8Array): Generator<Uint8Array> {
-    let rest = data;
-    while (rest.length > 0 && heldBytes + rest.length > CHUNK_BYTES) {
-      const taken = Math.max(0, CHUNK_BYTES - heldBytes);
-      yield Buffer.concat([...held.splice(0), rest.subarray(0, taken)]);
-      heldBytes = 0;
-      rest = rest.subarray(taken);
+  /** Appends `data`, and returns the chunks that it has filled. At least its last byte stays behind. */
+  const append = (data: Uint8Array): Uint8Array[] => {
+    const full: Uint8Array[] = [];
+    for (let at = 0; at < data.length; ) {
+      if (end >= CHUNK_BYTES) {
+        full.push(chunk.subarray(0, end));
+        [chunk, end] = [Buffer.allocUnsafeSlow(chunk.length), 0];
+      }
+      const taken = Math.min(data.length - at, CHUNK_BYTES - end);
+      chunk.set(taken === data.length ? data : data.subarray(at, at + taken), end);
+      end += taken;
+      at += taken;
     }
-    hold(rest);
-  }
+    return full;
+  };
   for await (const entries of batches)
     for (const entry of entries) {
       const { type, mode, specialBits = 0, owner, sizeBytes, mtimeNs } = entry;
       const records = Buffer.from(recordsOf(entry), "latin1");
+      header.mode = mode | specialBits;
+      header.uid = owner.uid;
+      header.gid = owner.gid;
       // Clamp the mtime to the range of the header field. The pax records have the exact time.
-      const mtime = new Date(Math.min(Math.max(0, Number(mtimeNs / 1_000_000n)), HEADER_MS_MAX));
-      // The library's constructor copies its argument field by field, which takes longer than the encoding.
-      const header = Object.assign(new Header(), { mode: mode | specialBits, uid: owner.uid, gid: owner.gid, mtime });
-      hold(blockOf(Object.assign(header, { path: "PaxHeader", type: "ExtendedHeader", size: records.length })));
-      for (const chunk of pass(records)) yield chunk;
-      hold(ZEROS.subarray(0, paddingOf(records.length)));
+      header.mtime = new Date(Math.min(Math.max(0, Number(mtimeNs / 1_000_000n)), HEADER_MS_MAX));
+      encode(header, "ExtendedHeader", "PaxHeader", "", records.length, chunk, zeros(BLOCK_BYTES));
+      for (const full of append(records)) yield full;
+      zeros(paddingOf(records.length));
       // The plain header gets an ASCII fallback name, for programs that ignore pax records.
-      const path = ascii(nameOf(entry));
       const link = linkOf(entry);
       const linkpath = link ? ascii(Buffer.from(link).toString("latin1")) : "";
-      hold(
-        blockOf(
-          Object.assign(header, { path, linkpath, type: entry.hardLinkOf ? "Link" : TYPES[type], size: sizeBytes }),
-        ),
-      );
-      for await (const data of entry.read?.() ?? []) for (const chunk of pass(data)) yield chunk;
-      hold(ZEROS.subarray(0, paddingOf(sizeBytes)));
+      const kind = entry.hardLinkOf ? "Link" : TYPES[type];
+      encode(header, kind, ascii(nameOf(entry)), linkpath, sizeBytes, chunk, zeros(BLOCK_BYTES));
+      const content = entry.read?.() ?? [];
+      if (Symbol.asyncIterator in content) for await (const data of content) for (const full of append(data)) yield full;
+      else for (const data of content) for (const full of append(data)) yield full;
+      zeros(paddingOf(sizeBytes));
+      await yieldIfDue();
     }
-  yield Buffer.concat([...held, ZEROS]);
+  zeros(END_BYTES);
+  yield chunk.subarray(0, end);
 }
 
 const nameOf = ({ path, type }: TarEntry): string => (type === "directory" ? `${path}/` : path);
 const linkOf = ({ link, hardLinkOf }: WrittenEntry) => (hardLinkOf ? bytesOfSpelling(hardLinkOf) : link);
 const ascii = (name: string): string => name.replace(/[^ -~]/g, "_");
 
-function blockOf(header: Header): Uint8Array {
-  const block = Buffer.allocUnsafe(BLOCK_BYTES).fill(0);
-  header.encode(block);
-  return block;
+function encode(header: Header, type: Header["type"], path: string, link: string, size: number, into: Buffer, at: number) {
+  header.type = type;
+  header.path = path;
+  header.linkpath = link;
+  header.size = size;
+  header.encode(into, at);
 }
 
 /** The pax records of an entry, as a Latin-1 string with one character per byte. */

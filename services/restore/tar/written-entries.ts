@@ -1,4 +1,4 @@
-/** The entries of an export, without their bytes. */
+/** The entries of an export. */
 
 import assert from "node:assert/strict";
 import { metadataOf } from "../../model/attributes/file-metadata.js";
@@ -6,12 +6,12 @@ import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { WrittenEntry } from "./tar-writer.js";
 
-export function storedEntry(info: RevisionInfo): WrittenEntry {
+export function storedEntry(info: RevisionInfo, read?: WrittenEntry["read"]): WrittenEntry {
   const { path, content, timeMs, mtimeNs = BigInt(timeMs) * 1_000_000n } = info;
   assert(content, "a revision that was selected has a content");
   if (content.link) return linkEntry(path, { ...content, mtimeNs });
   const { sizeBytes, sha256 } = content;
-  return { path, type: "file", mtimeNs, sizeBytes, sha256, ...metadataOf(content, content) };
+  return { path, type: "file", mtimeNs, sizeBytes, sha256, read, ...metadataOf(content, content) };
 }
 
 export function linkEntry(

@@ -1,3 +1,4 @@
+import { type HeadEntry } from "../journal/packed.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { PathHash } from "../../model/paths/path.js";
 
@@ -38,6 +39,7 @@ export interface Baton extends BatonLocation {
 export interface ColdHead {
   readonly last: OperationId;
   readonly epochFloor: number;
+  readonly entry?: HeadEntry | undefined;
 }
 
 /**

@@ -183,13 +183,9 @@ export class Batons {
    * Finds the batons in listings of their directories on a local volume. "none" means a path without a history. Call
    * `probe` for the undefined entries.
    */
-  async inLists(
-    paths: readonly FilePath[],
-    locations: readonly BatonLocation[],
-    lists: readonly (readonly string[] | undefined)[],
-  ) {
+  async inLists(...given: Parameters<HotBatons["inLists"]>) {
     await this.cold.refresh();
-    return await this.hot.inLists(paths, locations, lists);
+    return await this.hot.inLists(...given);
   }
 
   /** Updates the caches after this replica has renamed a baton to the state `baton`. */

@@ -79,14 +79,17 @@ export class HotBatons {
     paths: readonly FilePath[],
     locations: readonly { readonly hash: PathHash }[],
     lists: readonly (readonly string[] | undefined)[],
+    onCold?: (at: number, head: ColdHead) => void,
   ): Promise<(Baton | "none" | undefined)[]> {
     const batons: (Baton | "none" | undefined)[] = locations.map(({ hash }, at) =>
       lists[at]?.length ? newestBaton({ hash }, lists[at]) : undefined,
     );
     const cold = [...batons.keys()].filter((at) => lists[at] && !batons[at]);
     const heads = cold.length > 0 ? await asHint(this.cold.headsOf(cold.map((at) => paths[at]!))) : [];
-    for (const [index, at] of heads ? cold.entries() : [])
+    for (const [index, at] of heads ? cold.entries() : []) {
       batons[at] = coldOf(locations[at]!.hash, heads![index]!) ?? "none";
+      onCold?.(at, heads![index]!);
+    }
     return batons;
   }
 

@@ -1,3 +1,5 @@
+import { allOf } from "../../model/async/each.js";
+import { type Listed } from "./scanner.js";
 import { eachOf } from "../../model/async/each.js";
 import { byText, setInSlices, sortedInSlices } from "../../model/async/event-loop.js";
 import { Semaphore } from "../../model/async/serial.js";
@@ -5,28 +7,15 @@ import type { FilePath } from "../../model/paths/path.js";
 import { threadVolumes } from "../thread/thread.js";
 import type { Stat, Volume } from "../volume.js";
 import { inTheWay, readConsistently } from "./consistent-read.js";
-import {
-  joinNames,
-  type ListedDirectory,
-  type Missing,
-  needsRead,
-  type ProbeRequest,
-  type ProbeResult,
-  type Scanner,
-  type ScanObstacle,
-  STATS_MAX,
-  textOfSpelling,
-  unreadable,
-} from "./scanner.js";
+import { joinNames, needsRead, type ProbeRequest, type ProbeResult, type Scanner, STATS_MAX, textOfSpelling, unreadable } from "./scanner.js";
 import { ThreadScanner } from "./thread-scanner.js";
 
 /** The limit on a scanner's concurrent file calls, so that writers get the rest of Node's thread pool. */
 const PARALLEL = 16;
 
-/** `listsAhead` is for one walk that enters every directory, and can do with listings that are a little older. */
-export function scannerOf(volume: Volume, listsAhead = false): Scanner {
+export function scannerOf(volume: Volume): Scanner {
   const local = threadVolumes.get(volume);
-  return local ? new ThreadScanner(local.root, listsAhead) : new CallScanner(volume);
+  return local ? new ThreadScanner(local.root) : new CallScanner(volume);
 }
 
 /** Scans through the per-file calls of `Volume`, which revalidate the caches of a network file system. */
@@ -35,7 +24,7 @@ export class CallScanner implements Scanner {
 
   constructor(private readonly volume: Volume) {}
 
-  async list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle> {
+  async list(directory: string): Promise<Listed> {
     const { volume } = this;
     try {
       const entries = await this.slots.run(() => volume.listLive(directory as FilePath));
@@ -46,6 +35,10 @@ export class CallScanner implements Scanner {
     } catch (error) {
       return await inTheWay(volume, directory, error).catch(unreadable);
     }
+  }
+
+  async sizes(directories: readonly string[]): Promise<Map<string, Listed>> {
+    return new Map(await allOf(directories.map(async (each) => [each, await this.list(each)] as const)));
   }
 
   async stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]> {

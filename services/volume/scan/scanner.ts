@@ -55,7 +55,10 @@ export interface ScannedEntry {
 
 export type ProbeResult = Missing | ScanObstacle | ScannedEntry;
 
-export interface ListedDirectory {
+export type SizedEntry = Pick<Stat, "type" | "sizeBytes">;
+export type Listed<Entry = Stat> = ListedDirectory<Entry> | Missing | ScanObstacle;
+
+export interface ListedDirectory<Entry = Stat> {
   readonly is: "directory";
   /**
    * All names in one string, which is smaller and faster than an array. They are sorted, and each is followed by a
@@ -63,7 +66,7 @@ export interface ListedDirectory {
    */
   readonly names: string;
   /** The stats of the first STATS_MAX names, as `Scanner.stats` returns them. */
-  readonly stats: readonly (Stat | undefined)[];
+  readonly stats: readonly (Entry | undefined)[];
 }
 
 export interface ProbeRequest {
@@ -95,7 +98,9 @@ export const NO_FILE = "";
 
 export interface Scanner {
   /** The entries of a directory; "" is the root. */
-  list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle>;
+  list(directory: string): Promise<Listed>;
+  /** As `list` for each directory, with only types and sizes. With `descends`, it may add directories below them. */
+  sizes(directories: readonly string[], descends: boolean): Promise<Map<string, Listed<SizedEntry>>>;
   /** Stats names in a directory. A result is undefined for a mount point or a failure; `probe` returns the reason. */
   stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]>;
   /**
@@ -117,6 +122,20 @@ export const keyOfName = (name: string): string =>
 /** Decodes such a latin1 name as UTF-8. */
 export const textOfSpelling = (name: string): string =>
   Buffer.byteLength(name) === name.length ? name : Buffer.from(name, "latin1").toString();
+
+/** Splits `ListedDirectory.names` into batches for `Scanner.stats`. The listing has the stats of the first. */
+export function* nameBatchesOf(joined: string): Generator<[names: string[], isFirst: boolean]> {
+  for (let at = 0; at < joined.length; ) {
+    const isFirst = at === 0;
+    const names: string[] = [];
+    while (names.length < STATS_MAX && at < joined.length) {
+      const end = joined.indexOf("/", at);
+      names.push(joined.slice(at, end));
+      at = end + 1;
+    }
+    yield [names, isFirst];
+  }
+}
 
 export const joinNames = (names: readonly string[]): string => (names.length > 0 ? `${names.join("/")}/` : "");
 

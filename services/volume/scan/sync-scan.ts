@@ -101,16 +101,13 @@ function listDirectory(root: number, path: string) {
   }
 }
 
-/**
- * Lists `path`, and then the directories below it in the order of a walk, until there are `entriesMax` entries. Only the
- * first result can be a failure.
- */
-export function listDirectories(root: number, path: string, entriesMax: number) {
+/** Lists `paths`, and directories below them until there are `entriesMax` entries. */
+export function listDirectories(root: number, paths: readonly string[], entriesMax: number) {
   const all: [path: string, listed: ReturnType<typeof listDirectory>][] = [];
   let entries = 0;
   const enter = (directory: string): void => {
     const listed = listDirectory(root, directory);
-    if (listed.is === "directory" || all.length === 0) all.push([directory, listed]);
+    all.push([directory, listed]);
     if (listed.is !== "directory") return;
     entries += 1 + listed.stats.length / STATX_BYTES;
     const stats = new DataView(listed.stats.buffer);
@@ -121,7 +118,7 @@ export function listDirectories(root: number, path: string, entriesMax: number) 
       if (problemOfPath(below) === undefined) enter(below);
     }
   };
-  enter(path);
+  for (const path of paths) enter(path);
   return all;
 }
 

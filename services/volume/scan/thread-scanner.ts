@@ -1,3 +1,5 @@
+import { typeOfMode } from "../stat.js";
+import { type Listed, type SizedEntry } from "./scanner.js";
 import { Threads } from "../../model/async/threads.js";
 import { until } from "../../model/async/waiting.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -5,15 +7,7 @@ import { isLeased, LEASE_BREAK } from "../kernel-lease.js";
 import { STATX_BYTES } from "../native.js";
 import { statAt } from "../thread/survey.js";
 import type { Stat } from "../volume.js";
-import {
-  type ListedDirectory,
-  type Missing,
-  type ProbeRequest,
-  type ProbeResult,
-  type Scanner,
-  type ScanObstacle,
-  STATS_MAX,
-} from "./scanner.js";
+import { type ProbeRequest, type ProbeResult, type Scanner } from "./scanner.js";
 import type { listDirectories } from "./sync-scan.js";
 import type { ScanJob } from "./worker.js";
 
@@ -21,6 +15,9 @@ import type { ScanJob } from "./worker.js";
 const THREADS_MAX = 2;
 /** Jobs queued per thread, so that a thread does not idle while the event loop sends the next one. */
 const JOBS_AHEAD_MAX = 16;
+
+/** A job enters further directories until it has so many entries. Their stats take half a MiB. */
+const DESCENT_ENTRIES = 2048;
 
 const threads = new Threads({
   filename: new URL("./worker.js", import.meta.url).href,
@@ -32,37 +29,40 @@ const threads = new Threads({
 
 const run = <T>(job: ScanJob): Promise<T> => threads.run(job);
 
-function unpacked(stats: Uint8Array): (Stat | undefined)[] {
+function unpacked<Entry>(stats: Uint8Array, read: (view: DataView, at: number) => Entry): (Entry | undefined)[] {
   const view = new DataView(stats.buffer, stats.byteOffset, stats.length);
-  const all: (Stat | undefined)[] = [];
-  for (let at = 0; at < stats.length; at += STATX_BYTES) all.push(view.getUint32(at) ? statAt(view, at) : undefined);
+  const all: (Entry | undefined)[] = [];
+  for (let at = 0; at < stats.length; at += STATX_BYTES) all.push(view.getUint32(at) ? read(view, at) : undefined);
   return all;
 }
 
+const sizeAt = (view: DataView, at: number): SizedEntry => ({
+  type: typeOfMode(view.getUint16(at + 28, true)),
+  sizeBytes: view.getUint32(at + 40, true) + 2 ** 32 * view.getUint32(at + 44, true),
+});
+
 /** Scans a local volume on threads of its own, so that neither the event loop nor the calls of writers wait for it. */
 export class ThreadScanner implements Scanner {
-  /** The listings that came with that of a directory above them, until they are asked for. */
-  private readonly ahead = new Map<string, ReturnType<typeof listDirectories>[number][1]>();
+  constructor(private readonly root: number) {}
 
-  constructor(
-    private readonly root: number,
-    private readonly listsAhead = false,
-  ) {}
+  async list(directory: string): Promise<Listed> {
+    return (await this.listAll([directory], 0, statAt)).get(directory)!;
+  }
 
-  async list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle> {
-    let listed = this.ahead.get(directory);
-    this.ahead.delete(directory);
-    if (!listed) {
-      const job = { to: "list", root: this.root, directory, entriesMax: this.listsAhead ? STATS_MAX : 0 } as const;
-      const [own, ...below] = await run<ReturnType<typeof listDirectories>>(job);
-      for (const each of below) this.ahead.set(...each);
-      listed = own![1];
-    }
-    return listed.is === "directory" ? { ...listed, stats: unpacked(listed.stats) } : listed;
+  sizes(directories: readonly string[], descends: boolean): Promise<Map<string, Listed<SizedEntry>>> {
+    return this.listAll(directories, descends ? DESCENT_ENTRIES : 0, sizeAt);
+  }
+
+  private async listAll<Entry>(paths: readonly string[], entriesMax: number, read: (view: DataView, at: number) => Entry) {
+    const lists = new Map<string, Listed<Entry>>();
+    const job = { to: "list", root: this.root, paths, entriesMax } as const;
+    for (const [path, listed] of await run<ReturnType<typeof listDirectories>>(job))
+      lists.set(path, listed.is === "directory" ? { ...listed, stats: unpacked(listed.stats, read) } : listed);
+    return lists;
   }
 
   async stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]> {
-    return unpacked(await run({ to: "stats", root: this.root, directory, names }));
+    return unpacked(await run({ to: "stats", root: this.root, directory, names }), statAt);
   }
 
   digests(paths: readonly FilePath[], sizes: readonly number[]): Promise<(string | undefined)[]> {

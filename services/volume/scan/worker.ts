@@ -7,7 +7,7 @@ import type { ProbeRequest } from "./scanner.js";
 import { Arena, digestEntries, listDirectories, probeEntries, stats } from "./sync-scan.js";
 
 export type ScanJob =
-  | { readonly to: "list"; readonly root: number; readonly directory: string; readonly entriesMax: number }
+  | { readonly to: "list"; readonly root: number; readonly paths: readonly string[]; readonly entriesMax: number }
   | {
       readonly to: "digests";
       readonly root: number;
@@ -30,7 +30,7 @@ const DIGEST_BYTES = 32;
 
 export default function run(job: ScanJob): unknown {
   assertOwnBuild();
-  if (job.to === "list") return listDirectories(job.root, job.directory, job.entriesMax);
+  if (job.to === "list") return listDirectories(job.root, job.paths, job.entriesMax);
   if (job.to === "digests") return digestEntries(job.root, job.paths, job.sizes);
   if (job.to === "stats") return stats(job.root, job.directory, job.names);
   if (job.to !== "probe") return unknownKind(job, "to");

@@ -22,7 +22,7 @@ import { tryXattrsOfSync } from "../xattrs.js";
 import { renameHeldSync } from "./held-rename.js";
 import { mappedWriteSync } from "./mapped-write.js";
 import { askByLeaseSync, writersAtSync } from "./open-writers.js";
-import { listSync, surveySync } from "./survey.js";
+import { listAheadSync, listSync, surveySync } from "./survey.js";
 import {
   accessOfOpenSync,
   fillSync,
@@ -36,7 +36,7 @@ import {
 } from "./sync-calls.js";
 import type { SharedReads } from "./sync-disk.js";
 
-export type CallName = keyof FileCalls | "renameHeld" | "writersAt" | "askByLease";
+export type CallName = keyof FileCalls | "listAhead" | "renameHeld" | "writersAt" | "askByLease";
 
 // Turn off stack traces on this thread. No caller sees them, and capturing one costs several times as much as the
 // failed system call.
@@ -83,6 +83,7 @@ const KERNEL: Implementations = {
   },
   inspect: (fd: number, sizeBytes: number) => packInspected(inspectSync(fd, sizeBytes)),
   survey: surveySync,
+  listAhead: listAheadSync,
   listBeneath: (root: number, path: string) => withDirectorySync(root, path, readSmallSync),
   listAll: (control: number, names: readonly string[]) => names.map((name) => listSync(control, name)),
   statAndRead(root: number, path: string, bytesMax: number) {

@@ -1,12 +1,16 @@
 /** Stats many files in one round trip to the volume's worker thread. */
 
+import { type LiveEntry } from "../volume.js";
+import { hasSnapshotsName, problemOfPath } from "../../model/paths/path.js";
+import { byText } from "../../model/async/event-loop.js";
+import { readSmallSync, sortKeyOf } from "../live-entries.js";
 import fs from "node:fs";
 import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import { openBeneathSync, STATX_BYTES, statxSync } from "../native.js";
 import { trueMode } from "../overridden-mode.js";
 import { specialBitsOf, typeOfMode } from "../stat.js";
 import type { Stat, Surveyed } from "../volume.js";
-import { releaseSync } from "./sync-calls.js";
+import { releaseSync, withDirectorySync } from "./sync-calls.js";
 
 /**
  * The worker's reply. `stats` has one struct statx per path, all zeros if the stat failed. `lists` has one string per
@@ -56,6 +60,27 @@ export function listSync(control: number, name: string): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+/**
+ * Lists `directories` and those below them in the order of a walk, until there are `entriesMax` entries. The entries of
+ * a directory are sorted. They are undefined where only `Volume.listLive` can tell them.
+ */
+export function listAheadSync(root: number, directories: readonly string[], entriesMax: number) {
+  const lists = new Map<string, LiveEntry[] | undefined>();
+  for (let open = directories.toReversed(), count = 0; open.length > 0 && count < entriesMax; count++) {
+    const directory = open.pop()!;
+    const found = withDirectorySync(root, directory, readSmallSync);
+    const entries = found?.some(({ name }) => hasSnapshotsName(name)) ? undefined : found;
+    lists.set(
+      directory,
+      entries?.sort((left, right) => byText(sortKeyOf(left), sortKeyOf(right))),
+    );
+    count += found?.length ?? 0;
+    for (const { name, type } of entries?.toReversed() ?? [])
+      if (type === "directory" && !problemOfPath(`${directory}/${name}`)) open.push(`${directory}/${name}`);
+  }
+  return lists;
 }
 
 export const splitNames = (list: string | undefined): string[] | undefined => (list === "" ? [] : list?.split("/"));

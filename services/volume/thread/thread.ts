@@ -12,7 +12,7 @@ import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "../s
 import type { DurabilityError, Inspected, Volume, Writers } from "../volume.js";
 import type { CallName, KernelResult, SentCall } from "./kernel.js";
 import { Slots } from "./slots.js";
-import { splitNames, unpackSurvey } from "./survey.js";
+import { type listAheadSync, splitNames, unpackSurvey } from "./survey.js";
 
 /**
  * The largest read or write that the worker handles. A larger one uses Node's pool, because it would delay the other
@@ -42,6 +42,7 @@ const SEVERAL: ReadonlySet<SentCall[0]> = new Set([
   "readPiece",
   "survey",
   "listBeneath",
+  "listAhead",
   "listAll",
   "statAndRead",
   "inspect",
@@ -220,6 +221,9 @@ export const loadJobs = (module: URL): Promise<void> => calls.call("loadJobs", f
 /** Runs a job on the worker. For the size of a batch, the job counts as `paths` calls. */
 export const sendJob = <T>(name: string, { root, control }: ThreadVolume, job: object, paths: number): Promise<T> =>
   calls.weighed(paths, ["job", name, root, control, job]);
+
+export const listAhead = (...given: Parameters<typeof listAheadSync>): Promise<ReturnType<typeof listAheadSync>> =>
+  calls.call("listAhead", ...given);
 
 export const writersAt = (path: string): Promise<Writers> => calls.call("writersAt", path);
 export const askByLease = (fd: number): Promise<Writers> => calls.call("askByLease", fd);

@@ -20,9 +20,8 @@ async function site(t: TestContext, directory: string, ageMs: number, kind: "loc
   const listLive = t.mock.fn((_real: unknown, name: FilePath | "") => real.listLive(name));
   const { ctimeMs } = statSync(at);
   const directories = new Directories(tampered(real, { listLive }), 10_000, () => ctimeMs + ageMs);
-  const read = async (from: string, listing?: string) => [
-    ...(await directories.read(directory as FilePath, Buffer.from(from), listing)),
-  ];
+  const read = async (from: string, listing?: string) =>
+    [...(await directories.read(directory as FilePath, Buffer.from(from), listing))].flat();
   const names = async (from: string, listing?: string) => (await read(from, listing)).map(({ name }) => name);
   for (let page = 0; page < 5; page++) assert.deepEqual(await names("998"), ["998", "999"]);
   return { at, ctimeMs, read, names, reads: listLive.mock.callCount(), listLive };

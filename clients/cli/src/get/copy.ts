@@ -67,6 +67,8 @@ export class Copy {
   readonly #narrowed = new Map<string, number>();
   readonly #links: WithLocalPath[] = [];
   readonly #waiting: Arriving[] = [];
+  /** What each local path begins with. A `path.join` for each entry would normalize it again. */
+  readonly #prefix: string;
   #waitingBytes = 0;
   #isFlushed = true;
   /** The newest flush. It may still run although `#isFlushed` is true, so concurrent callers wait for it, too. */
@@ -83,6 +85,7 @@ export class Copy {
     readonly report: Report,
     readonly options: CopyOptions,
   ) {
+    this.#prefix = path.join(options.root, "x").slice(0, -1);
     this.#directories = [{ path: options.from, into: options.root, mtimeNs: options.rootMtimeNs }];
   }
 
@@ -344,8 +347,8 @@ export class Copy {
   }
 
   #intoOf(source: string): string {
-    const { from, root } = this.options;
-    return path.join(root, unspelled(from === "" ? source : source.slice(from.length + 1)));
+    const { from } = this.options;
+    return this.#prefix + (unspelled(from === "" ? source : source.slice(from.length + 1)));
   }
 
   /**

@@ -24,7 +24,8 @@ const knownMode = (mode: number): number => mode || OWNER;
 export class NameTaken extends Error {}
 
 /** Folds case and Unicode form, so that names which a file system may treat as the same get the same key. */
-const foldedName = (local: string): string => local.normalize("NFKC").toUpperCase().toLowerCase();
+const foldedName = (local: string): string =>
+  (/^[ -~]*$/.test(local) ? local : local.normalize("NFKC").toUpperCase()).toLowerCase();
 
 /** lstat. Undefined also if that fails; the next operation on the path then reports the error. */
 export function foundAt(local: string) {
