@@ -23,6 +23,7 @@ export const SPARSE_MAP = "GNU.sparse.map";
 /** The prefix of a `comment` record that holds the content's digest. A custom keyword would make GNU tar warn. */
 export const DIGEST = "safefile.sha256:";
 
+const PLAIN_KEY = /^[\w.]*$/;
 const NS = 1_000_000_000n;
 
 /** The zeros that fill the last block behind `sizeBytes` bytes. */
@@ -30,7 +31,7 @@ export const paddingOf = (sizeBytes: number): number => (BLOCK_BYTES - (sizeByte
 
 /** Encodes a record as a latin1 string, one character per byte. A string `value` must be ASCII. */
 export function encodeRecord(key: string, value: Uint8Array | string): string {
-  const name = /^[\w.]*$/.test(key)
+  const name = PLAIN_KEY.test(key)
     ? key
     : latin1Of(bytesOfSpelling(key.replaceAll("%", "%25").replaceAll("=", "%3D")));
   const rest = ` ${name}=${typeof value === "string" ? value : latin1Of(value)}\n`;
@@ -43,18 +44,21 @@ const latin1Of = (bytes: Uint8Array): string =>
 
 /** Yields each key with its value. At a malformed record, it yields undefined and stops. */
 export function* paxRecordsIn(bytes: Buffer): Generator<[key: string, value: Buffer] | undefined> {
+  const text = bytes.toString("latin1");
   // Stop at a zero byte, because some programs pad the header with zeros.
   for (let at = 0; at < bytes.length && bytes[at] !== 0; ) {
-    const [prefix] = /^[ \t]*\d+[ \t]+/.exec(bytes.toString("latin1", at, at + 32)) ?? [];
+    const prefix = /^[ \t]*\d+[ \t]+/.exec(text.slice(at, at + 32))?.[0];
     const end = at + Number(prefix);
-    const equals = bytes.indexOf(0x3d, at);
+    const equals = text.indexOf("=", at);
     if (!prefix || equals < 0 || equals >= end || bytes[end - 1] !== 0x0a) return yield undefined;
-    const text = bytes.toString("utf8", at + prefix.length, equals);
-    const key = hasEscapes(text) ? xattrNameOf(bytes.subarray(at + prefix.length, equals)) : text;
-    yield [key.includes("%") ? key.replace(/%25|%3D/g, decodeURIComponent) : key, bytes.subarray(equals + 1, end - 1)];
+    const key = text.slice(at + prefix.length, equals);
+    yield [PLAIN_KEY.test(key) ? key : decodedKey(Buffer.from(key, "latin1")), bytes.subarray(equals + 1, end - 1)];
     at = end;
   }
 }
+
+const decodedKey = (bytes: Buffer): string =>
+  (hasEscapes(bytes.toString()) ? xattrNameOf(bytes) : bytes.toString()).replace(/%25|%3D/g, decodeURIComponent);
 
 export function encodeTime(timeNs: bigint): string {
   if (timeNs < 0n) return `-${encodeTime(-timeNs)}`;
@@ -70,7 +74,7 @@ export function decodeTime(text: string): bigint | undefined {
 
 /** The whole names of an entry's extended attributes. */
 export const xattrNamesIn = (records: PaxRecords): string[] =>
-  [...records.keys()].flatMap((key) => (key.startsWith(ANY_XATTR) ? key.slice(ANY_XATTR.length) : []));
+  [...records.keys()].filter((key) => key.startsWith(ANY_XATTR)).map((key) => key.slice(ANY_XATTR.length));
 
 /** The permission bits for an entry that is unpacked without its ACLs, so that nobody gains a right. */
 export function unpackedModeOf(mode: number, records: PaxRecords): number {

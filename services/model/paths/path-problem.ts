@@ -32,10 +32,10 @@ export const isReserved = (name: string): boolean =>
 export const oldSnapshotsMayLack = (path: string): boolean => hasEscapes(path) || ONCE_RESERVED.test(path);
 
 /**
- * Matches paths of only ASCII letters, digits, `_`, `-` and non-leading dots. Such a path is always valid if it is
- * short, so `problemOfPath` uses this as a fast path.
+ * Matches paths of printable ASCII in which no name is empty, `.` or `..`, or begins like a reserved one. Such a path is
+ * always valid if it is short, so `problemOfPath` uses this as a fast path.
  */
-const PLAIN = /^[\w-][\w.-]*(?:\/[\w-][\w.-]*){0,63}$/;
+const PLAIN = /^(?:(?!\.(?:\.?(?:\/|$)|safefile|nfs|glusterfs)|lost\+found)[ -.0-~]+(?:\/(?!$)|$)){1,64}$/i;
 
 /** Says what is wrong with a path; undefined for a valid one. Each file has exactly one valid spelling (I13). */
 export function problemOfPath(path: string): string | undefined {

@@ -80,7 +80,8 @@ export class ListedFiles {
     for (const [index, at] of open.entries()) {
       const [info, found, location] = [described[index], surveyed[at], locations[at] as BatonLocation];
       infos[at] = info;
-      if (mayKeep && isRevision(info) && found && found.names.length < 2)
+      // To find a file in the head tables again costs no more than to remember it.
+      if (mayKeep && isRevision(info) && !info.isUntouched && found && found.names.length < 2)
         this.slots.set(info.path as FilePath, {
           listed: { info: apart(info), stat: found.stat, location, baton: found.names[0] },
         });
@@ -158,9 +159,8 @@ export class ListedFiles {
   }
 }
 
-/** A digest from a record may be a view that keeps the whole record in memory. */
-const apart = (info: FileInfo): FileInfo =>
-  info.isUntouched ? info : { ...info, sha256: info.sha256 && new Uint8Array(info.sha256) };
+/** The digest may be a view that keeps a whole record in memory. */
+const apart = (info: FileInfo): FileInfo => ({ ...info, sha256: info.sha256 && new Uint8Array(info.sha256) });
 
 const missingIn = (infos: readonly unknown[]): number[] => [...infos.keys()].filter((at) => !infos[at]);
 

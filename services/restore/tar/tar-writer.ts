@@ -121,17 +121,19 @@ function encode(header: Header, type: Header["type"], path: string, link: string
 /** The pax records of an entry, as a Latin-1 string with one character per byte. */
 function recordsOf(entry: WrittenEntry): string {
   const { mtimeNs, sizeBytes: size, owner, sha256, xattrs, systemXattrs = NO_XATTRS, acl, defaultAcl } = entry;
-  const path = bytesOfSpelling(nameOf(entry));
+  const name = nameOf(entry);
+  const path = ascii(name) === name ? name : bytesOfSpelling(name);
   const link = linkOf(entry);
   const records = [
-    // Without this record, bsdtar fails for a name that is not UTF-8. GNU tar warns about it, but extracts correctly.
-    ...(isUtf8(path) && (!link || !entry.hardLinkOf || isUtf8(link)) ? [] : [encodeRecord("hdrcharset", "BINARY")]),
     encodeRecord("path", path),
     encodeRecord("mtime", encodeTime(mtimeNs)),
     encodeRecord("size", String(size)),
     encodeRecord("uid", String(owner.uid)),
     encodeRecord("gid", String(owner.gid)),
   ];
+  // Without this record, bsdtar fails for a name that is not UTF-8. GNU tar warns about it, but extracts correctly.
+  if ((typeof path !== "string" && !isUtf8(path)) || (link && entry.hardLinkOf && !isUtf8(link)))
+    records.unshift(encodeRecord("hdrcharset", "BINARY"));
   if (link) records.push(encodeRecord("linkpath", link));
   if (sha256) records.push(encodeRecord("comment", DIGEST + Buffer.from(sha256).toString("hex")));
   if (acl && hasEntries(acl)) records.push(encodeRecord(ACCESS_ACL, textOfAcl(acl)));

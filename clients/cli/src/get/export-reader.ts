@@ -62,7 +62,7 @@ export class ExportReader {
       this.hasEnded = rest[at] === 0;
       if (this.hasEnded) break;
       const recordsBytes = octalAt(rest, at + SIZE_AT, 12);
-      if (rest.toString("latin1", at + TYPE_AT, at + TYPE_AT + 1) !== "x" || !(recordsBytes <= RECORDS_BYTES_MAX))
+      if (String.fromCharCode(rest[at + TYPE_AT]!) !== "x" || !(recordsBytes <= RECORDS_BYTES_MAX))
         throw new NoExportError();
       const headerAt = at + BLOCK_BYTES + recordsBytes + paddingOf(recordsBytes);
       if (rest.length < headerAt + BLOCK_BYTES) break;
@@ -85,33 +85,33 @@ function entryOf(extended: Buffer, header: Buffer): ExportedEntry {
     records.set(record[0], record[1]);
   }
   const text = (key: string): string => records.get(key)?.toString("latin1") ?? "";
-  const flag = header.toString("latin1", TYPE_AT, TYPE_AT + 1);
+  const flag = String.fromCharCode(header[TYPE_AT]!);
   const type = TYPES[flag];
   const name = records.get("path");
   const link = records.get("linkpath");
   const mode = octalAt(header, MODE_AT, 8);
-  const sizeBytes = Number(text("size"));
+  const size = text("size");
   const comment = text("comment");
   const isLink = flag === "1" || flag === "2";
-  if (!type || !name || Number.isNaN(mode) || !/^\d{1,15}$/.test(text("size")) || (isLink && !link))
+  if (!type || !name || Number.isNaN(mode) || !/^\d{1,15}$/.test(size) || (isLink && !link))
     throw new NoExportError();
   const isSticky = type === "directory" && (mode & 0o1000) !== 0;
+  // Few entries have ACLs or extended attributes.
+  const hasRights = extended.includes("SCHILY.");
   return {
     path: spelled(type === "directory" ? name.subarray(0, -1) : name),
     type,
-    mode: unpackedModeOf(mode, records),
+    mode: hasRights ? unpackedModeOf(mode, records) : mode & 0o777,
     isSticky,
     isStripped:
       mode > (isSticky ? 0o1777 : 0o777) ||
-      records.has(ACCESS_ACL) ||
-      records.has(DEFAULT_ACL) ||
-      !xattrNamesIn(records).every(isLabel),
+      (hasRights && (records.has(ACCESS_ACL) || records.has(DEFAULT_ACL) || !xattrNamesIn(records).every(isLabel))),
     ownership: {
       uid: Number(text("uid")),
       gid: Number(text("gid")),
-      selinuxType: selinuxTypeOf(records.get(ANY_XATTR + SELINUX)),
+      selinuxType: hasRights ? selinuxTypeOf(records.get(ANY_XATTR + SELINUX)) : "",
     },
-    sizeBytes,
+    sizeBytes: Number(size),
     mtimeNs: decodeTime(text("mtime")),
     // Copy the bytes, because a view would keep the whole received chunk in memory.
     link: type === "symlink" ? new Uint8Array(link!) : undefined,

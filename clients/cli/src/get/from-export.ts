@@ -1,4 +1,4 @@
-import { createHash, type Hash } from "node:crypto";
+import crypto, { type Hash } from "node:crypto";
 import { type Download, type ExportOptions, SafefileError } from "@safefile/client";
 import { SPECIAL_FILE } from "#services/model/warnings.js";
 import type { CommandContext } from "../command-context.js";
@@ -53,7 +53,7 @@ export async function fromExport(
 
 class Unpacking {
   /** The file that is being written. Undefined while the content of the current archive entry is skipped. */
-  #open: (Arriving & { readonly file: WithLocalPath<ExportedEntry>; readonly digest: Hash }) | undefined;
+  #open: (Arriving & { readonly file: WithLocalPath<ExportedEntry>; digest?: Hash }) | undefined;
   readonly #hardLinks: WithLocalPath<ExportedEntry>[] = [];
   readonly #unsteady: ReadonlySet<string>;
   readonly #missed = new Set<string>();
@@ -98,7 +98,7 @@ class Unpacking {
     if (!file) return;
     if (file.hardLinkOf !== undefined) return void this.#hardLinks.push(file);
     try {
-      this.#open = { ...copy.begin(file), file, digest: createHash("sha256") };
+      this.#open = { ...copy.begin(file), file };
     } catch (error) {
       return await copy.fail(file, error);
     }
@@ -113,7 +113,7 @@ class Unpacking {
   async #write(data: Uint8Array): Promise<void> {
     const open = this.#open;
     if (!open) return;
-    const { file, staged, digest } = open;
+    const { file, staged } = open;
     try {
       staged.write(data);
     } catch (error) {
@@ -121,10 +121,12 @@ class Unpacking {
       staged.discard();
       return await this.copy.fail(file, error);
     }
-    digest.update(data);
+    // For a file in one piece, a Hash object costs more than its work. Node has `hash` since 20.12.
+    if (data.length < file.sizeBytes || !crypto.hash) open.digest = (open.digest ?? crypto.createHash("sha256")).update(data);
     if (staged.sizeBytes < file.sizeBytes) return;
     this.#open = undefined;
-    if (file.sha256 === undefined || file.sha256 === digest.digest("hex")) return await this.copy.end(open);
+    const sha256 = open.digest?.digest("hex") ?? crypto.hash("sha256", data);
+    if (file.sha256 === undefined || file.sha256 === sha256) return await this.copy.end(open);
     staged.discard();
     this.copy.report.files.delete(file.path);
     this.#missed.add(file.path);

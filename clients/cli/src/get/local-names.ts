@@ -124,9 +124,13 @@ export class LocalNames {
 
   #deniedBeside(local: string): number {
     const parent = path.dirname(local);
+    const known = this.#denied.get(parent);
+    if (known !== undefined) return known;
     // A new directory has inherited the default ACL of the one above it.
-    if (parent !== this.root && this.#directories.get(parent) === "new") return this.#deniedBeside(parent);
-    return this.#denied.get(parent) ?? this.#denied.set(parent, deniedBeside(local)).get(parent)!;
+    const inherits = parent !== this.root && this.#directories.get(parent) === "new";
+    const denied = inherits ? this.#deniedBeside(parent) : deniedBeside(local);
+    this.#denied.set(parent, denied);
+    return denied;
   }
 
   /** Whether `local` exists. Throws NameTaken if it is a link, pipe, socket or device, which must not be replaced. */
