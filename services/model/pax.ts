@@ -31,9 +31,7 @@ export const paddingOf = (sizeBytes: number): number => (BLOCK_BYTES - (sizeByte
 
 /** Encodes a record as a latin1 string, one character per byte. A string `value` must be ASCII. */
 export function encodeRecord(key: string, value: Uint8Array | string): string {
-  const name = PLAIN_KEY.test(key)
-    ? key
-    : latin1Of(bytesOfSpelling(key.replaceAll("%", "%25").replaceAll("=", "%3D")));
+  const name = PLAIN_KEY.test(key) ? key : latin1Of(bytesOfSpelling(key.replaceAll("%", "%25").replaceAll("=", "%3D")));
   const rest = ` ${name}=${typeof value === "string" ? value : latin1Of(value)}\n`;
   // The length counts its own digits.
   return `${rest.length + String(rest.length + String(rest.length).length).length}${rest}`;

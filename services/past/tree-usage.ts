@@ -7,7 +7,7 @@ import { forEachInSlices, sortedByInSlices, yieldIfDue } from "../model/async/ev
 import { type FilePath, isReserved, isWithin, parentOf, problemOfPath } from "../model/paths/path.js";
 import { isDenied } from "../volume/denied.js";
 import { scannerOf } from "../volume/scan/call-scanner.js";
-import { type Scanner, type SizedEntry, nameBatchesOf, textOfSpelling } from "../volume/scan/scanner.js";
+import { nameBatchesOf, type Scanner, type SizedEntry, textOfSpelling } from "../volume/scan/scanner.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { statOf } from "./live-stats.js";
 

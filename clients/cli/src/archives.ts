@@ -1,4 +1,3 @@
-import { TransferGarbage } from "./transfer-garbage.js";
 import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { createGzip } from "node:zlib";
@@ -13,6 +12,7 @@ import { type LocalTarget, targetOf, writeTarget } from "./local-target.js";
 import { onDisk, shownName } from "./names.js";
 import { counted } from "./progress.js";
 import { watchRestore } from "./restore/restore.js";
+import { TransferGarbage } from "./transfer-garbage.js";
 import { treeExcludes, treeIncludes } from "./tree-excludes.js";
 import { unsteadyLines } from "./unsteady.js";
 

@@ -291,7 +291,8 @@ export function timeText(time: WireTime | undefined): string | null {
 }
 
 /** `timeText` to the second, for lists. */
-export const secondText = (time: WireTime | undefined): string | undefined => time && `${timeText(time)!.slice(0, -5)}Z`;
+export const secondText = (time: WireTime | undefined): string | undefined =>
+  time && `${timeText(time)!.slice(0, -5)}Z`;
 
 /** Whole milliseconds since 1970. */
 export function msOf({ seconds, nanos }: WireTime): number {

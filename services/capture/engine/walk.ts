@@ -3,9 +3,9 @@ import { baseNameOf, type FilePath, isReserved, problemOfPath } from "../../mode
 import type { TreeGlobs } from "../../read/query/tree-globs.js";
 import {
   type ListedDirectory,
+  nameBatchesOf,
   type Scanner,
   type ScanObstacle,
-  nameBatchesOf,
   textOfSpelling,
 } from "../../volume/scan/scanner.js";
 import type { Stat } from "../../volume/volume.js";

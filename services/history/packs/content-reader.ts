@@ -1,7 +1,7 @@
-import { lengthOf } from "../../model/delta.js";
-import { asHint } from "../../model/async/hint.js";
-import { eachOf } from "../../model/async/each.js";
 import { ChunkSize } from "../../memory/chunk-size.js";
+import { eachOf } from "../../model/async/each.js";
+import { asHint } from "../../model/async/hint.js";
+import { lengthOf } from "../../model/delta.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { AHEAD_BYTES, ContentBlocks, type PieceCopy } from "./content-blocks.js";

@@ -88,7 +88,6 @@ function kindOf(code: number): string {
   return code === 0xfffd || (code >= 0xd800 && code < 0xe000) ? "the invalid character" : "the invisible character";
 }
 
-
 /** How many codes a message shows: one letter may carry hundreds of combining marks. */
 const CODES_MAX = 4;
 

@@ -1,4 +1,3 @@
-import { sortKeyOf } from "../../volume/live-entries.js";
 import { LRUCache } from "lru-cache";
 import { LimitExceededError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
@@ -7,6 +6,7 @@ import { asHint } from "../../model/async/hint.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { firstIndex } from "../../model/search.js";
+import { sortKeyOf } from "../../volume/live-entries.js";
 import type { LiveEntry, Stat, Volume } from "../../volume/volume.js";
 
 /**

@@ -1,4 +1,3 @@
-import { type ColdHead } from "../../storage/protocol/baton.js";
 import { heavyReads } from "../../admission/heavy-reads.js";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/async/each.js";
@@ -18,7 +17,7 @@ import { hasContent } from "../../model/link.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { digestOf } from "../../storage/objects/store.js";
-import { type Baton, type BatonLocation, batonDirectory } from "../../storage/protocol/baton.js";
+import { type Baton, type BatonLocation, batonDirectory, type ColdHead } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import {
   etagOfEntry,

@@ -1,10 +1,10 @@
-import { asHint } from "../../model/async/hint.js";
-import { listAhead, threadVolumes } from "../../volume/thread/thread.js";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";
+import { asHint } from "../../model/async/hint.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { baseNameOf, type FilePath, parentOf, problemOfPath } from "../../model/paths/path.js";
 import { isDenied } from "../../volume/denied.js";
+import { listAhead, threadVolumes } from "../../volume/thread/thread.js";
 import { codeOf, type EntryType, type LiveEntry, NotPlainError, unless, type Volume } from "../../volume/volume.js";
 import { Directories, slicesOf } from "./directories.js";
 import type { Files } from "./files.js";
@@ -117,6 +117,8 @@ export class Listing {
   ): AsyncGenerator<ListedPath[]> {
     const { recursive, id, run, coming } = descent;
     const listed = isTop || from.length > 0 ? undefined : await this.ahead(directory, descent);
+    // A directory that is read alone may be slow or fail, and the caller may have enough without it.
+    if (!listed && run.length > 0) yield run.splice(0);
     const entries = listed ? slicesOf(listed, 0) : await this.entries(directory, from, isTop, id);
     if (entries === "unreadable") return void run.push(...unreadableAfter(directory as FilePath, from));
     let isFirst = from.length > 0;

@@ -1,6 +1,6 @@
-import { yieldIfDue } from "../../model/async/event-loop.js";
 import { isUtf8 } from "node:buffer";
 import { Header } from "tar";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { hasEntries, textOfAcl } from "../../model/attributes/acl.js";
 import type { PartialMetadata } from "../../model/attributes/file-metadata.js";
 import { NO_XATTRS } from "../../model/attributes/xattrs.js";
@@ -97,7 +97,8 @@ export async function* writeTar(batches: AsyncIterable<readonly WrittenEntry[]>)
       const kind = entry.hardLinkOf ? "Link" : TYPES[type];
       encode(header, kind, ascii(nameOf(entry)), linkpath, sizeBytes, chunk, zeros(BLOCK_BYTES));
       const content = entry.read?.() ?? [];
-      if (Symbol.asyncIterator in content) for await (const data of content) for (const full of append(data)) yield full;
+      if (Symbol.asyncIterator in content)
+        for await (const data of content) for (const full of append(data)) yield full;
       else for (const data of content) for (const full of append(data)) yield full;
       zeros(paddingOf(sizeBytes));
       await yieldIfDue();
@@ -110,7 +111,15 @@ const nameOf = ({ path, type }: TarEntry): string => (type === "directory" ? `${
 const linkOf = ({ link, hardLinkOf }: WrittenEntry) => (hardLinkOf ? bytesOfSpelling(hardLinkOf) : link);
 const ascii = (name: string): string => name.replace(/[^ -~]/g, "_");
 
-function encode(header: Header, type: Header["type"], path: string, link: string, size: number, into: Buffer, at: number) {
+function encode(
+  header: Header,
+  type: Header["type"],
+  path: string,
+  link: string,
+  size: number,
+  into: Buffer,
+  at: number,
+) {
   header.type = type;
   header.path = path;
   header.linkpath = link;

@@ -1,6 +1,6 @@
-import { type HeadEntry } from "../journal/packed.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { PathHash } from "../../model/paths/path.js";
+import type { HeadEntry } from "../journal/packed.js";
 
 /** Identifies the directory that holds a path's baton, its ownership record (see `Baton`). */
 export interface BatonLocation {

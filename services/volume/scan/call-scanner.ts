@@ -1,13 +1,21 @@
-import { allOf } from "../../model/async/each.js";
-import { type Listed } from "./scanner.js";
-import { eachOf } from "../../model/async/each.js";
+import { allOf, eachOf } from "../../model/async/each.js";
 import { byText, setInSlices, sortedInSlices } from "../../model/async/event-loop.js";
 import { Semaphore } from "../../model/async/serial.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { threadVolumes } from "../thread/thread.js";
 import type { Stat, Volume } from "../volume.js";
 import { inTheWay, readConsistently } from "./consistent-read.js";
-import { joinNames, needsRead, type ProbeRequest, type ProbeResult, type Scanner, STATS_MAX, textOfSpelling, unreadable } from "./scanner.js";
+import {
+  joinNames,
+  type Listed,
+  needsRead,
+  type ProbeRequest,
+  type ProbeResult,
+  type Scanner,
+  STATS_MAX,
+  textOfSpelling,
+  unreadable,
+} from "./scanner.js";
 import { ThreadScanner } from "./thread-scanner.js";
 
 /** The limit on a scanner's concurrent file calls, so that writers get the rest of Node's thread pool. */

@@ -1,13 +1,12 @@
-import { typeOfMode } from "../stat.js";
-import { type Listed, type SizedEntry } from "./scanner.js";
 import { Threads } from "../../model/async/threads.js";
 import { until } from "../../model/async/waiting.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { isLeased, LEASE_BREAK } from "../kernel-lease.js";
 import { STATX_BYTES } from "../native.js";
+import { typeOfMode } from "../stat.js";
 import { statAt } from "../thread/survey.js";
 import type { Stat } from "../volume.js";
-import { type ProbeRequest, type ProbeResult, type Scanner } from "./scanner.js";
+import type { Listed, ProbeRequest, ProbeResult, Scanner, SizedEntry } from "./scanner.js";
 import type { listDirectories } from "./sync-scan.js";
 import type { ScanJob } from "./worker.js";
 
@@ -53,7 +52,11 @@ export class ThreadScanner implements Scanner {
     return this.listAll(directories, descends ? DESCENT_ENTRIES : 0, sizeAt);
   }
 
-  private async listAll<Entry>(paths: readonly string[], entriesMax: number, read: (view: DataView, at: number) => Entry) {
+  private async listAll<Entry>(
+    paths: readonly string[],
+    entriesMax: number,
+    read: (view: DataView, at: number) => Entry,
+  ) {
     const lists = new Map<string, Listed<Entry>>();
     const job = { to: "list", root: this.root, paths, entriesMax } as const;
     for (const [path, listed] of await run<ReturnType<typeof listDirectories>>(job))

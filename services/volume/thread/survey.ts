@@ -1,15 +1,13 @@
 /** Stats many files in one round trip to the volume's worker thread. */
 
-import { type LiveEntry } from "../volume.js";
-import { hasSnapshotsName, problemOfPath } from "../../model/paths/path.js";
-import { byText } from "../../model/async/event-loop.js";
-import { readSmallSync, sortKeyOf } from "../live-entries.js";
 import fs from "node:fs";
-import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
+import { byText } from "../../model/async/event-loop.js";
+import { baseNameOf, type FilePath, hasSnapshotsName, parentOf, problemOfPath } from "../../model/paths/path.js";
+import { readSmallSync, sortKeyOf } from "../live-entries.js";
 import { openBeneathSync, STATX_BYTES, statxSync } from "../native.js";
 import { trueMode } from "../overridden-mode.js";
 import { specialBitsOf, typeOfMode } from "../stat.js";
-import type { Stat, Surveyed } from "../volume.js";
+import type { LiveEntry, Stat, Surveyed } from "../volume.js";
 import { releaseSync, withDirectorySync } from "./sync-calls.js";
 
 /**

@@ -348,7 +348,7 @@ export class Copy {
 
   #intoOf(source: string): string {
     const { from } = this.options;
-    return this.#prefix + (unspelled(from === "" ? source : source.slice(from.length + 1)));
+    return this.#prefix + unspelled(from === "" ? source : source.slice(from.length + 1));
   }
 
   /**

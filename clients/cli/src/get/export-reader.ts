@@ -93,8 +93,7 @@ function entryOf(extended: Buffer, header: Buffer): ExportedEntry {
   const size = text("size");
   const comment = text("comment");
   const isLink = flag === "1" || flag === "2";
-  if (!type || !name || Number.isNaN(mode) || !/^\d{1,15}$/.test(size) || (isLink && !link))
-    throw new NoExportError();
+  if (!type || !name || Number.isNaN(mode) || !/^\d{1,15}$/.test(size) || (isLink && !link)) throw new NoExportError();
   const isSticky = type === "directory" && (mode & 0o1000) !== 0;
   // Few entries have ACLs or extended attributes.
   const hasRights = extended.includes("SCHILY.");

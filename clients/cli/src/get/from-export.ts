@@ -122,7 +122,8 @@ class Unpacking {
       return await this.copy.fail(file, error);
     }
     // For a file in one piece, a Hash object costs more than its work. Node has `hash` since 20.12.
-    if (data.length < file.sizeBytes || !crypto.hash) open.digest = (open.digest ?? crypto.createHash("sha256")).update(data);
+    if (data.length < file.sizeBytes || !crypto.hash)
+      open.digest = (open.digest ?? crypto.createHash("sha256")).update(data);
     if (staged.sizeBytes < file.sizeBytes) return;
     this.#open = undefined;
     const sha256 = open.digest?.digest("hex") ?? crypto.hash("sha256", data);
