@@ -32,10 +32,10 @@ export const isReserved = (name: string): boolean =>
 export const oldSnapshotsMayLack = (path: string): boolean => hasEscapes(path) || ONCE_RESERVED.test(path);
 
 /**
- * Matches paths of only ASCII letters, digits, `_`, `-` and non-leading dots. Such a path is always valid if it is
- * short, so `problemOfPath` uses this as a fast path.
+ * Matches paths of printable ASCII in which no name is empty, `.` or `..`, or begins like a reserved one. Such a path is
+ * always valid if it is short, so `problemOfPath` uses this as a fast path.
  */
-const PLAIN = /^[\w-][\w.-]*(?:\/[\w-][\w.-]*){0,63}$/;
+const PLAIN = /^(?:(?!\.(?:\.?(?:\/|$)|safefile|nfs|glusterfs)|lost\+found)[ -.0-~]+(?:\/(?!$)|$)){1,64}$/i;
 
 /** Says what is wrong with a path; undefined for a valid one. Each file has exactly one valid spelling (I13). */
 export function problemOfPath(path: string): string | undefined {
@@ -88,8 +88,6 @@ function kindOf(code: number): string {
   return code === 0xfffd || (code >= 0xd800 && code < 0xe000) ? "the invalid character" : "the invisible character";
 }
 
-const characters = new Intl.Segmenter("en", { granularity: "grapheme" });
-
 /** How many codes a message shows: one letter may carry hundreds of combining marks. */
 const CODES_MAX = 4;
 
@@ -100,7 +98,8 @@ function codesOf(text: string): string {
 
 /** Names the first character that NFC would write differently, and how. */
 function otherSpellingIn(path: string): string {
-  for (const { segment, index } of characters.segment(path)) {
+  // The segmenter is made here, because the first one takes a twelfth of the time of a short command.
+  for (const { segment, index } of new Intl.Segmenter("en", { granularity: "grapheme" }).segment(path)) {
     const nfc = segment.normalize("NFC");
     if (nfc !== segment) return `${codesOf(segment)} at position ${placeOf(path, index)} should be ${codesOf(nfc)}`;
   }

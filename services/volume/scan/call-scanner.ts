@@ -1,4 +1,4 @@
-import { eachOf } from "../../model/async/each.js";
+import { allOf, eachOf } from "../../model/async/each.js";
 import { byText, setInSlices, sortedInSlices } from "../../model/async/event-loop.js";
 import { Semaphore } from "../../model/async/serial.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -7,13 +7,11 @@ import type { Stat, Volume } from "../volume.js";
 import { inTheWay, readConsistently } from "./consistent-read.js";
 import {
   joinNames,
-  type ListedDirectory,
-  type Missing,
+  type Listed,
   needsRead,
   type ProbeRequest,
   type ProbeResult,
   type Scanner,
-  type ScanObstacle,
   STATS_MAX,
   textOfSpelling,
   unreadable,
@@ -23,10 +21,9 @@ import { ThreadScanner } from "./thread-scanner.js";
 /** The limit on a scanner's concurrent file calls, so that writers get the rest of Node's thread pool. */
 const PARALLEL = 16;
 
-/** `listsAhead` is for one walk that enters every directory, and can do with listings that are a little older. */
-export function scannerOf(volume: Volume, listsAhead = false): Scanner {
+export function scannerOf(volume: Volume): Scanner {
   const local = threadVolumes.get(volume);
-  return local ? new ThreadScanner(local.root, listsAhead) : new CallScanner(volume);
+  return local ? new ThreadScanner(local.root) : new CallScanner(volume);
 }
 
 /** Scans through the per-file calls of `Volume`, which revalidate the caches of a network file system. */
@@ -35,7 +32,7 @@ export class CallScanner implements Scanner {
 
   constructor(private readonly volume: Volume) {}
 
-  async list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle> {
+  async list(directory: string): Promise<Listed> {
     const { volume } = this;
     try {
       const entries = await this.slots.run(() => volume.listLive(directory as FilePath));
@@ -46,6 +43,10 @@ export class CallScanner implements Scanner {
     } catch (error) {
       return await inTheWay(volume, directory, error).catch(unreadable);
     }
+  }
+
+  async sizes(directories: readonly string[]): Promise<Map<string, Listed>> {
+    return new Map(await allOf(directories.map(async (each) => [each, await this.list(each)] as const)));
   }
 
   async stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]> {

@@ -24,7 +24,8 @@ const knownMode = (mode: number): number => mode || OWNER;
 export class NameTaken extends Error {}
 
 /** Folds case and Unicode form, so that names which a file system may treat as the same get the same key. */
-const foldedName = (local: string): string => local.normalize("NFKC").toUpperCase().toLowerCase();
+const foldedName = (local: string): string =>
+  (/^[ -~]*$/.test(local) ? local : local.normalize("NFKC").toUpperCase()).toLowerCase();
 
 /** lstat. Undefined also if that fails; the next operation on the path then reports the error. */
 export function foundAt(local: string) {
@@ -123,9 +124,13 @@ export class LocalNames {
 
   #deniedBeside(local: string): number {
     const parent = path.dirname(local);
+    const known = this.#denied.get(parent);
+    if (known !== undefined) return known;
     // A new directory has inherited the default ACL of the one above it.
-    if (parent !== this.root && this.#directories.get(parent) === "new") return this.#deniedBeside(parent);
-    return this.#denied.get(parent) ?? this.#denied.set(parent, deniedBeside(local)).get(parent)!;
+    const inherits = parent !== this.root && this.#directories.get(parent) === "new";
+    const denied = inherits ? this.#deniedBeside(parent) : deniedBeside(local);
+    this.#denied.set(parent, denied);
+    return denied;
   }
 
   /** Whether `local` exists. Throws NameTaken if it is a link, pipe, socket or device, which must not be replaced. */
