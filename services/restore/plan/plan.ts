@@ -227,7 +227,7 @@ export class Planner {
     using proven = isThere ? UnchangedTree.of(dependencies, request, point, spill) : undefined;
     using selected = spill.list<RestoreStep>();
     const unchanged = spill.list<RestoreStep>();
-    // `NewerLogs` looks beside each unchanged file for a log that the snapshot leaves out.
+    // `LogSteps` looks beside each unchanged file for a log that the snapshot leaves out.
     const into = omitsAny(request.snapshot) ? selected : unchanged;
     for await (const batch of proven?.steps(this.onPath) ?? [])
       for (const step of batch) if (this.isListed(step)) await into.push(step);
