@@ -157,6 +157,7 @@ test("I4: where the kernel does not tell of writers, an append goes in place, an
   await core.write(LOG, "old\n");
   const { ino } = fs.statSync(file);
   assert.deepEqual([(await core.changeAll([toAppend("new\n")])).inPlace, fs.statSync(file).ino], [true, ino]);
+  fs.appendFileSync(file, "theirs\n");
   await core.changeAll([toAppend("new\n"), toWrite("other", "new")]);
   fs.linkSync(file, `${file}.twin`);
   await assert.rejects(core.changeAll([toChmod(LOG, 0o600)]), /does not tell.*second hard link/);
@@ -171,28 +172,6 @@ test("I4: where the kernel does not tell of writers, an append goes in place, an
   program.stdin.end();
   await once(program, "exit");
   await core.changeAll([toPatch("db", "x")]);
-});
-
-test("I4: where the kernel does not tell of writers, no append replaces a log that another program adds to", async (t) => {
-  const world = await World.start(t);
-  const core = await world.core({ config: { volumeKind: "network" } });
-  const file = `${world.root}/${LOG}`;
-  const inTransaction = () => core.changeAll([toAppend("ours\n"), toWrite("other", "new")]);
-  fs.writeFileSync(file, "old\n");
-  await inTransaction();
-  const fd = fs.openSync(file, "a");
-  t.after(() => fs.closeSync(fd));
-  fs.writeSync(fd, "theirs\n");
-  await assert.rejects(inTransaction(), /does not tell.*part of a transaction/);
-  // The history still shows that program after its line has become a revision.
-  for (const line of ["one\n", "two\n"]) await core.changeAll([toAppend(line)]);
-  await assert.rejects(inTransaction(), /does not tell.*part of a transaction/);
-  fs.linkSync(file, `${file}.twin`);
-  await assert.rejects(core.changeAll([toAppend("ours\n")]), /does not tell.*second hard link/);
-  fs.writeSync(fd, "later\n");
-  assert.equal(fs.readFileSync(file, "utf8"), "old\nours\ntheirs\none\ntwo\nlater\n");
-  await core.write(LOG, "anew\n");
-  await inTransaction();
 });
 
 test("I6: an append to an open file is refused where it cannot go in place", async (t) => {

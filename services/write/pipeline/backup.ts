@@ -315,7 +315,7 @@ export class Backup {
     checkPreconditions(intent, foundOf({ ...seen, head }));
     if (seen.stat) checkType(intent, seen.stat);
     if (mindsWriters(intent, locked.plan.operation))
-      await checkWriters(this.volume, this.heads, locked.plan.operation, intent, { ...seen, head });
+      await checkWriters(this.volume, locked.plan.operation, intent, { ...seen, head });
     // For a single file, the rename to the live path is the commit, so a refusal is a clean failure. All other
     // operations commit first and change the live paths afterwards, when it is too late to fail. For those, check the
     // permissions now by a dry run.

@@ -7,7 +7,7 @@ import { OpenForWritingError } from "../../errors/index.js";
 import { type Intent, isForced, type Operation } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { hasSideEnding } from "../../model/sqlite-files.js";
-import type { Head, Heads } from "../../storage/protocol/heads.js";
+import type { Head } from "../../storage/protocol/heads.js";
 import { hasGrown } from "../../volume/unchanged.js";
 import { isWritten, type Stat, unless, type Volume } from "../../volume/volume.js";
 import { filesInUse, lastingWritersOf } from "./files-in-use.js";
@@ -45,16 +45,10 @@ interface Found {
 }
 
 /** Throws OpenForWritingError if the change would take a file from a program, and RestartAppend if it can go in place. */
-export async function checkWriters(
-  volume: Volume,
-  heads: Heads,
-  operation: Operation,
-  intent: Intent,
-  found: Found,
-): Promise<void> {
+export async function checkWriters(volume: Volume, operation: Operation, intent: Intent, found: Found): Promise<void> {
   const { path, kind } = intent;
   const { head, stat } = found;
-  if (kind === "APPEND") return stat && (await checkAppend(volume, heads, operation, intent, found));
+  if (kind === "APPEND") return stat && (await checkAppend(volume, operation, intent, found));
   // A database that was deleted may still have side files in use. A path without a history had no database.
   if (stat ? stat.type !== "file" : !head && !hasSideEnding(path)) return;
   await assertUnused(volume, path, stat !== undefined);
@@ -70,13 +64,7 @@ const isOwnFile = ({ change: { kind, captured, inPlace } }: Head): boolean =>
   !captured && !inPlace && kind !== "MOVE" && kind !== "ATTRIBUTES";
 
 /** For an append that is about to replace the file. */
-async function checkAppend(
-  volume: Volume,
-  heads: Heads,
-  operation: Operation,
-  intent: Intent,
-  found: Found,
-): Promise<void> {
+async function checkAppend(volume: Volume, operation: Operation, intent: Intent, found: Found): Promise<void> {
   const { path, obstacle, replacesOnly, disturbances } = intent;
   const { head, isHead, stat } = found;
   // The obstacle was that of another file, as after a rotation.
@@ -85,29 +73,9 @@ async function checkAppend(
   const isOwn = isHead && head !== undefined && isOwnFile(head);
   // On a local volume the last check asks anyway, without a round trip of its own.
   if (isOwn && volume.kind === "local" && !disturbances) return;
-  if (obstacle || !isLoneAppend(operation)) {
-    const reason = obstacle ?? "the append is part of a transaction";
-    await assertUnused(volume, path, true, reason);
-    if (!isOwn && (await isAppendedToByOthers(heads, found))) await assertClosed(volume, path, reason);
-    return;
-  }
+  if (obstacle || !isLoneAppend(operation))
+    return await assertUnused(volume, path, true, obstacle ?? "the append is part of a transaction");
   if (isForced(intent) || (await mayBeShared(volume, path, found, isOwn))) throw new RestartAppend();
-}
-
-/** How many changes of a file are searched for the lines of another program. */
-const CHANGES_MAX = 64;
-
-/** Whether another program has made this very file larger. Only the kernel can tell that it has closed the file since. */
-async function isAppendedToByOthers(heads: Heads, { head, stat }: Found): Promise<boolean> {
-  let laterBytes = stat?.sizeBytes ?? 0;
-  for (let count = 0; head && count < CHANGES_MAX; count++, head = await heads.before(head.change)) {
-    const { inode, content, inPlace } = head.change;
-    if (!content || inode !== stat?.inode) break;
-    if (laterBytes > content.sizeBytes) return true;
-    if (isOwnFile(head)) break;
-    laterBytes = inPlace?.offset ?? content.sizeBytes;
-  }
-  return false;
 }
 
 const SHARED_LOGS_MAX = 1_000;
