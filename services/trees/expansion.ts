@@ -16,8 +16,7 @@ import type { Stat, Volume } from "../volume/volume.js";
 import { TreeIntents } from "./intents.js";
 
 const PARALLEL = 16;
-/** The most paths that one call to the volume's thread stats. Other changes wait for it about a millisecond. */
-const SURVEY_PATHS = 125;
+const SURVEY_PATHS = 125; // other changes wait about a millisecond for the stats of so many paths
 export const ANYTHING: Precondition = { etag: undefined, ifRevision: undefined };
 
 type Between = Extract<SubtreeIntent, { target: FilePath }>;
