@@ -77,8 +77,8 @@ export class ContentSender {
     return { part: { case: "header", value } };
   }
 
-  async live(range: Range, skipsDigest = false): Promise<Several<DownloadMessage>> {
-    return (await this.whole(range)) ?? this.opened(range, skipsDigest);
+  async live(range: Range): Promise<Several<DownloadMessage>> {
+    return (await this.whole(range)) ?? this.opened(range);
   }
 
   /**
@@ -100,7 +100,7 @@ export class ContentSender {
     ];
   }
 
-  private async *opened(range: Range, skipsDigest: boolean): AsyncGenerator<DownloadMessage> {
+  private async *opened(range: Range): AsyncGenerator<DownloadMessage> {
     const { files, revisions, store } = this;
     const file = await files.open(range.path);
     await using _open = file.handle;
@@ -113,7 +113,7 @@ export class ContentSender {
     });
     const isWhole = to - from === info.sizeBytes;
     const digest = isWhole && !info.sha256 ? createHash("sha256") : undefined;
-    const bytes = new LiveBytes({ files, revisions, store }, file, from, to, markSingleUse, skipsDigest);
+    const bytes = new LiveBytes({ files, revisions, store }, file, from, to, markSingleUse);
     const sentBytes = yield* chunksOf(bytes, [from, to], range.call, digest);
     // Another program has truncated a file that is no revision. Clients would take a short download for damage.
     if (sentBytes < to - from) throw new ChangedDuringReadError(range.path);

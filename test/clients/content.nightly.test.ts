@@ -42,22 +42,6 @@ for (const [name, parts, says] of [
   });
 }
 
-test("I9: after a wrong digest, a download lets the service check the file, and throws what that finds", async (t) => {
-  const { fake, client } = await start(t);
-  fake.put("a", "abcdef");
-  const wrong = sends(fake, [chunk("abXdef", 0), trailer(fileInfo(fake, "a").sha256 as Uint8Array, 6)]);
-  fake.plant("ReadFile", wrong, (call) => {
-    assert.equal((call.request as { skipDigest: boolean }).skipDigest, false);
-    call.write(header(fake));
-    call.emit("error", fault(grpc.status.DATA_LOSS, "REVISION_CORRUPT", "does not match"));
-  });
-  await assert.rejects(collect(await client.download("a")), { reason: "REVISION_CORRUPT" });
-  fake.plant("ReadFile", wrong);
-  const download = await client.download("a");
-  fake.put("a", "newer!");
-  await assert.rejects(collect(download), { code: grpc.status.ABORTED, reason: "PRECONDITION_FAILED" });
-});
-
 test("a damaged part of a file is noticed by its CRC32C", async (t) => {
   const { fake, client } = await start(t);
   fake.put("a", "abcdefghij");

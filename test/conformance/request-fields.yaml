@@ -91,9 +91,6 @@ exceptions:
   - why: Only the command passes on the umask of its process. Programs set it through the generated stubs.
     clients: [python]
     fields: [ImportHeader.umask, StartTreeJobRequest.umask]
-  - why: The service digests each download for these clients. That costs time, and needs no second read after a mismatch.
-    clients: [go, python, java, rust]
-    fields: [ReadFileRequest.skip_digest]
   - why: Only the command compares each file of an archive with its digest.
     clients: [python]
     fields: [ExportTreeRequest.skip_digests]

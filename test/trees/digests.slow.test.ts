@@ -65,7 +65,7 @@ test("each way digests a byte only as often as the table says, and those of tree
   contentBytes = 4_000_000;
   fs.writeFileSync(`${dir}/one`, randomBytes(contentBytes));
   assert.deepEqual(await counted("put", `${dir}/one`, "one"), { loop: 1, threads: 0, command: 1 });
-  assert.deepEqual(await counted("get", "one", `${dir}/back`), { loop: 0, threads: 0, command: 1 });
+  assert.deepEqual(await counted("get", "one", `${dir}/back`), { loop: 1, threads: 0, command: 1 });
   assert.deepEqual(await counted("cp", "one", "two"), { loop: 1, threads: 0, command: 0 });
   assert.deepEqual(await counted("rm", "two"), { loop: 0, threads: 0, command: 0 });
   assert.deepEqual(await counted("restore", "two"), { loop: 1, threads: 0, command: 0 });

@@ -411,11 +411,7 @@ type ReadFileRequest struct {
 	// INVALID_ARGUMENT.
 	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	// The most bytes to send. Zero means up to the end. Negative is INVALID_ARGUMENT.
-	Limit int64 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	// For a caller that compares a whole live file with the SHA-256 in the header. The service then need not digest the
-	// file, too. After a mismatch, read the file again without this field: the service then tells damage from a change by
-	// another program, and reports it.
-	SkipDigest    bool `protobuf:"varint,6,opt,name=skip_digest,json=skipDigest,proto3" json:"skip_digest,omitempty"`
+	Limit         int64 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -483,13 +479,6 @@ func (x *ReadFileRequest) GetLimit() int64 {
 		return x.Limit
 	}
 	return 0
-}
-
-func (x *ReadFileRequest) GetSkipDigest() bool {
-	if x != nil {
-		return x.SkipDigest
-	}
-	return false
 }
 
 // A part of a download.
@@ -4236,15 +4225,13 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x11ListFilesResponse\x12+\n" +
 	"\x05files\x18\x01 \x03(\v2\x15.safefile.v1.FileInfoR\x05files\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x124\n" +
-	"\bleft_out\x18\x03 \x03(\v2\x19.safefile.v1.LeftOutEntryR\aleftOut\"\xa8\x01\n" +
+	"\bleft_out\x18\x03 \x03(\v2\x19.safefile.v1.LeftOutEntryR\aleftOut\"\x87\x01\n" +
 	"\x0fReadFileRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevision\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\x03R\x05limit\x12\x1f\n" +
-	"\vskip_digest\x18\x06 \x01(\bR\n" +
-	"skipDigest\"\xbc\x01\n" +
+	"\x05limit\x18\x05 \x01(\x03R\x05limit\"\xbc\x01\n" +
 	"\x10ReadFileResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +

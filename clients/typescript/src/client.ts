@@ -213,10 +213,8 @@ export class SafefileClient extends ChangeCalls {
   async download(path: string, options: ReadOptions = {}): Promise<Download> {
     checkPointKeys(options, "use history.download");
     const request = { volume: this.#volume(options), path, ...rangeOf(options) };
-    const start = (skipDigest = true) =>
-      this.#channel.serverStream(FileOpsService.method.readFile, { ...request, skipDigest });
-    const verified = () => this.#open(path, options, () => start(false));
-    return this.#open(path, options, start, { ...this.#resumption(path, options), verified });
+    const start = () => this.#channel.serverStream(FileOpsService.method.readFile, request);
+    return this.#open(path, options, start, this.#resumption(path, options));
   }
 
   /**

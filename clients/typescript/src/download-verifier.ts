@@ -20,8 +20,6 @@ export class DownloadVerifier {
   readonly sizeBytes: number;
   /** SHA-256 of the whole content, checked against the server's. Undefined before the end, and for a part of a file. */
   sha256: Uint8Array | undefined;
-  /** All bytes have come, but do not have the SHA-256 of the content. */
-  hasWrongDigest = false;
   /** The warnings of the header and, after the end, of the trailer. */
   warnings: readonly string[];
   readonly #path: string;
@@ -90,8 +88,7 @@ export class DownloadVerifier {
     const expected = trailer.sha256.length > 0 ? trailer.sha256 : this.#knownSha256;
     if (!this.#isDigested || expected.length === 0) return;
     const sha256 = this.#hash.digest();
-    this.hasWrongDigest = !sha256.equals(expected);
-    if (this.hasWrongDigest) throw broken(this.#path, "does not have the SHA-256 it came with");
+    if (!sha256.equals(expected)) throw broken(this.#path, "does not have the SHA-256 it came with");
     this.sha256 = sha256;
   }
 }

@@ -17,8 +17,6 @@ export interface Resumption {
   readonly retry: Retry;
   /** Opens a range of the same path. Revision 0 is the live file. */
   open(revision: bigint, range: { offset: number; limit: number }): Promise<Download>;
-  /** Set if the service was told not to digest the content. Opens the same again, and lets the service digest it. */
-  verified?(): Promise<Download>;
 }
 
 /**
@@ -195,31 +193,8 @@ export class Download implements AsyncIterable<Uint8Array> {
         if (data) yield data;
       }
       requireComplete(this.#verifier, this.#path);
-    } catch (error) {
-      if (this.#verifier.hasWrongDigest) await this.#explain();
-      throw error;
     } finally {
       this.cancel();
-    }
-  }
-
-  /** Has the service read the file itself, so that it reports damage (I9). Throws what it finds. */
-  async #explain(): Promise<void> {
-    if (!this.#resumption?.verified) return;
-    const again = await this.#resumption.verified().catch((error) => {
-      if (!(error instanceof SafefileError) || error.code !== Code.NOT_FOUND) throw error;
-    });
-    try {
-      if (!again || again.file?.etag !== this.file?.etag) {
-        const message = `${this.#path} was changed while it was read. Do not use what you received of it; read it again.`;
-        throw new SafefileError(Code.ABORTED, message, {
-          reason: "PRECONDITION_FAILED",
-          metadata: { path: this.#path },
-        });
-      }
-      for await (const _ of again);
-    } finally {
-      again?.cancel();
     }
   }
 

@@ -9,5 +9,5 @@ export const readFile =
     checkVolume(request.volume, volumeName);
     const range = rangeOf(request, context);
     const revision = checkPosition(request.revision, "revision");
-    return revision === 0 ? reading.live(range, request.skipDigest) : reading.revision(range, revision);
+    return revision === 0 ? reading.live(range) : reading.revision(range, revision);
   };

@@ -89,7 +89,7 @@ export async function inSurveys(
  */
 export class Files {
   constructor(
-    readonly volume: Volume,
+    private readonly volume: Volume,
     private readonly batons: Batons,
     private readonly heads: Heads,
     private readonly lineage: FileLineage,

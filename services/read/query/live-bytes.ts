@@ -39,8 +39,6 @@ export class LiveBytes {
     private readonly to: number,
     /** Gets each chunk that only the caller will hold. Chunks of the store may be shared with its caches. */
     private readonly handOver = (chunk: Uint8Array): Uint8Array => chunk,
-    /** The caller compares a whole revision with its digest. */
-    private readonly skipsDigest = false,
   ) {
     this.path = file.info.path as FilePath;
   }
@@ -52,10 +50,7 @@ export class LiveBytes {
       for await (const data of readHandle(cachedReader(handle), this.position, this.to)) yield this.handOver(data);
       return;
     }
-    // On a network volume, only this read can tell that a cache has given it outdated bytes.
-    const isLeftToCaller = this.skipsDigest && this.on.files.volume.kind === "local";
-    const isDigested = !isLeftToCaller && this.to - this.position === info.sizeBytes;
-    const digest = isDigested ? createHash("sha256") : undefined;
+    const digest = this.to - this.position === info.sizeBytes ? createHash("sha256") : undefined;
     for await (const data of this.chunks(info.sha256)) {
       if (!this.isProven) digest?.update(data);
       this.position += data.length;

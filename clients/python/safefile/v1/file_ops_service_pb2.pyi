@@ -72,20 +72,18 @@ class ListFilesResponse(_message.Message):
     def __init__(self, files: _Optional[_Iterable[_Union[_common_pb2.FileInfo, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., left_out: _Optional[_Iterable[_Union[LeftOutEntry, _Mapping]]] = ...) -> None: ...
 
 class ReadFileRequest(_message.Message):
-    __slots__ = ("volume", "path", "revision", "offset", "limit", "skip_digest")
+    __slots__ = ("volume", "path", "revision", "offset", "limit")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
-    SKIP_DIGEST_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     revision: int
     offset: int
     limit: int
-    skip_digest: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., offset: _Optional[int] = ..., limit: _Optional[int] = ..., skip_digest: _Optional[bool] = ...) -> None: ...
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., offset: _Optional[int] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class ReadFileResponse(_message.Message):
     __slots__ = ("header", "chunk", "trailer")

@@ -2970,11 +2970,6 @@ pub struct ReadFileRequest {
     /// The most bytes to send. Zero means up to the end. Negative is INVALID_ARGUMENT.
     #[prost(int64, tag="5")]
     pub limit: i64,
-    /// For a caller that compares a whole live file with the SHA-256 in the header. The service then need not digest the
-    /// file, too. After a mismatch, read the file again without this field: the service then tells damage from a change by
-    /// another program, and reports it.
-    #[prost(bool, tag="6")]
-    pub skip_digest: bool,
 }
 /// A part of a download.
 #[derive(Clone, PartialEq, ::prost::Message)]
