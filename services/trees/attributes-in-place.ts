@@ -34,6 +34,6 @@ export async function stageAttributes(volume: Volume, workDir: WorkDir, { intent
     return void (await assertClosed(volume, path, REFUSES_LINK));
   const attributes = toPlanned({ ...content, mtimeNs: isDated ? mtimeNs : undefined });
   // A new time would hide a write that has kept the size, so the last check then demands an unchanged file.
-  await workDir.plan.add("put", [path, number, seenOf(stat, !isDated), null, attributes]);
+  workDir.plan.add("put", [path, number, seenOf(stat, !isDated), null, attributes]);
   return { content, inode: stat.inode, mtimeNs };
 }

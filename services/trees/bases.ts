@@ -3,9 +3,11 @@
  * (user-visible) entry and the head, the newest revision in the history. A real transaction has first claimed its
  * trees, which keeps other writers out. A validate-only transaction has not.
  */
+import { type BulkBackupCheck } from "../history/store/stored-heads.js";
+import { changesWithCopies, type PackedCopy } from "../history/store/packed-copies.js";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
-import { isDelta, type PackedBody } from "../history/packs/pack.js";
+import { type PackedBody } from "../history/packs/pack.js";
 import { allOf, eachOf } from "../model/async/each.js";
 import { type Content, sameBytes } from "../model/content.js";
 import type { TreeIntent } from "../model/large-change.js";
@@ -19,8 +21,7 @@ import { type LiveProbe, VolumeFiller } from "../volume/fill/filler.js";
 import { readAnyway } from "../volume/scan/consistent-read.js";
 import { isProven } from "../volume/unchanged.js";
 import { type Direction, type DryRunCache, type RestoredEntry, type Stat, unless } from "../volume/volume.js";
-import type { BackupCheck } from "../write/pipeline/backup-check.js";
-import { lacksHardLink } from "../write/pipeline/replaced-hard-link.js";
+import { isLinked, lacksHardLink } from "../write/pipeline/replaced-hard-link.js";
 import type { TreeDependencies } from "./dependencies.js";
 
 /** The largest content that is read in one piece and kept in memory until it is written to a pack (a history file). */
@@ -40,7 +41,7 @@ export interface TreeBase {
   /**
    * The record of the head. If the trees are claimed, it is loaded only for a file or link, and only if it is readable.
    */
-  readonly head: (Head & { readonly body?: PackedBody }) | undefined;
+  readonly head: (Head & { readonly body?: PackedBody; readonly copy?: PackedCopy | undefined }) | undefined;
   readonly stat: Stat | undefined;
   /** Whether the live entry still matches the newest revision (the head). */
   readonly isHead: boolean;
@@ -57,6 +58,12 @@ export interface CurrentFile {
 /** Whether the history lacks the live state of the path, which must then be saved as a revision first (I4). */
 export const isExternal = (base: TreeBase): boolean =>
   !base.isHead || base.head?.body === "lost" || base.lacksHardLink === true;
+
+/** The live file or link, if the history has it. */
+export function storedFileOf(base: TreeBase): CurrentFile | undefined {
+  const content = isExternal(base) ? undefined : base.head?.change.content;
+  return content && { content, bytes: content.link };
+}
 
 /** Whether `saved`, the live file, may well be the newest revision, which the history has lost or lacks a part of. */
 export const isStoredAgain = (base: TreeBase, saved: Content): boolean => {
@@ -104,12 +111,33 @@ interface Ahead extends PathToPrefetch, KnownHead {
   probe?: LiveProbe | undefined;
 }
 
+const hadContent = ({ entry, head }: KnownHead): boolean =>
+  head ? head.change.content !== undefined : entry?.type === "file" || entry?.type === "link";
+
+/**
+ * Whether the path holds no file or link, and has not changed. A directory without a revision is no change, since parent
+ * directories are created without one. But if the head is a directory and nothing is there, another program has removed it.
+ */
+function isStillEmpty(known: KnownHead, stat: Stat | undefined): boolean {
+  const hadDirectory = known.head ? known.head.change.kind === "MAKE_DIRECTORY" : known.entry?.type === "directory";
+  return !hadContent(known) && !hasContent(stat?.type) && !(hadDirectory && !stat);
+}
+
+/** The base that a probe shows; undefined if the live file needs a closer look. */
+function provenBase(path: FilePath, known: KnownHead, probe: LiveProbe | undefined): TreeBase | undefined {
+  if (!probe) return undefined;
+  const { entry, head } = known;
+  const { stat } = probe;
+  if (!stat || !hadContent(known)) return { path, entry, head, stat, isHead: isStillEmpty(known, stat) };
+  return head && equalsHead(entry, head, stat, probe.sha256) ? { path, entry, head, stat, isHead: true } : undefined;
+}
+
 /** Determines the state of paths before a transaction: the live entry, the newest revision, and whether they match. */
 export class Bases {
   /** The results of the last `prefetch`. */
   private readonly ahead = new Map<FilePath, Ahead>();
   private readonly verdicts: DryRunCache = new Map();
-  private readonly stored: BackupCheck;
+  private readonly stored: BulkBackupCheck;
 
   constructor(
     private readonly dependencies: TreeDependencies,
@@ -148,9 +176,20 @@ export class Bases {
 
   /** Checks that the service may change `path` (`Volume.dryRun`), unless `prefetch` has already shown that. */
   dryRun(path: FilePath, direction: Direction, restoredEntry?: RestoredEntry): Promise<void> | undefined {
-    const ahead = this.ahead.get(path);
-    if (ahead?.direction === direction && ahead.probe?.isChangeable) return undefined;
+    if (this.changeable(path, direction)) return undefined;
     return this.dependencies.volume.dryRun(path, direction, { verdicts: this.verdicts, restoredEntry });
+  }
+
+  /** The probe of `path`, if it has shown that `dryRun` would succeed. */
+  changeable(path: FilePath, direction: Direction): LiveProbe | undefined {
+    const ahead = this.ahead.get(path);
+    return ahead?.direction === direction && ahead.probe?.isChangeable ? ahead.probe : undefined;
+  }
+
+  /** `of`, if what `prefetch` has found is enough. */
+  known(path: FilePath, isMissing = false): TreeBase | undefined {
+    const ahead = this.ahead.get(path);
+    return ahead && provenBase(path, ahead, isMissing ? NOTHING_THERE : ahead.probe);
   }
 
   /** Whether the live file has the flag "no dump". */
@@ -170,18 +209,10 @@ export class Bases {
   async of(path: FilePath, isMissing = false, etag?: string, isOnlyRead = false): Promise<TreeBase> {
     const { volume, heads, limits } = this.dependencies;
     const ahead = this.ahead.get(path);
-    const { entry, head } = ahead ?? (await this.headsOf([path], 1))[0]!;
-    const hadContent = head ? head.change.content !== undefined : entry?.type === "file" || entry?.type === "link";
-    const hadDirectory = head ? head.change.kind === "MAKE_DIRECTORY" : entry?.type === "directory";
-    // Whether the path has not changed, given that it holds no file or link now and held none at its head. A directory
-    // without a revision is no change, since parent directories are created without one. But if the head is a directory
-    // and nothing is there, another program has removed it.
-    const isStillEmpty = (stat: Stat | undefined) => !hadContent && !hasContent(stat?.type) && !(hadDirectory && !stat);
-    const probe = isMissing ? NOTHING_THERE : ahead?.probe;
-    if (probe && !(hadContent && probe.stat))
-      return { path, entry, head, stat: probe.stat, isHead: isStillEmpty(probe.stat) };
-    if (probe?.stat && head && equalsHead(entry, head, probe.stat, probe.sha256))
-      return { path, entry, head, stat: probe.stat, isHead: true };
+    const known = ahead ?? (await this.headsOf([path], 1))[0]!;
+    const proven = provenBase(path, known, isMissing ? NOTHING_THERE : ahead?.probe);
+    if (proven) return proven;
+    const { entry, head } = known;
     const untilMs = performance.now() + limits.baseSettleMs;
     for (let attempts = 1; ; attempts++) {
       const found = await unless(["ENOENT"], volume.find(path));
@@ -189,11 +220,11 @@ export class Bases {
       const stat = found?.stat;
       if (stat && head && equalsHead(entry, head, stat)) return { path, entry, head, stat, isHead: true };
       const needsProof = !isOnlyRead || (stat && etag === outsideEtagOf(stat, head));
-      const isHead = hadContent
+      const isHead = hadContent(known)
         ? Boolean(live && head && (await heads.isLive(head, live, stat, needsProof)))
-        : isStillEmpty(stat);
+        : isStillEmpty(known, stat);
       // A network volume's cache may be stale. Unless the file matches the head, refresh the cache and check again.
-      const isSure = volume.kind === "local" || (isHead && hadContent);
+      const isSure = volume.kind === "local" || (isHead && hadContent(known));
       const isOld = !isSure && !isHead && head && performance.now() < untilMs && (await heads.isFromBefore(head, stat));
       if (isSure || (attempts > 1 && !isOld)) return { path, entry, head, stat, isHead };
       if (attempts > 1) await sleep(SETTLE_STEP_MS);
@@ -207,7 +238,7 @@ export class Bases {
       return await allOf(paths.map(async (path) => ({ entry: undefined, head: await revisions.head(path) })));
     const entries = await archive.headsOf(paths);
     const withContent = entries.map((entry) => (entry?.type === "file" || entry?.type === "link" ? entry : undefined));
-    const heads = await archive.reader().changes(withContent);
+    const heads: KnownHead["head"][] = await changesWithCopies(archive.reader(), withContent);
     const missed = [...heads.keys()].filter((at) => withContent[at] && !heads[at]);
     await eachOf(missed, parallel, async (at) => {
       // If the head's record is damaged, the live file is saved as if another program had written it (I18).
@@ -217,9 +248,6 @@ export class Bases {
         return undefined;
       });
     });
-    await archive
-      .layoutsOf()
-      .readAhead(withContent.filter((_, at) => heads[at] && isDelta(heads[at].body)) as HeadEntry[]);
     return entries.map((entry, at) => ({ entry, head: heads[at] }));
   }
 
@@ -235,12 +263,20 @@ export class Bases {
     return isLacking ? { ...base, lacksHardLink: true } : base;
   }
 
+  /** The stored copies of those bases that `checked` would return as they are. It may leave any out. */
+  soundAmong(all: readonly { readonly base: TreeBase; readonly intent: TreeIntent }[]): Promise<Set<PackedCopy>> {
+    const copies: PackedCopy[] = [];
+    for (const { base, intent } of all)
+      if (base.head?.copy && base.stat && !isExternal(base) && !isLinked(intent, base.stat)) copies.push(base.head.copy);
+    return this.stored.soundAmong(copies);
+  }
+
   /** The content of a base that is a file or link. Reads the live entry if the history lacks it. */
   async holding(base: TreeBase): Promise<CurrentFile> {
     const { volume } = this.dependencies;
-    const { path, head } = base;
-    if (!isExternal(base) && head?.change.content)
-      return { content: head.change.content, bytes: head.change.content.link };
+    const { path } = base;
+    const stored = storedFileOf(base);
+    if (stored) return stored;
     const read = async () => {
       await using live = await volume.locate(path);
       // A large file is only hashed here. Packing reads it again, and verifies the bytes against this digest.

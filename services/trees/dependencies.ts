@@ -1,3 +1,4 @@
+import { type StoredHeads } from "../history/store/stored-heads.js";
 import type { Claims } from "../history/claims/claims.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
 import type { History } from "../history/history.js";
@@ -9,7 +10,6 @@ import type { Revisions } from "../read/query/revisions.js";
 import type { CommitPauses } from "../read/query/state/commit-pauses.js";
 import type { Clock } from "../storage/protocol/clock.js";
 import type { Fence } from "../storage/protocol/fence.js";
-import type { BackupChecks } from "../write/pipeline/backup-check.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import type { LastEntryAt } from "../write/pipeline/last-entry.js";
 import type { Observer, Pipeline } from "../write/pipeline/pipeline.js";
@@ -17,7 +17,7 @@ import type { Observer, Pipeline } from "../write/pipeline/pipeline.js";
 /** What large transactions work with. */
 export interface TreeDependencies extends HistoryDependencies {
   readonly limits: HistoryDependencies["limits"] & { readonly uploadBytesMax: number; readonly baseSettleMs: number };
-  readonly backups: BackupChecks;
+  readonly backups: Pick<StoredHeads, "begin">;
   readonly claims: Claims;
   readonly history: History;
   readonly index: Index;

@@ -22,7 +22,7 @@ import { Bases } from "./bases.js";
 import { LargeCommit } from "./commit.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { Drafts } from "./drafts.js";
-import { Execution, PATHS_PARALLEL } from "./execution.js";
+import { BatchWriter, PATHS_PARALLEL } from "./batch-writer.js";
 import type { TreeIntents } from "./intents.js";
 import { checkPlan } from "./last-check.js";
 import { Packing } from "./packing.js";
@@ -57,7 +57,7 @@ export class LargeAttempt {
    */
   caveats: Pick<TargetDirectories, "unowned" | "stripped" | "changes" | "warnings"> | undefined;
   named: Receipt["named"];
-  /** Moved files that were staged as copies; see `Execution`. */
+  /** Moved files that were staged as copies; see `BatchWriter`. */
   copied: readonly Identified[] = [];
   forOldNames: readonly Identified[] = [];
   private committing: LargeCommit | undefined;
@@ -123,16 +123,16 @@ export class LargeAttempt {
     const staging = new Staging(dependencies, operation, sources, targetDirs, BigInt(header.timeMs) * 1_000_000n);
     const packing = new Packing(dependencies, manifest, drafts, targetDirs, `${home}/copy`, signal);
     await eachOf(intents.checks, PATHS_PARALLEL, (check) => survey.check(check));
-    const execution = new Execution(intents, workDir, dependencies, { bases, targetDirs, survey, staging, packing });
-    await execution.run(async (doneCount) => {
+    const writer = new BatchWriter(intents, workDir, dependencies, { bases, targetDirs, survey, staging, packing });
+    await writer.run(async (doneCount) => {
       this.report({ stage: "execute", doneCount, pathCount: intents.all.length });
       signal.throwIfAborted();
       if (performance.now() > this.polledMs + POLL_MS) await this.assertHeld();
     });
     this.caveats = targetDirs;
-    this.copied = execution.copied;
-    this.forOldNames = execution.forOldNames;
-    for (const [path, timeNs] of change.directoryTimesNs ?? []) await workDir.plan.add("times", [path, String(timeNs)]);
+    this.copied = writer.copied;
+    this.forOldNames = writer.forOldNames;
+    for (const [path, timeNs] of change.directoryTimesNs ?? []) workDir.plan.add("times", [path, String(timeNs)]);
     const pages = await workDir.plan.end();
     const receipt = await drafts.end();
     this.named = drafts.named;

@@ -36,7 +36,7 @@ import { Bases } from "./bases.js";
 import { cool } from "./cooling.js";
 import { treesOf } from "./cover.js";
 import type { TreeDependencies } from "./dependencies.js";
-import { PATHS_PARALLEL } from "./execution.js";
+import { PATHS_PARALLEL } from "./batch-writer.js";
 import { expand } from "./expansion.js";
 import type { TreeIntents } from "./intents.js";
 import { LargeAttempt } from "./large-attempt.js";

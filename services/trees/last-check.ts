@@ -15,7 +15,7 @@ import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume
 import { DisturbedError } from "../write/pipeline/disturbances.js";
 import { filesInUse, type TakenPath } from "../write/pipeline/files-in-use.js";
 import { yieldsToWriters } from "../write/pipeline/writers.js";
-import { PATHS_PARALLEL } from "./execution.js";
+import { PATHS_PARALLEL } from "./batch-writer.js";
 import type { TreeIntents } from "./intents.js";
 
 const PHASES = ["clear", "put", "gone"] as const;

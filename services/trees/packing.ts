@@ -13,14 +13,14 @@ import type { AddedBody } from "../history/packs/writer.js";
 import { isScattered } from "../history/store/layouts.js";
 import { headAfter } from "../history/writers/new-heads.js";
 import type { NewPack } from "../history/writers/new-pack.js";
-import { type Content, sameBytes } from "../model/content.js";
+import { type Content, type Digested, sameBytes } from "../model/content.js";
 import { DELTA_CONTENT_BYTES_MIN, type RevisionId } from "../model/delta.js";
 import { NO_OPERATION } from "../model/operation.js";
 import { isCreateOnly } from "../model/operation-request.js";
 import type { PathChange } from "../model/record.js";
 import { digestOf, readHandle } from "../storage/objects/store.js";
 import { timeAfter } from "../storage/protocol/clock.js";
-import { outsideSinceMs } from "../storage/protocol/heads.js";
+import { type Head, outsideSinceMs } from "../storage/protocol/heads.js";
 import { cancellable } from "../volume/cancellation.js";
 import { succeeded } from "../volume/volume.js";
 import { readLive } from "../write/pipeline/filling.js";
@@ -55,6 +55,18 @@ const revisionOf = (base: TreeBase): number => (base.entry?.revision ?? 0) + Num
 /** The runs of a delta that equals its base. */
 const wholeOf = ({ sizeBytes }: Content) => [{ source: undefined, offset: 0, length: sizeBytes }];
 
+const isWorthDelta = ({ sha256, sizeBytes = 0 }: Partial<Digested>): boolean => !!sha256 && sizeBytes >= DELTA_CONTENT_BYTES_MIN;
+
+/** The head that has the bytes of a new file: that of the file which is moved or copied, or the path's own. */
+function likeHeadOf({ origin, base }: Unit, { earlier, sha256 }: FileSource): TreeBase["head"] {
+  if (origin && !isExternal(origin)) return origin.head;
+  return earlier && sha256 && isHeadOf(base, earlier, { sha256 }) ? base.head : undefined;
+}
+
+const idOfHead = ({ record: { operation }, change: { path, revision } }: Head): RevisionId => ({ operation, path, revision });
+
+type OpenChange = { -readonly [Name in keyof PathChange]: PathChange[Name] };
+
 /** Puts the changes of a transaction into its packs. Calls of `add` must not overlap. */
 export class Packing {
   /**
@@ -88,33 +100,35 @@ export class Packing {
    * Finds a packed revision with the same bytes as the new file. The new revision can then reference those bytes
    * instead of storing them again.
    */
-  async deltaBaseOf({ origin, base }: Unit, given: FileSource): Promise<RevisionId | undefined> {
-    const { sha256, sizeBytes = 0, earlier, earlierBody } = given;
-    if (!sha256 || sizeBytes < DELTA_CONTENT_BYTES_MIN) return undefined;
-    const content = { sha256, sizeBytes };
-    const own = earlier && isHeadOf(base, earlier, content) ? base.head : undefined;
-    const head = origin && !isExternal(origin) ? origin.head : own;
-    const deltaBase = head
-      ? { operation: head.record.operation, path: head.change.path, revision: head.change.revision }
-      : earlier;
-    if (!deltaBase) return undefined;
+  async deltaBaseOf(unit: Unit, given: FileSource): Promise<RevisionId | undefined> {
+    const head = likeHeadOf(unit, given);
+    const id = head ? idOfHead(head) : given.earlier;
+    const isFit = id && (given.copy || !isWorthDelta(given) || (await this.isFit(id, head?.body ?? given.earlierBody, given)));
+    return isFit ? this.fitDeltaBaseOf(unit, given) : undefined;
+  }
+
+  /** `deltaBaseOf` for a source that has no such revision, or whose revision is known to be fit, as by `given.copy`. */
+  fitDeltaBaseOf(unit: Unit, given: FileSource): RevisionId | undefined {
+    if (!isWorthDelta(given)) return undefined;
+    const head = likeHeadOf(unit, given);
+    if (!head && given.earlier) this.uncertain.push(given.earlier);
+    return head ? idOfHead(head) : given.earlier;
+  }
+
+  /** Whether a revision has the bytes of `given`, none of them lost or scattered. */
+  private async isFit(id: RevisionId, known: PackedBody | undefined, given: FileSource): Promise<boolean> {
     const layouts = this.dependencies.archive.layoutsOf();
-    const isSound = async (body: PackedBody | undefined): Promise<boolean> => {
+    try {
+      const found = known ? undefined : await layouts.find(id);
+      const body = found && sameBytes(found.content.sha256, given.sha256!) ? found.body : known;
       if (!body || body === "lost") return false;
       const layout = isDelta(body) ? await layouts.of(body) : undefined;
-      return !layout || (layout.runs.every(({ source }) => source?.pack) && !isScattered(layout, content.sizeBytes));
-    };
-    try {
-      const found =
-        head || earlierBody ? { body: head ? head.body : earlierBody, content } : await layouts.find(deltaBase);
-      if (!found || !sameBytes(found.content.sha256, content.sha256) || !(await isSound(found.body))) return undefined;
+      return !layout || (layout.runs.every(({ source }) => source?.pack) && !isScattered(layout, given.sizeBytes!));
     } catch (error) {
       // The pack is damaged, or was replaced a moment ago. The bytes are then stored again.
       if (!isPackDamage(error)) throw error;
-      return undefined;
+      return false;
     }
-    if (!head) this.uncertain.push(deltaBase);
-    return deltaBase;
   }
 
   /** Whether a revision has these bytes. Its blocks are read, since the live file may be the last sound copy (I4). */
@@ -131,68 +145,69 @@ export class Packing {
   }
 
   async add({ unit, staged, external, movedExternal }: StagedUnit): Promise<void> {
-    const deltaBase = staged?.deltaBase;
+    const { targetDirs } = this;
     const { moved, intent, targetDir } = unit;
-    const newBytes = deltaBase || movedExternal ? 0 : (staged?.content.sizeBytes ?? 0);
+    const { path, movedFrom } = intent;
+    const newBytes = staged?.deltaBase || movedExternal ? 0 : (staged?.content.sizeBytes ?? 0);
     const keptBytes = (external?.content.sizeBytes ?? 0) + (movedExternal?.content.sizeBytes ?? 0);
     const pack = await this.drafts.packFor(newBytes + keptBytes);
     pack.expect(external || movedExternal ? 2 : 1);
-    const revision = revisionOf(unit.base) + 1;
     const kept = external && (await this.keep(pack, unit.base, external, intent.sameAs));
     const movedKept = moved && movedExternal && (await this.keep(pack, moved.base, movedExternal));
-    const depth = intent.movedFrom?.depth ?? 0;
-    if (moved)
-      await this.addChange(pack, moved, movedKept, undefined, { movedTo: { path: intent.path, revision, depth } });
-    // A hard-linked target is the source file itself, so record the content that was just saved for the source.
-    const content = (staged?.isLinked && movedKept?.content) || staged?.content;
-    // If this operation has just saved an external change of the source, that revision can be the delta base.
-    const found = unit.origin === unit.base ? kept : movedKept;
-    const isSame =
-      found &&
-      content &&
-      content.sizeBytes >= DELTA_CONTENT_BYTES_MIN &&
-      sameBytes(found.content.sha256, content.sha256);
-    const { operation } = this.drafts.header;
-    const from =
-      isSame && unit.origin ? { operation, path: unit.origin.path, revision: revisionOf(unit.origin) } : deltaBase;
-    const id = { operation, path: intent.path, revision };
-    const body = staged && content && (await this.bodyOf(pack, id, unit, content, from, staged));
-    const source = intent.source?.from === "revision" ? intent.source : undefined;
-    await this.addChange(
-      pack,
-      unit,
-      kept,
-      body,
-      {
-        content,
-        ...(staged && { inode: staged.inode, mtimeNs: staged.mtimeNs }),
-        ...(targetDir && { directoryMode: targetDir.mode, directoryRights: targetDir.rights }),
-        ...((staged || targetDir) && { kind: intent.kind, directoryBefore: unit.directoryBefore }),
-        ...(staged && { directoryMode: 0, directoryRights: undefined }),
-        ...(targetDir && { mtimeNs: intent.directoryTimeNs ?? 0n }),
-        sourceRevision: source?.revision ?? 0,
-        movedFrom: intent.movedFrom && { ...intent.movedFrom, revision: moved ? revisionOf(moved.base) : 0 },
-      },
-      staged?.ctimeNs,
-    );
+    const change = this.removalOf(unit, kept, await targetDirs.parentsFor(path));
+    if (moved) {
+      const away = this.removalOf(moved, movedKept, await targetDirs.parentsFor(moved.base.path));
+      away.movedTo = { path, revision: change.revision, depth: movedFrom?.depth ?? 0 };
+      if (movedKept) await pack.placeChunks();
+      this.addChange(pack, moved, away, undefined, movedKept);
+    }
+    if (movedFrom)
+      change.movedFrom = { path: movedFrom.path, depth: movedFrom.depth, revision: moved ? revisionOf(moved.base) : 0 };
+    if (staged || targetDir) {
+      change.kind = intent.kind;
+      change.directoryBefore = unit.directoryBefore;
+      change.directoryMode = targetDir?.mode ?? 0;
+      change.directoryRights = targetDir?.rights;
+      change.inode = staged?.inode ?? 0n;
+      change.mtimeNs = staged?.mtimeNs ?? intent.directoryTimeNs ?? 0n;
+    }
+    let body: AddedBody | undefined;
+    if (staged) {
+      const { source } = intent;
+      if (source?.from === "revision") change.sourceRevision = source.revision;
+      // A hard-linked target is the source file itself, so record the content that was just saved for the source.
+      const content = (staged.isLinked && movedKept?.content) || staged.content;
+      const id = { operation: this.drafts.header.operation, path, revision: change.revision };
+      const saved = unit.origin === unit.base ? kept : movedKept;
+      change.content = content;
+      body =
+        staged.deltaBase && !saved
+          ? pack.addWhole(id, staged.deltaBase, content.sizeBytes)
+          : await this.bodyOf(pack, id, unit, content, saved, staged);
+    }
+    if (kept || movedKept) await pack.placeChunks();
+    this.addChange(pack, unit, change, body, kept, staged?.ctimeNs);
   }
 
+  /** `saved` is the external change of the source that this operation has just saved. It can be the delta base. */
   private async bodyOf(
     pack: NewPack,
     id: RevisionId,
-    { base, intent }: Unit,
+    { base, intent, origin }: Unit,
     content: Content,
-    deltaBase: RevisionId | undefined,
+    saved: Kept | undefined,
     staged: StagedEntry,
   ) {
     const read = async function* () {
       yield* staged.read();
     };
     const { headDeltas } = this;
-    const similar = (await headDeltas.named(intent.deltaBasePath, content)) ?? base.entry;
+    const isSame = saved && origin && isWorthDelta(content) && sameBytes(saved.content.sha256, content.sha256);
+    const deltaBase = isSame ? { ...id, path: origin.path, revision: revisionOf(origin) } : staged.deltaBase;
+    const similar = (intent.deltaBasePath && (await headDeltas.named(intent.deltaBasePath, content))) || base.entry;
     const added = deltaBase
       ? await pack.addDelta(id, content, deltaBase, wholeOf(content), [])
-      : ((await headDeltas.add(pack, id, similar, content, read)) ??
+      : ((similar && (await headDeltas.add(pack, id, similar, content, read))) ??
         (await pack.addContent(content, read, false, staged.chunkList)));
     if (added instanceof Error) throw new ChangedMeanwhileError({ path: id.path });
     return added;
@@ -232,17 +247,13 @@ export class Packing {
     return { content: still, body: added };
   }
 
-  /** Adds a change record. By default it records a removal; `fields` overrides that for any other change. */
-  private async addChange(
-    pack: NewPack,
+  /** The record of a removal, which the caller turns into that of any other change. */
+  private removalOf(
     { intent, base, directoryBefore }: CheckedPath,
     kept: Kept | undefined,
-    body: AddedBody | undefined,
-    fields: Partial<PathChange>,
-    ctimeNs = 0n,
-  ): Promise<void> {
+    parents: Uint8Array | undefined,
+  ): OpenChange {
     const { path, entry, head, stat } = base;
-    const { header } = this.drafts;
     const before = revisionOf(base);
     const found = kept &&
       stat && {
@@ -250,7 +261,7 @@ export class Packing {
         mtimeNs: stat.mtimeNs,
         timeMs: outsideSinceMs(stat, entry && { record: entry }),
       };
-    const change: PathChange = {
+    const change: OpenChange = {
       path,
       kind: directoryBefore ? "REMOVE_DIRECTORY" : intent.kind,
       // The epoch is the path's fencing token, and must not decrease from one change to the next. The path's next
@@ -260,7 +271,6 @@ export class Packing {
       baseOperation: entry?.operation ?? NO_OPERATION,
       baseRevision: entry?.revision ?? 0,
       external: isExternal(base) ? (found ? { deleted: false, ...found } : { deleted: true }) : undefined,
-      ...(found && isStoredAgain(base, found.content) && { isStoredAgain: true }),
       revision: before + 1,
       content: undefined,
       createOnly: isCreateOnly(asIntent(intent)),
@@ -270,13 +280,27 @@ export class Packing {
       backupRevision: kept || (base.isHead && head) ? before : 0,
       directoryMode: directoryBefore?.mode ?? 0,
       directoryRights: directoryBefore?.rights,
-      parents: await this.targetDirs.parentsFor(path),
-      ...fields,
+      directoryBefore: undefined,
+      movedFrom: undefined,
+      movedTo: undefined,
+      parents,
     };
+    if (found && isStoredAgain(base, found.content)) change.isStoredAgain = true;
+    return change;
+  }
+
+  private addChange(
+    pack: NewPack,
+    { intent, base: { entry } }: CheckedPath,
+    change: PathChange,
+    body: AddedBody | undefined,
+    kept: Kept | undefined,
+    ctimeNs = 0n,
+  ): void {
+    const { header } = this.drafts;
     const record = { ...header, labels: intent.labels ?? header.labels, changes: [change] };
-    const packed = { record, generation: this.manifest.generation + 1 };
-    await pack.addPath(path, [packed], [], async (_, __, which) => (which === "body" ? body : kept?.body) as AddedBody);
-    this.drafts.note(change, { ...headAfter(this.manifest, entry, [packed]), ctimeNs });
+    pack.addChange(record, this.manifest.generation + 1, body, kept?.body);
+    this.drafts.note(change, { ...headAfter(this.manifest, entry, [{ record }]), ctimeNs });
     if (entry && entry.timeMs > this.newestMs && timeAfter(Date.now(), [entry.timeMs]) > entry.timeMs)
       this.newestMs = entry.timeMs;
   }

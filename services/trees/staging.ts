@@ -3,47 +3,39 @@
  * place after the commit. A `Unit` is the change of one path. Packs are the files of the history.
  */
 
+import { type DirectoryRights } from "../model/attributes/acl.js";
+import { type ChangeWithCopy } from "../history/store/packed-copies.js";
 import assert from "node:assert/strict";
+import { LRUCache } from "lru-cache";
+import { entriesAtMost } from "../model/cache-limit.js";
 import { createHash, hash } from "node:crypto";
 import { ChangedMeanwhileError, ChecksumMismatchError } from "../errors/index.js";
 import { seenOf } from "../history/claims/work-dir.js";
 import { WHOLE_BYTES_MAX as UNCHUNKED_BYTES_MAX } from "../history/packs/chunker.js";
-import { eachOf } from "../model/async/each.js";
 import type { ChunkList } from "../model/chunk-list.js";
 import { type Content, sameBytes, unsteadyIn } from "../model/content.js";
 import type { RevisionId } from "../model/delta.js";
 import { sameTarget } from "../model/link.js";
 import type { Operation } from "../model/operation-request.js";
-import { parentOf } from "../model/paths/path.js";
 import { spend } from "../model/spent-buffers.js";
 import { readHandle } from "../storage/objects/store.js";
 import { linkMoved } from "../storage/protocol/moved-files.js";
 import { cancellable } from "../volume/cancellation.js";
 import { type Made, VolumeFiller } from "../volume/fill/filler.js";
-import type { StageStep } from "../volume/fill/job.js";
 import type { Attributes, Handle, Stat } from "../volume/volume.js";
-import { stepAttributesOf } from "../volume/xattr-writes.js";
 import { writeChunks } from "../write/pipeline/filling.js";
 import { asksThePast, lastEntryOf } from "../write/pipeline/last-entry.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
-import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
-import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
+import { type FileRights, isUnowned, rightsKeyOf } from "../write/pipeline/rights.js";
+import { metadataWith, needsXattrs, stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
 import { stageAttributes } from "./attributes-in-place.js";
-import { type Bases, BUFFERED_BYTES_MAX, type CurrentFile, NO_BODY, type TreeBase } from "./bases.js";
+import { type Bases, BUFFERED_BYTES_MAX, type CurrentFile, isExternal, NO_BODY, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { Flushes, UNFLUSHED_BYTES_MAX } from "./flushes.js";
 import { canBeDeltaBase } from "./head-deltas.js";
-import { type ByteChunks, type ContentSources, type FileSource, gathered } from "./sources.js";
+import { type ByteChunks, type ContentSources, type FileSource, buffered } from "./sources.js";
 import { asIntent, type Unit } from "./survey.js";
 import type { TargetDirectories } from "./target-directories.js";
-
-/** Up to this size, a file is sent to the worker thread (`VolumeFiller`) in one piece. A larger one is streamed. */
-const WHOLE_BYTES_MAX = 1024 * 1024;
-/**
- * The size that a streamed file counts as in a batch: about one pack block. A batch is limited in bytes, so this limits
- * how many files are streamed at once. Too many streams would evict each other's blocks from the cache.
- */
-const STREAMED_BYTES = 512 * 1024;
 
 /** The new file or link of one path. */
 export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
@@ -63,119 +55,93 @@ export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   read(): ByteChunks;
 }
 
-/** A change that needs a staged file or link. `holding` is the content of the live file `unit.origin`. */
+/** A change that needs a staged file or link. */
 export interface StagingRequest {
   readonly unit: Unit;
+  /** The content of the live file `unit.origin`. */
   readonly holding: CurrentFile | undefined;
+  /** The record of the revision that is restored. */
+  readonly packed: ChangeWithCopy | undefined;
 }
 
-export type DeltaBaseOf = (unit: Unit, given: FileSource) => Promise<RevisionId | undefined>;
-
-type Wanted = FileRights & Pick<Attributes, "mtimeNs" | "isNoDump">;
+/** See `Packing`. */
+export interface DeltaBases {
+  deltaBaseOf(unit: Unit, given: FileSource): Promise<RevisionId | undefined>;
+  fitDeltaBaseOf(unit: Unit, given: FileSource): RevisionId | undefined;
+}
 
 /** A file that is about to be staged. */
-interface Planned extends StagingRequest {
+export interface PlannedFile {
+  readonly unit: Unit;
+  readonly holding: CurrentFile | undefined;
   /** The staged path, relative to `.safefile/`. */
   readonly name: string;
   readonly given: FileSource;
   readonly deltaBase: RevisionId | undefined;
-  /**
-   * Whether the file keeps its ctime when it is put into place. A rename changes the ctime, but a file inside a new
-   * directory is not renamed itself: only the directory is.
-   */
-  readonly keepsCtime: boolean;
-  /** The attributes to set. Undefined for a moved file, which is staged as a hard link. */
-  readonly wanted: Wanted | undefined;
+  /** Undefined for a moved file, which is staged as a hard link. */
+  readonly rights: FileRights | undefined;
 }
 
+/** The most results of `FilePermissions.ofFile` that are kept for one kind of directory. A tree has only a few. */
+const RIGHTS_KEPT_MAX = 256;
+
 /**
- * Creates the staged files and links of a transaction, reads them back, and applies the rules for contents and links.
- *
- * There are two ways to stage a file. The "filler" (`VolumeFiller`) stages many files in one round trip to a worker
- * thread. That is faster on a local volume, where the round trip costs more than a system call.
- *
- * The other way is by individual calls of `Volume`. Only those can run concurrently against a file server, stream a
- * large file, use reserved space, override the mode of a read-only directory or explain an error.
- *
- * Invariant: if the filler meets anything unusual, it leaves nothing of that file behind, and the file is staged again
- * by individual calls. This class chooses the attributes and verifies the result for both ways.
+ * Decides how each file of a transaction is staged, verifies the result, and applies the rules for contents and links.
+ * `BatchStaging` creates most files. The others are created here by single calls of `Volume`. Only those can run
+ * concurrently against a file server, stream a large file, use reserved space, override the mode of a read-only
+ * directory or explain an error.
  */
 export class Staging {
   private readonly filler: VolumeFiller | undefined;
-  private readonly wholeBytesMax: number;
+  /** By the rights of the directory, and then by `rightsKeyOf`. */
+  private readonly rights = new LRUCache<DirectoryRights, Map<string, FileRights>>(entriesAtMost(RIGHTS_KEPT_MAX));
   readonly flushes: Flushes;
 
   constructor(
     private readonly dependencies: TreeDependencies,
     private readonly operation: Operation,
-    private readonly sources: ContentSources,
+    readonly sources: ContentSources,
     private readonly targetDirs: TargetDirectories,
     private readonly nowNs: bigint,
   ) {
     this.filler = VolumeFiller.of(dependencies.volume);
-    this.wholeBytesMax = Math.min(
-      this.filler ? WHOLE_BYTES_MAX : BUFFERED_BYTES_MAX,
-      dependencies.limits.uploadBytesMax,
-    );
     this.flushes = new Flushes(dependencies.volume);
   }
 
-  /** How many bytes a unit counts towards the size of its staging batch. */
-  loadOf(unit: Unit): number {
-    const isStreamed = this.filler && !unit.moved && (sizeOf(unit) ?? 0) > this.wholeBytesMax;
-    return isStreamed ? STREAMED_BYTES : this.weightOf(unit);
-  }
-
-  /** The most bytes of a unit's content that `stage` keeps in memory. */
-  private weightOf(unit: Unit): number {
-    const sizeBytes = sizeOf(unit) ?? Infinity;
-    return Math.min(sizeBytes, sizeBytes <= this.wholeBytesMax && !unit.moved ? sizeBytes : BUFFERED_BYTES_MAX);
-  }
-
-  /**
-   * Stages a batch, and returns the entries by unit. Most files share one round trip to the filler's thread. The
-   * others, and all on a network volume, use individual calls, `parallel` files at once. A large file stays open in
-   * `held` until it is packed.
-   */
-  async stage(
-    orders: readonly StagingRequest[],
-    parallel: number,
-    deltaBaseOf: DeltaBaseOf,
-    held: AsyncDisposableStack,
-  ) {
-    const entries = new Map<Unit, StagedEntry>();
-    const whole = orders.map(({ unit }) => unit).filter((unit) => (sizeOf(unit) ?? 0) <= this.wholeBytesMax);
-    const sent = await this.sources.sentFor(whole, held);
-    const packed = await this.sources.revisionsFor(orders.map(({ unit }) => unit));
-    const accept = async (unit: Unit, entry: StagedEntry): Promise<void> => {
-      entries.set(unit, entry);
+  /** Plans a file. A link, and a change of attributes in place, are staged at once. */
+  async plan({ unit, holding, packed }: StagingRequest, packing: DeltaBases): Promise<PlannedFile | StagedEntry> {
+    const found = await this.sources.of(unit, holding, packed);
+    const { workDir } = this.targetDirs;
+    const keepsBytes = unit.intent.source?.from === "base" && holding && workDir;
+    const inPlace = keepsBytes && (await stageAttributes(this.dependencies.volume, workDir, unit, holding));
+    if (inPlace) {
+      const entry = { ...inPlace, deltaBase: await packing.deltaBaseOf(unit, found), read: found.read };
       this.targetDirs.changes.noteFile(unit.intent, unit.base.stat, { mode: entry.content.mode, inode: entry.inode });
-      if (this.hasRules(unit)) await this.checkRules(unit, entry.content, entry.read);
-    };
-    const finish = async (file: Planned, made?: Made): Promise<void> =>
-      await accept(file.unit, made ? await this.entryOf(file, made) : await this.byCalls(file, held));
-    const waiting: { file: Planned; step: StageStep }[] = [];
-    await eachOf(orders, parallel, async (order, at) => {
-      const { unit, holding } = order;
-      const given = await this.sources.of(unit, holding, sent.get(unit), packed.get(unit));
-      const { workDir } = this.targetDirs;
-      const keepsBytes = unit.intent.source?.from === "base" && holding && workDir;
-      const inPlace = keepsBytes && (await stageAttributes(this.dependencies.volume, workDir, unit, holding));
-      if (inPlace)
-        return await accept(unit, { ...inPlace, deltaBase: await deltaBaseOf(unit, given), read: given.read });
-      const name = await this.targetDirs.nameFor(unit.intent.path, seenOf(unit.base.stat));
-      const target = targetOf(unit, given);
-      if (target) return void entries.set(unit, await this.link(unit, name, target, given));
-      const file = await this.plan(order, name, given, await deltaBaseOf(unit, given), held);
-      const step = this.filler && this.stepOf(file);
-      if (step) waiting[at] = { file, step };
-      else await finish(file);
-    });
-    const inBulk = waiting.filter(Boolean);
-    const made = (await this.filler?.stage(inBulk.map(({ step }) => step))) ?? [];
-    await eachOf(inBulk, parallel, ({ file }, at) => finish(file, made[at]));
-    await this.flushes.add(made.flatMap((each) => (each?.sha256 ? each.stat.sizeBytes : [])));
-    return entries;
+      return await this.checked(unit, entry);
+    }
+    const name = this.nameFor(unit);
+    const target = targetOf(unit, found);
+    if (target) return await this.link(unit, name, target, found);
+    const deltaBase = await packing.deltaBaseOf(unit, found);
+    const rights = isLinked(unit) ? undefined : await this.rightsFor(unit, found);
+    const given = this.filler && found.sizeBytes === undefined ? await buffered(found, BUFFERED_BYTES_MAX) : found;
+    return { unit, holding, name, given, deltaBase, rights };
+  }
+
+  /** `plan` without a wait, for a file whose source is known, and whose rights are those of an earlier one. */
+  plainPlan({ unit, holding, packed }: StagingRequest, packing: DeltaBases): PlannedFile | undefined {
+    const given = unit.origin === unit.base ? undefined : this.sources.known(unit, holding, packed);
+    if (!given || given.attributes?.link) return undefined;
+    const mayHaveDeltaBase = given.earlier || (unit.origin && !isExternal(unit.origin));
+    if (mayHaveDeltaBase && !given.copy) return undefined;
+    const key = isLinked(unit) ? undefined : this.rightsKeyOf(unit, given);
+    const rights = key === undefined ? undefined : this.rights.get(unit.parent!.rights)?.get(key);
+    if (!rights && !isLinked(unit)) return undefined;
+    return { unit, holding, name: this.nameFor(unit), given, deltaBase: packing.fitDeltaBaseOf(unit, given), rights };
+  }
+
+  private nameFor({ intent, parent, base }: Unit): string {
+    return this.targetDirs.nameFor(intent.path, parent!, seenOf(base.stat));
   }
 
   /** Checks that the caller may replace, remove or move the symbolic links that the unit affects. */
@@ -200,34 +166,25 @@ export class Staging {
     else await this.checkRules(unit, given as Required<FileSource>, given.read);
   }
 
-  private async plan(
-    order: StagingRequest,
-    name: string,
-    found: FileSource,
-    deltaBase: RevisionId | undefined,
-    held: AsyncDisposableStack,
-  ): Promise<Planned> {
-    const { unit, holding } = order;
-    const keepsCtime = (await this.targetDirs.of(parentOf(unit.intent.path))).staged !== undefined;
-    const isLinked = holding && unit.moved?.base.stat && !unit.keepsOldName;
-    const wanted = isLinked ? undefined : await this.wantedFor(unit, found);
-    const bytesMax = this.weightOf(unit);
-    const isGathered = this.filler && !found.live && !found.bytes && (found.sizeBytes ?? 0) <= bytesMax;
-    // `owner` frees the content's buffer when the batch ends. If content rules (checks such as parsing the file) apply,
-    // leave that to the garbage collector: after a cancellation, the parser may still be reading the buffer.
-    const owner = this.hasRules(unit) ? undefined : held;
-    const given = isGathered ? await gathered(found, Math.min(bytesMax, this.wholeBytesMax), owner) : found;
-    return { unit, holding, name, given, deltaBase, keepsCtime, wanted };
+  private async rightsFor(unit: Unit, given: FileSource): Promise<FileRights> {
+    const { intent, base, parent } = unit;
+    const last = this.isMadeAgain(unit, given) ? await this.lastEntryAt(base) : undefined;
+    const circumstances = { options: this.operation, last, present: base.stat };
+    const { permissions, warnings } = this.targetDirs;
+    const rights = await permissions.ofFile(asIntent(intent), given.attributes, intent.mode, circumstances);
+    if (rights.closedText) warnings.add(`${intent.path} ${rights.closedText}`);
+    const key = this.rightsKeyOf(unit, given);
+    const kept = this.rights.get(parent!.rights) ?? new Map<string, FileRights>();
+    if (key !== undefined && kept.size < RIGHTS_KEPT_MAX) this.rights.set(parent!.rights, kept.set(key, rights));
+    return rights;
   }
 
-  private async wantedFor(unit: Unit, { attributes }: FileSource): Promise<Wanted> {
-    const { intent, base, isNoDump } = unit;
-    const isMadeAgain = !attributes && !base.stat && base.entry && asksThePast(intent, this.operation);
-    const last = isMadeAgain ? await this.lastEntryAt(base) : undefined;
-    const circumstances = { options: this.operation, last, present: base.stat };
-    const rights = await this.targetDirs.permissions.ofFile(asIntent(intent), attributes, intent.mode, circumstances);
-    if (rights.closedText) this.targetDirs.warnings.add(`${intent.path} ${rights.closedText}`);
-    return { ...rights, mtimeNs: this.mtimeOf(unit), isNoDump };
+  private rightsKeyOf(unit: Unit, given: FileSource): string | undefined {
+    return this.isMadeAgain(unit, given) ? undefined : rightsKeyOf(asIntent(unit.intent), given.attributes, unit.base.stat);
+  }
+
+  private isMadeAgain({ intent, base }: Unit, { attributes }: FileSource): boolean {
+    return !attributes && !base.stat && base.entry !== undefined && asksThePast(intent, this.operation);
   }
 
   private lastEntryAt({ head, entry }: TreeBase) {
@@ -238,77 +195,74 @@ export class Staging {
     return lastEntryOf(heads, newest());
   }
 
-  /** The filler's step for a file; undefined if the file is too large or has a flag, and so needs individual calls. */
-  private stepOf(file: Planned): StageStep | undefined {
-    const { unit, name: path, given, deltaBase, wanted } = file;
-    const { live: of, bytes, sizeBytes = Infinity } = given;
-    // Whether the filler must return the bytes. With a `deltaBase`, the pack needs none, but content rules may.
-    const isRead = !bytes && (!deltaBase || this.hasRules(unit));
-    if (!wanted)
-      return (
-        of && {
-          is: "hard link",
-          path,
-          of,
-          readBytes: isRead && sizeBytes <= BUFFERED_BYTES_MAX ? sizeBytes : undefined,
-        }
-      );
-    if (wanted.isNoDump) return undefined;
-    const attributes = stepAttributesOf(wanted);
-    const listsChunks = needsChunks(file, bytes?.length ?? sizeBytes);
-    if (bytes && bytes.length <= this.wholeBytesMax)
-      return { is: "file", path, offset: 0, bytes: [bytes], attributes, listsChunks };
-    return of && sizeBytes <= this.weightOf(unit)
-      ? { is: "copy", path, of, sizeBytes, attributes, isRead, listsChunks }
-      : undefined;
+  /** Whether `finish` has to read something. If not, `entryOf` is enough. */
+  needsReads({ unit, rights }: PlannedFile): boolean {
+    return (rights !== undefined && needsXattrs(this.dependencies.volume, rights)) || this.hasRules(unit);
   }
 
-  /** Verifies a staged file by what was read back from it, and builds its entry. */
-  private async entryOf(file: Planned, made: Made, chunks = file.given.read): Promise<StagedEntry> {
-    const { unit, given, deltaBase, wanted } = file;
-    const { intent } = unit;
-    const { stat, sha256, bytes = given.bytes, chunkList } = made;
-    const read = bytes ? () => [bytes] : chunks;
-    if (!wanted) {
-      const { path, stat: seen } = (unit.moved as NonNullable<Unit["moved"]>).base;
-      if (stat.inode !== seen?.inode) throw new ChangedMeanwhileError({ path });
-      const { content } = file.holding as CurrentFile;
-      return { content, inode: seen.inode, mtimeNs: seen.mtimeNs, isLinked: true, deltaBase, read };
+  /** `entryOf` for any file, and the check of its content. */
+  async finish(file: PlannedFile, made: Made, read: FileSource["read"]): Promise<StagedEntry> {
+    const { volume } = this.dependencies;
+    const found = file.rights && (await stagedMetadataOf(volume, volume.control(file.name), made.stat, file.rights));
+    const entry = this.entryOf(file, made, read, found);
+    if (!entry) throw await this.mismatch(file);
+    return await this.checked(file.unit, entry);
+  }
+
+  /** Builds the entry of a staged file from what was read back. Undefined if that is not the file that was meant. */
+  entryOf(
+    { unit, holding, name, given, deltaBase, rights }: PlannedFile,
+    { stat, sha256, chunkList }: Made,
+    read: FileSource["read"],
+    found = rights && metadataWith(stat, rights),
+  ): StagedEntry | undefined {
+    const { intent, moved } = unit;
+    const { sizeBytes, inode } = stat;
+    if (!rights || !found) {
+      const seen = moved?.base.stat;
+      if (inode !== seen?.inode) return undefined;
+      return { content: holding!.content, inode, mtimeNs: seen.mtimeNs, isLinked: true, deltaBase, read };
     }
     const expected = given.sha256 ?? hash("sha256", given.bytes as Uint8Array, "buffer");
-    if (!sha256 || !sameBytes(sha256, expected)) throw await this.mismatch(file);
-    const { volume } = this.dependencies;
-    const { metadata, isStripped } = await stagedMetadataOf(volume, volume.control(file.name), stat, wanted);
-    assert.equal(stat.mode, metadata.mode, "the staged file has another mode than asked for");
-    if (isUnowned(wanted.owner, stat.owner)) this.targetDirs.unowned.add(intent.path);
-    if (isStripped) this.targetDirs.stripped.add(intent.path);
-    const { sizeBytes, inode, mtimeNs } = stat;
-    const content: Content = {
-      ...{ sha256: expected, sizeBytes, ...metadata, body: NO_BODY },
-      ...unsteadyIn(given.attributes, expected),
-      ...(intent.hardLink && !intent.hardLink.of && { hardLink: inode }),
-    };
-    const ctimeNs = file.keepsCtime ? stat.ctimeNs : undefined;
-    const linkable = intent.hardLink && { name: file.name, wanted };
-    return { content, inode, mtimeNs, ctimeNs, deltaBase, chunkList, linkable, read };
+    if (!sha256 || !sameBytes(sha256, expected)) return undefined;
+    const { mode, specialBits, owner, xattrs, acl, systemXattrs } = found.metadata;
+    assert.equal(stat.mode, mode, "the staged file has another mode than asked for");
+    if (isUnowned(rights.owner, stat.owner)) this.targetDirs.unowned.add(intent.path);
+    if (found.isStripped) this.targetDirs.stripped.add(intent.path);
+    this.targetDirs.changes.noteFile(intent, unit.base.stat, stat);
+    const content: Content = Object.assign(
+      { sha256: expected, sizeBytes, mode, specialBits, owner, xattrs, acl, systemXattrs, body: NO_BODY },
+      unsteadyIn(given.attributes, expected),
+      intent.hardLink && !intent.hardLink.of ? { hardLink: inode } : undefined,
+    );
+    // A rename changes the ctime, but a file inside a new directory is not renamed itself: only the directory is.
+    const ctimeNs = unit.parent?.staged === undefined ? undefined : stat.ctimeNs;
+    const linkable = intent.hardLink && { name, wanted: rights };
+    return { content, inode, mtimeNs: stat.mtimeNs, ctimeNs, deltaBase, chunkList, linkable, read };
   }
 
-  /** Stages one file by individual calls of `Volume`, without the filler. */
-  private async byCalls(file: Planned, held: AsyncDisposableStack): Promise<StagedEntry> {
+  private async checked(unit: Unit, entry: StagedEntry): Promise<StagedEntry> {
+    if (this.hasRules(unit)) await this.checkRules(unit, entry.content, entry.read);
+    return entry;
+  }
+
+  /** Stages one file by single calls of `Volume`. A large file stays open in `held` until it is packed. */
+  async byCalls(file: PlannedFile, held: AsyncDisposableStack): Promise<StagedEntry> {
     const { volume } = this.dependencies;
     const { unit, given } = file;
     const name = volume.control(file.name);
     const { path, stat } = unit.moved?.base ?? {};
-    if (!file.wanted && path && stat && (await linkMoved(volume, { path, inode: stat.inode }, name)))
-      return await this.entryOf(file, { stat });
-    const wanted = file.wanted ?? (await this.wantedFor(unit, given));
+    if (!file.rights && path && stat && (await linkMoved(volume, { path, inode: stat.inode }, name)))
+      return await this.finish(file, { stat }, given.read);
+    const rights = file.rights ?? (await this.rightsFor(unit, given));
     await using own = new AsyncDisposableStack();
-    const handle = own.use(await volume.create(name, wanted.mode | 0o600));
+    const handle = own.use(await volume.create(name, rights.mode | 0o600));
+    const wanted = { ...rights, mtimeNs: this.mtimeOf(unit), isNoDump: unit.isNoDump };
     const { bytes, sha256, inspected } = await this.fill(file, handle, wanted);
-    const read = () => readHandle(handle, 0, inspected.stat.sizeBytes);
-    const entry = await this.entryOf({ ...file, wanted, given: { ...given, sha256 } }, { ...inspected, bytes }, read);
-    // Flush large files now. Otherwise the syncfs before the commit would take long, and stall other writers' fsyncs.
     const { sizeBytes } = inspected.stat;
+    const read = () => (bytes ? [bytes] : readHandle(handle, 0, sizeBytes));
+    const entry = await this.finish({ ...file, rights, given: { ...given, sha256 } }, inspected, read);
+    // Flush large files now. Otherwise the syncfs before the commit would take long, and stall other writers' fsyncs.
     if (!bytes && this.filler && sizeBytes <= UNFLUSHED_BYTES_MAX) await this.flushes.add([sizeBytes]);
     else if (!bytes || volume.kind === "network") await handle.sync();
     if (!bytes) held.use(own.move());
@@ -317,7 +271,7 @@ export class Staging {
 
   /** Writes the staged file and reads it back. Returns the expected `sha256`, and `bytes` if the content is small. */
   private async fill(
-    file: Planned,
+    file: PlannedFile,
     handle: Handle,
     wanted: Attributes,
   ): Promise<{ bytes?: Uint8Array; sha256: Uint8Array; inspected: Made }> {
@@ -353,12 +307,12 @@ export class Staging {
     return { sha256, inspected: await inspect(sizeBytes) };
   }
 
-  private mtimeOf({ intent: { mtimeNs }, origin }: Unit): bigint {
+  mtimeOf({ intent: { mtimeNs }, origin }: Unit): bigint {
     return (mtimeNs === "keep" ? origin?.stat?.mtimeNs : mtimeNs) ?? this.nowNs;
   }
 
   /** Whether content rules remain to be applied. `LargeTransactions.validate` has already checked uploads. */
-  private hasRules({ intent }: Unit): boolean {
+  hasRules({ intent }: Unit): boolean {
     const { contents } = this.dependencies;
     return contents?.rulesOf(asIntent(intent)) !== undefined && intent.source?.from !== "sent";
   }
@@ -398,7 +352,7 @@ export class Staging {
     return { content: made.content, inode: made.inode, mtimeNs: made.mtimeNs, read: () => [target] };
   }
 
-  private async mismatch({ unit: { intent, origin }, given }: Planned): Promise<Error> {
+  private async mismatch({ unit: { intent, origin }, given }: PlannedFile): Promise<Error> {
     const { path, source } = intent;
     // Read the source again with verification. If the store is corrupt, this throws and reports the pack (I9).
     if (given.readUndigested) for await (const _chunk of given.read()) this.operation.signal.throwIfAborted();
@@ -409,14 +363,11 @@ export class Staging {
 }
 
 /** Whether the pack will store a file in chunks, and not as a delta. */
-const needsChunks = ({ unit, deltaBase }: Planned, sizeBytes: number): boolean =>
+export const needsChunks = ({ unit, deltaBase }: PlannedFile, sizeBytes: number): boolean =>
   !deltaBase && sizeBytes > UNCHUNKED_BYTES_MAX && !canBeDeltaBase(unit.base.entry, sizeBytes);
 
 const targetOf = ({ intent: { source } }: Unit, { attributes }: FileSource): Uint8Array | undefined =>
   source?.from === "link" ? source.target : attributes?.link;
 
-/** The size of the new content; undefined if it is unknown until the content is read. */
-function sizeOf({ intent: { source }, origin }: Unit): number | undefined {
-  if (!source || source.from === "link") return 0;
-  return "sizeBytes" in source ? source.sizeBytes : origin?.stat?.sizeBytes;
-}
+/** Whether the unit's file is staged as a hard link, if the file system allows that. */
+const isLinked = ({ moved, keepsOldName }: Unit): boolean => moved?.base.stat !== undefined && !keepsOldName;

@@ -109,11 +109,13 @@ export class TargetDirectories {
   /** `PathChange.parents` for a path whose change has been staged. It stages no directory. */
   parentsFor(path: FilePath): Promise<Uint8Array | undefined> {
     const { known, untouched, volume } = this;
+    const kept = this.parents.get(parentOf(path));
+    if (kept) return kept;
     const read = (directory: FilePath) =>
       known.get(directory) ??
       untouched.get(directory) ??
       untouched.set(directory, volume.accessOf(directory)).get(directory)!;
-    const parents = this.parents.get(parentOf(path)) ?? parentsFor(path, read);
+    const parents = parentsFor(path, read);
     this.parents.set(parentOf(path), parents);
     return parents;
   }
@@ -122,12 +124,11 @@ export class TargetDirectories {
    * Returns the name under which to stage a new entry for `path`. Unless the parent is staged, too, this adds a rename
    * to the plan. `seen` identifies the existing entry that the rename is expected to replace.
    */
-  async nameFor(path: FilePath, seen: ObservedEntry): Promise<string> {
-    const { staged } = await this.of(parentOf(path));
+  nameFor(path: FilePath, { staged }: TargetDirectory, seen: ObservedEntry): string {
     if (staged !== undefined) return `${staged}/${baseNameOf(path)}`;
     if (!this.workDir) return "";
     const name = this.workDir.nextName();
-    await this.workDir.plan.add("put", [path, name, seen === "" && this.workDir.sparesNew ? "free" : seen]);
+    this.workDir.plan.add("put", [path, name, seen === "" && this.workDir.sparesNew ? "free" : seen]);
     return `${this.workDir.home}/put/${name}`;
   }
 
@@ -193,7 +194,7 @@ export class TargetDirectories {
     let { mode } = made;
     if (made.closedText) this.warnings.add(`${path} ${made.closedText}`);
     let rights = { ...made.rights, owner: intent?.owner ?? made.rights.owner };
-    const staged = await this.nameFor(path, "");
+    const staged = this.nameFor(path, parent, "");
     if (!this.workDir) return { staged, mode, rights };
     const name = volume.control(staged);
     await volume.makeDirectory(name, mode | OWN_BITS);

@@ -326,8 +326,9 @@ test("I12: the thread leaves what has changed since the look, and follows no lin
   assert.deepEqual(await filler.remove([{ ...steps[3]!, through: "missing/1" }]), [undefined]);
   assert.deepEqual(await filler.remove(steps), [undefined, undefined, undefined, "gone"]);
   assert.deepEqual(fs.readdirSync(at("d")).sort(), ["changed", "full"]);
-  const linked = await filler.stage([{ is: "hard link", path: "linked", of: "link/changed" as FilePath }]);
-  assert.deepEqual([linked, fs.existsSync(at(".safefile/linked"))], [[undefined], false]);
+  const link = ["linked", "link/changed" as FilePath, -1, 2, undefined, 0n, false] as const;
+  const { made } = await filler.stage([link], new Uint8Array());
+  assert.deepEqual([made, fs.existsSync(at(".safefile/linked"))], [[undefined], false]);
 });
 
 test("where hosts keep old names, a file that moves alone becomes a copy, and one in a directory stays the same", async (t) => {

@@ -123,17 +123,23 @@ export class PlanWriter {
     private readonly operation: OperationId,
   ) {}
 
-  async add<Each extends PlanPhase>(phase: Each, step: PlanSteps[Each]): Promise<void> {
-    if (this.open[phase].push(step) === STEPS_MAX) await this.write(phase);
+  add<Each extends PlanPhase>(phase: Each, step: PlanSteps[Each]): void {
+    this.open[phase].push(step);
+  }
+
+  /** Writes the pages that have at least `stepsMin` steps. */
+  async flush(stepsMin = STEPS_MAX): Promise<void> {
+    for (const phase of Object.keys(this.open) as PlanPhase[])
+      while (this.open[phase].length >= stepsMin) await this.write(phase);
   }
 
   async end(): Promise<Pages> {
-    for (const phase of Object.keys(this.open) as PlanPhase[]) if (this.open[phase].length > 0) await this.write(phase);
+    await this.flush(1);
     return this.pages;
   }
 
   private async write(phase: PlanPhase): Promise<void> {
-    const steps: readonly PlanSteps[PlanPhase][] = this.open[phase].splice(0);
+    const steps: readonly PlanSteps[PlanPhase][] = this.open[phase].splice(0, STEPS_MAX);
     const json = JSON.stringify(phase === "rights" ? (steps as RightsStep[]).map(storedRights) : steps);
     const name = this.volume.control(pageName(this.operation, phase, this.pages[phase]++));
     // Fsync the page only on a network volume. On a local one, the whole file system is synced before the commit.

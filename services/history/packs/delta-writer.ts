@@ -84,11 +84,21 @@ export class DeltaWriter {
     // Let later deltas absorb this one, unless it stands for a partially lost content (deltas/partial-content.ts).
     // Deltas against such a content must keep referring to it, so that they become readable if it is repaired.
     if (!isLostPart(delta.deltaBase) && !contentPack) this.added.set(keyOf(id), delta);
-    const key = [delta.deltaBase, id]
-      .map(({ path, revision }) => revisionKey(BY_HASH.prefixOf(path), revision))
-      .join("");
-    assert(this.table.set(key, toWire(RevisionIdSchema, encodeRevisionId(id))), "a revision borrows once");
+    this.list(id, delta.deltaBase);
     return delta;
+  }
+
+  /** `add` for a content that equals a base in another pack. No delta of this pack may have it as its base. */
+  addWhole(id: RevisionId, deltaBase: RevisionId, length: number): StoredDelta {
+    this.list(id, deltaBase);
+    return { deltaBase, runs: [{ source: undefined, offset: 0, length }] };
+  }
+
+  private list(id: RevisionId, deltaBase: RevisionId): void {
+    const own = BY_HASH.prefixOf(id.path);
+    const ofBase = deltaBase.path === id.path ? own : BY_HASH.prefixOf(deltaBase.path);
+    const key = revisionKey(ofBase, deltaBase.revision) + revisionKey(own, id.revision);
+    assert(this.table.set(key, toWire(RevisionIdSchema, encodeRevisionId(id))), "a revision borrows once");
   }
 
   /** The checksum and locations of the literal bytes of all deltas, so that they can be verified like one content. */

@@ -1,3 +1,5 @@
+import { type FilePath } from "../../model/paths/path.js";
+import { type CoveredRange, type PackedChange } from "./pack.js";
 import assert from "node:assert/strict";
 import { createHash, hash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
@@ -171,24 +173,46 @@ export class PackWriter implements AsyncDisposable {
     return await this.blocks.addContents(block);
   }
 
+  addWhole(id: RevisionId, deltaBase: RevisionId, sizeBytes: number): StoredDelta {
+    return this.deltas.addWhole(id, deltaBase, sizeBytes);
+  }
+
   /** Adds a path, once. */
   async addPath(packed: PackedPath<GivenBody>): Promise<void> {
+    await this.placeChunks();
+    const ofPath = this.beginPath(packed);
+    for (const change of packed.changes) await this.throttle.spend(this.addEntry(packed.path, ofPath, change));
+  }
+
+  /** `addPath` for a path with one change. After contents that `expect(1)` has not announced, call `placeChunks` first. */
+  addChange(path: FilePath, range: CoveredRange, change: PackedChange<GivenBody>): void {
+    this.addEntry(path, this.beginPath({ path, ranges: [range] }), change);
+  }
+
+  async placeChunks(): Promise<void> {
     await this.chunks.flush();
     this.chunks.areInOrder = false;
+  }
+
+  /** Returns the prefix of the path's keys. */
+  private beginPath(packed: Omit<PackedPath, "changes">): string {
     const ofPath = this.blocks.order.prefixOf(packed.path);
     assert(this.revisions.set(revisionKey(ofPath, 0), encodePath(packed)), "a pack has each path once");
-    for (const { record, body, externalBody, generation } of packed.changes) {
-      const [change, another] = record.changes;
-      assert(change?.path === packed.path && !another, "a packed record has only the change of its path");
-      const value = encodePackedChange({
-        record,
-        generation,
-        body: this.stored(body, change.content),
-        externalBody: this.stored(externalBody, change.external?.deleted ? undefined : change.external?.content),
-      });
-      assert(this.revisions.set(revisionKey(ofPath, change.revision), value), "a pack has each revision once");
-      await this.throttle.spend(value.length);
-    }
+    return ofPath;
+  }
+
+  /** Returns the size of the entry. */
+  private addEntry(path: FilePath, ofPath: string, { record, body, externalBody, generation }: PackedChange<GivenBody>) {
+    const change = record.changes[0];
+    assert(change?.path === path && record.changes.length === 1, "a packed record has only the change of its path");
+    const value = encodePackedChange({
+      record,
+      generation,
+      body: this.stored(body, change.content),
+      externalBody: this.stored(externalBody, change.external?.deleted ? undefined : change.external?.content),
+    });
+    assert(this.revisions.set(revisionKey(ofPath, change.revision), value), "a pack has each revision once");
+    return value.length;
   }
 
   addReceipt(record: OperationRecord): void {

@@ -15,7 +15,6 @@ import { heldIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 import type { StoredChange } from "../packs/stored-change.js";
 import type { Lookup } from "./tree-reader.js";
-import { TreeReader } from "./tree-reader.js";
 
 /** Where a run's bytes are: in a block or an object. Without `pack`, it stands for a delta base that is missing. */
 export interface ByteSource extends Pick<Piece, "object" | "deltaBase"> {
@@ -52,7 +51,7 @@ export interface RevisionPlace {
   readonly isLost: boolean;
 }
 
-interface Step {
+export interface Step {
   readonly place?: RevisionPlace | undefined;
   readonly deltaBase: RevisionId | undefined;
   readonly runs: readonly Run<ByteSource>[];
@@ -98,17 +97,6 @@ export class Layouts {
     return { place: step.place, ...(await this.from(step)) };
   }
 
-  /** Reads the delta chains of a batch of revisions together, for the calls that follow. */
-  async readAhead(ids: readonly RevisionId[]): Promise<void> {
-    const reader = new TreeReader(this.packs, this.manifest);
-    for (let open = ids, hops = 0; open.length > 0 && hops < HOPS_AHEAD_MAX; hops++) {
-      const wanted = open.filter((id) => !this.steps.has(stepKeyOf(id)));
-      const found = await reader.map(wanted, (id, lookup) => lookUpStep(lookup, id));
-      for (const [at, step] of found.entries()) if (step) this.steps.set(stepKeyOf(wanted[at]!), step);
-      open = found.flatMap((step) => step?.deltaBase ?? []);
-    }
-  }
-
   /** The pieces of a body; "lost" if any of its bytes are lost. Throws pack errors. */
   async piecesOf(body: PackedBody): Promise<readonly Piece[] | "lost"> {
     if (!isDelta(body)) return body;
@@ -150,24 +138,26 @@ export class Layouts {
 
 /**
  * `Layouts.piecesOf` within `TreeReader.map`. Undefined unless the chain is short and sound, and all bytes lie in blocks.
- * `onBase` is called for each delta base, with the pack that has its record.
+ * `onBase` is called for each delta base, with the pack that has its record. A caller that passes the same `begun` to
+ * each repetition goes on where it has waited, so its chain may have any length that `isScattered` allows.
  */
 export function lookUpPieces(
   lookup: Lookup,
   body: PackedBody,
   onBase?: (id: RevisionId, pack: PackRef) => void,
+  begun?: Step[],
 ): readonly Piece[] | undefined {
   if (body === "lost") return undefined;
   if (!isDelta(body)) return body.some(({ object }) => object) ? undefined : body;
-  let step: Step | undefined = stepOf(body);
-  const chain = [step.runs];
-  for (let id = step.deltaBase; id; id = step.deltaBase) {
-    step = chain.length <= HOPS_AHEAD_MAX ? lookUpStep(lookup, id) : undefined;
+  const chain = begun ?? [];
+  if (chain.length === 0) chain.push(stepOf(body));
+  for (let id = chain.at(-1)!.deltaBase; id; id = chain.at(-1)!.deltaBase) {
+    const step = chain.length <= (begun ? HOPS_MAX - 1 : HOPS_AHEAD_MAX) ? lookUpStep(lookup, id) : undefined;
     if (!step?.place) return undefined;
     onBase?.(id, step.place.pack);
-    chain.push(step.runs);
+    chain.push(step);
   }
-  const pieces = piecesIn(composeAll(chain));
+  const pieces = piecesIn(composeAll(chain.map(({ runs }) => runs)));
   return pieces?.some(({ object }) => object) ? undefined : pieces;
 }
 
@@ -224,7 +214,7 @@ export function piecesIn(runs: readonly Run<ByteSource>[]): Piece[] | undefined 
 
 /** The cache size that `isScattered` simulates. A real reader caches about twice as many blocks. */
 const BLOCKS_KEPT = 16;
-const HOPS_MAX = 256;
+export const HOPS_MAX = 256;
 /**
  * The most runs in a revision, since a reader holds them all in memory. `isScattered` allows more for large files,
  * because each block boundary also starts a run.

@@ -1,3 +1,7 @@
+import { type PackedCopy } from "./packed-copies.js";
+import { type PackFile } from "../packs/pack-file.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
+import { asHint } from "../../model/async/hint.js";
 import { eachOf } from "../../model/async/each.js";
 import { Emitter } from "../../model/async/emitter.js";
 import { type Content, sameBytes } from "../../model/content.js";
@@ -9,7 +13,7 @@ import type { Store } from "../../storage/objects/store.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import { cancellable } from "../../volume/cancellation.js";
 import type { BackupCheck, BackupChecks } from "../../write/pipeline/backup-check.js";
-import { BlockKind } from "../packs/block.js";
+import { type Block, BlockKind } from "../packs/block.js";
 import { keysOf } from "../packs/key-order.js";
 import { isDelta, type PackRef, type Piece } from "../packs/pack.js";
 import { bodySeenOf, isListedIn } from "../packs/packed-change.js";
@@ -28,6 +32,12 @@ const VERIFIED_MS_MAX = 14 * 24 * 3_600_000;
 /** Neighbouring records that are asked for together share a read. */
 const RECORDS_PARALLEL = 64;
 const BLOCKS_PARALLEL = 2;
+const BATCH_BLOCKS_PARALLEL = 32;
+
+export interface BulkBackupCheck extends BackupCheck {
+  /** The copies that are known to read back. `isSound` must judge the others, and reports their damage. */
+  soundAmong(copies: readonly PackedCopy[]): Promise<Set<PackedCopy>>;
+}
 
 interface Reading {
   /** Reads since this time of the monotonic clock are not repeated. */
@@ -57,7 +67,7 @@ export class StoredHeads implements BackupChecks {
     this.blocks = new CheckedBlocks(archive.packs);
   }
 
-  begin(signal: AbortSignal): BackupCheck {
+  begin(signal: AbortSignal): BulkBackupCheck {
     const reading = { sinceMs: performance.now() - FRESH_MS, signal };
     let leftBytes = this.readBytesMax;
     let soundMs: Promise<number> | undefined;
@@ -72,7 +82,45 @@ export class StoredHeads implements BackupChecks {
       }
       return await this.check({ operation, path, revision }, content, reading);
     };
-    return { isSound };
+    const soundAmong = async (copies: readonly PackedCopy[]): Promise<Set<PackedCopy>> => {
+      let sizeBytes = 0;
+      const read = copies.filter((copy) => {
+        const fits = sizeBytes + copy.sizeBytes <= leftBytes;
+        if (fits) sizeBytes += copy.sizeBytes;
+        return fits;
+      });
+      if (!(await asHint(this.areCopiesSound(read, reading)))) return new Set();
+      leftBytes -= sizeBytes;
+      return new Set(read);
+    };
+    return { isSound, soundAmong };
+  }
+
+  /** Reads each block of the records and the bytes once. */
+  private async areCopiesSound(copies: readonly PackedCopy[], { sinceMs, signal }: Reading): Promise<boolean> {
+    const files = new Map<PackRef, PackFile>();
+    const open = async (pack: PackRef) => files.set(pack, await this.archive.packs.file(pack)).get(pack)!;
+    const blocks = new Map<Block, PackFile>();
+    for (const { records, pieces } of copies) {
+      for (const { id, pack } of records) {
+        const file = files.get(pack) ?? (await open(pack));
+        const found = blocksOfRecord(file, id);
+        if (found.length === 0) return false;
+        for (const block of found) blocks.set(block, file);
+      }
+      for (const piece of pieces) {
+        const file = files.get(piece.pack) ?? (await open(piece.pack));
+        const block = file.blocks[piece.block];
+        if (block?.kind !== BlockKind.contents) return false;
+        blocks.set(block, file);
+      }
+      const yielded = yieldIfDue();
+      if (yielded) await yielded;
+    }
+    return await every([...blocks], BATCH_BLOCKS_PARALLEL, async ([block, file]) => {
+      signal.throwIfAborted();
+      return await this.blocks.isSound(file, block, sinceMs);
+    });
   }
 
   private isRecent(soundMs: number): boolean {
@@ -134,10 +182,9 @@ export class StoredHeads implements BackupChecks {
     return pieces !== undefined && (await this.arePiecesSound(pieces, reading));
   }
 
-  private async isRecordSound(pack: PackRef, { path, revision }: RevisionId, { sinceMs }: Reading): Promise<boolean> {
+  private async isRecordSound(pack: PackRef, id: RevisionId, { sinceMs }: Reading): Promise<boolean> {
     const file = await this.archive.packs.file(pack);
-    // A revision that another program made lies in the record of the next one.
-    const blocks = blocksWith(file.blocksOf(BlockKind.revisions), keysOf(file.order, path, revision, revision + 1));
+    const blocks = blocksOfRecord(file, id);
     for (const block of blocks) if (!(await this.blocks.isSound(file, block, sinceMs))) return false;
     return blocks.length > 0;
   }
@@ -154,6 +201,10 @@ export class StoredHeads implements BackupChecks {
     });
   }
 }
+
+/** A revision that another program made lies in the record of the next one. */
+const blocksOfRecord = (file: PackFile, { path, revision }: RevisionId): Block[] =>
+  blocksWith(file.blocksOf(BlockKind.revisions), keysOf(file.order, path, revision, revision + 1));
 
 /** Begins no further test after one has failed. */
 async function every<T>(items: readonly T[], parallel: number, test: (item: T) => Promise<boolean>): Promise<boolean> {

@@ -206,6 +206,12 @@ export class NewPack implements AsyncDisposable {
     return this.unlessDamaged(add());
   }
 
+  /** `addDelta` for a content that equals a base in another pack. */
+  addWhole(id: RevisionId, deltaBase: RevisionId, sizeBytes: number): AddedBody {
+    this.hasLoans = true;
+    return this.writer.addWhole(id, deltaBase, sizeBytes);
+  }
+
   /** Those of `packs` that this pack does not refer to. Call this after all paths. */
   unreferenced(packs: Iterable<ContentPack>): ContentPack[] {
     return [...packs].filter(({ name }) => !this.writer.contentPacks.has(name));
@@ -301,6 +307,22 @@ export class NewPack implements AsyncDisposable {
     for (const { first, last, isRemoved } of ranges) if (!isRemoved) this.counts.revisions += last - first + 1;
     this.facts.changes += kept.length;
     this.facts.hasGaps ||= removed.length > 0;
+  }
+
+  /** `addPath` for a path with one change, whose contents are added and placed (`PackWriter.addChange`). */
+  addChange(record: OperationRecord, generation: number, body?: AddedBody, externalBody?: AddedBody): void {
+    const range = revisionRangeOf(record);
+    const change = { record, generation, body: body ?? [], externalBody: externalBody ?? [] };
+    this.writer.addChange(changeIn(change).path, range, change);
+    this.operations.add(record.operation);
+    this.facts.logicalBytes += recordSizeOf(record);
+    this.facts.changes += 1;
+    if (range.first === 1) this.counts.paths += 1;
+    this.counts.revisions += range.last - range.first + 1;
+  }
+
+  placeChunks(): Promise<void> {
+    return this.writer.placeChunks();
   }
 
   /**

@@ -44,8 +44,9 @@ const threadsOf = (maxThreads: number, concurrentTasksPerWorker = 1): Threads =>
   });
 
 function send<Result>(threads: Threads, job: FillJob): Promise<Result> {
-  const steps: readonly FillStep[] = job.to === "fill" || job.to === "stage" ? job.steps : [];
+  const steps: readonly FillStep[] = job.to === "fill" ? job.steps : [];
   const buffers = steps.flatMap((step) => (step.is === "file" ? step.bytes.map(({ buffer }) => buffer) : []));
+  if (job.to === "stage") buffers.push(job.bytes.buffer);
   const result = threads.run<Result>(job, [...new Set(buffers)] as ArrayBuffer[]);
   // `stallDetector` reports a hung volume when calls take too long. Exempt "read back" jobs, which hash a whole large
   // file and so are slow even on a healthy volume.
@@ -91,7 +92,6 @@ export class Filler implements AsyncDisposable {
 export interface Made {
   readonly stat: Stat;
   readonly sha256?: Uint8Array | undefined;
-  readonly bytes?: Uint8Array | undefined;
   readonly chunkList?: ChunkList | undefined;
 }
 
@@ -116,7 +116,7 @@ const digestOf = (text: string | undefined): Buffer | undefined =>
   text === undefined ? undefined : Buffer.from(text, "latin1");
 
 const madeOf = (packed: PackedMade | undefined): Made | undefined =>
-  packed && { stat: unpackStat(packed[0]), sha256: digestOf(packed[1]), bytes: packed[2], chunkList: packed[3] };
+  packed && { stat: unpackStat(packed[0]), sha256: digestOf(packed[1]), chunkList: packed[2] };
 
 /**
  * Bulk file calls for a volume that is being served: a large transaction probes, stages or removes many entries in one
@@ -149,7 +149,7 @@ export class VolumeFiller {
   }
 
   async probe(steps: readonly ProbeStep[]): Promise<(LiveProbe | undefined)[]> {
-    return (await this.run<PackedProbe>({ to: "probe", ...this.directories, steps })).map(
+    return (await this.run<PackedProbe>({ to: "probe", ...this.directories, steps })).answers.map(
       (each) =>
         each && {
           stat: each[0] && unpackStat(each[0]),
@@ -160,18 +160,13 @@ export class VolumeFiller {
     );
   }
 
-  /** Writes staged files, without an fsync. The steps' `bytes` are copied, so the caller can still use them. */
-  async stage(given: readonly StageStep[]): Promise<(Made | undefined)[]> {
-    const parts = given.flatMap((step) => (step.is === "file" ? step.bytes : []));
-    const arena = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
-    let end = 0;
-    const copyOf = (part: Uint8Array): Uint8Array => {
-      arena.set(part, end);
-      end += part.length;
-      return arena.subarray(end - part.length, end);
-    };
-    const steps = given.map((step) => (step.is === "file" ? { ...step, bytes: step.bytes.map(copyOf) } : step));
-    return (await this.run<PackedMade>({ to: "stage", ...this.directories, steps })).map(madeOf);
+  /**
+   * Writes staged files, without an fsync. The buffer of `bytes` moves to the thread, and comes back in the result unless
+   * the whole job has failed.
+   */
+  async stage(steps: readonly StageStep[], bytes: Uint8Array) {
+    const answered = await this.run<PackedMade>({ to: "stage", ...this.directories, steps, bytes });
+    return { made: answered.answers.map(madeOf), bytes: answered.bytes };
   }
 
   /** `Handle.inspect` for a large file, off the event loop. Throws the reason of `signal`. */
@@ -181,13 +176,13 @@ export class VolumeFiller {
     // Listen on a derived signal. Many files share `signal`, and Node warns if a signal has over ten listeners.
     using _listener = addAbortListener(AbortSignal.any([signal]), () => Atomics.store(cancelled, 0, 1));
     const step = { fd: file.fd, sizeBytes, listsChunks, cancelled };
-    const [packed] = await this.run<PackedMade>({ to: "read back", steps: [step] });
+    const [packed] = (await this.run<PackedMade>({ to: "read back", steps: [step] })).answers;
     signal.throwIfAborted();
     return madeOf(packed);
   }
 
-  remove(steps: readonly Removal[]): Promise<(Removed | undefined)[]> {
-    return this.run({ to: "remove", ...this.directories, steps });
+  async remove(steps: readonly Removal[]): Promise<(Removed | undefined)[]> {
+    return (await this.run<Removed>({ to: "remove", ...this.directories, steps })).answers;
   }
 
   /**
@@ -195,8 +190,8 @@ export class VolumeFiller {
    * per-file calls. A failed write-back throws DurabilityError instead, because a fallback would hide the data loss
    * (I10).
    */
-  private async run<Answer>(job: FillJob): Promise<(Answer | undefined)[]> {
-    if (job.steps.length === 0) return [];
+  private async run<Answer>(job: FillJob): Promise<Answered<Answer>> {
+    if (job.steps.length === 0) return { answers: [] };
     // A worker cannot start if the process is out of descriptors or memory. Return no answers then, so that the caller
     // falls back to per-file calls, which may still work.
     const answered = await send<Answered<Answer>>(shared, job).catch(
@@ -204,6 +199,6 @@ export class VolumeFiller {
     );
     if (answered.lost) throw durabilityFailure(this.volume.onDurabilityError, answered.lost);
     fallbacks.get(this.volume)?.note(job, answered);
-    return answered.answers;
+    return answered;
   }
 }

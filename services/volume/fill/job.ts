@@ -26,8 +26,8 @@ export type FillStep = { readonly path: string } & (
       readonly mtimeNs: bigint;
       readonly systemXattrs?: Attributes["systemXattrs"];
     }
-  /** Creates a hard link to the file at `of`, and returns its first `readBytes` bytes. */
-  | { readonly is: "hard link"; readonly of: FilePath; readonly readBytes?: number | undefined }
+  /** Creates a hard link to the file at `of`. */
+  | { readonly is: "hard link"; readonly of: FilePath }
   /** Writes a part of a file. In a rebuild, offset 0 replaces an existing entry. The last part has the attributes. */
   | {
       readonly is: "file";
@@ -35,28 +35,29 @@ export type FillStep = { readonly path: string } & (
       readonly bytes: readonly Uint8Array[];
       readonly attributes?: Attributes | undefined;
     }
-  /** Only for staging: copies the first `sizeBytes` of the live file `of`. With `isRead`, it returns those bytes. */
-  | {
-      readonly is: "copy";
-      readonly of: FilePath;
-      readonly sizeBytes: number;
-      readonly attributes: Attributes;
-      readonly isRead: boolean;
-    }
   /** Removes a partly written file whose content cannot be completed. */
   | { readonly is: "nothing" }
 );
 
-/** The steps that stage a whole file. Their paths lie below `.safefile/`. */
-export type StageStep = FillStep & { readonly is: "file" | "copy" | "hard link"; readonly listsChunks?: boolean };
+export type StagedRights = Omit<Attributes, "mtimeNs">;
+
+/**
+ * Stages one file at `path`, below `.safefile/`. Its bytes are those at `offset` in the job's buffer, or those of the live
+ * file `of`. In that case they are put into the buffer, unless `offset` is negative. Without `rights`, the file becomes a
+ * hard link to `of`. Steps that share their `rights` cost less to send.
+ */
+export type StageStep = readonly [
+  path: string,
+  of: FilePath | undefined,
+  offset: number,
+  sizeBytes: number,
+  rights: StagedRights | undefined,
+  mtimeNs: bigint,
+  listsChunks: boolean,
+];
 
 /** The result of reading a staged file back, as a tuple for transfer between threads. A hard link has no digest. */
-export type PackedMade = readonly [
-  stat: PackedStat,
-  sha256: string | undefined,
-  bytes: Uint8Array | undefined,
-  chunkList?: ChunkList | undefined,
-];
+export type PackedMade = readonly [stat: PackedStat, sha256: string | undefined, chunkList?: ChunkList | undefined];
 
 /** Reads back a staged file that the caller has written, and keeps open. */
 export interface ReadBackStep {
@@ -127,13 +128,15 @@ export interface Answered<Answer> {
   cause?: string;
   /** The error of a call that may have lost written bytes. The job has ended there (I10). */
   readonly lost?: string;
+  /** The buffer of a "stage" job, which the thread hands back. */
+  bytes?: Uint8Array;
 }
 
 export type FillJob =
   | { readonly to: "fill"; readonly root: number; readonly steps: readonly FillStep[] }
   | { readonly to: "read back"; readonly steps: readonly [ReadBackStep] }
   | ({ readonly root: number; readonly control: number } & (
-      | { readonly to: "stage"; readonly steps: readonly StageStep[] }
+      | { readonly to: "stage"; readonly steps: readonly StageStep[]; readonly bytes: Uint8Array }
       | { readonly to: "probe"; readonly steps: readonly ProbeStep[] }
       | { readonly to: "remove"; readonly steps: readonly Removal[] }
     ));

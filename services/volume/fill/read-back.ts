@@ -27,7 +27,7 @@ export async function readBackFile({
     const taken = lister?.add(bytes, isEnd) ?? bytes;
     digest.update(taken);
     position += taken.length;
-    if (isEnd) return { answers: [[packStat(statOfSync(fd)), digest.digest("binary"), undefined, lister?.end()]] };
+    if (isEnd) return { answers: [[packStat(statOfSync(fd)), digest.digest("binary"), lister?.end()]] };
   }
   return { answers: [undefined] };
 }

@@ -2,12 +2,11 @@
 
 import { hash } from "node:crypto";
 import fs, { constants } from "node:fs";
-import { allowedForOwner } from "../../model/attributes/file-metadata.js";
+import { allowedForOwner, hasOnlyModeAndOwner } from "../../model/attributes/file-metadata.js";
 import { favoursGroup, withoutGroup } from "../../model/attributes/lost-group.js";
 import { hasSystemXattr, NO_XATTRS } from "../../model/attributes/xattrs.js";
 import { ChunkLister } from "../../model/chunk-list.js";
 import { baseNameOf } from "../../model/paths/path.js";
-import { freeBuffer } from "../../model/spent-buffers.js";
 import { unknownKind } from "../../model/unknown-kind.js";
 import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync, setXattrSync, type XattrHolder } from "../native.js";
 import { NOT_GIVEN } from "../pool.js";
@@ -26,7 +25,7 @@ import { type Attributes, codeOf, DurabilityError, type FileOwner, type Stat } f
 import { earlyWritesOf, lateWritesOf, modeAfter, NOT_ALLOWED, type XattrWrite } from "../xattr-writes.js";
 import { ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR, tryXattrsOfSync } from "../xattrs.js";
 import { call, tryCall } from "./at-calls.js";
-import type { Answered, Filled, FillJob, FillStep, PackedMade, StageStep } from "./job.js";
+import type { Answered, Filled, FillJob, FillStep, PackedMade, StagedRights, StageStep } from "./job.js";
 import { readBackFile } from "./read-back.js";
 import { SyncLiveTree, statIn } from "./sync-live.js";
 
@@ -56,7 +55,7 @@ export function carryOut(job: FillJob): unknown {
   if (job.to === "fill") return new SyncFill(job.root).run(job.steps);
   if (job.to === "read back") return readBackFile(job.steps[0]);
   using live = new SyncLiveTree(job.root, job.control);
-  if (job.to === "stage") return new SyncFill(job.control).stageAll(job.steps, live);
+  if (job.to === "stage") return new SyncFill(job.control).stageAll(job.steps, job.bytes, live);
   if (job.to === "probe") return answersTo(job.steps, (step) => live.probe(step));
   if (job.to === "remove") return answersTo(job.steps, (step) => live.remove(step));
   return unknownKind(job, "to");
@@ -105,11 +104,10 @@ class SyncFill {
     }
   }
 
-  stageAll(steps: readonly StageStep[], live: SyncLiveTree): Answered<PackedMade> {
+  stageAll(steps: readonly StageStep[], bytes: Uint8Array, live: SyncLiveTree): Answered<PackedMade> {
     try {
-      return answersTo(steps, (step) => this.stage(step, live));
+      return { ...answersTo(steps, (step) => this.stage(step, bytes, live)), bytes };
     } finally {
-      for (const step of steps) if (step.is === "file") step.bytes.forEach(freeBuffer);
       this.release();
     }
   }
@@ -118,13 +116,15 @@ class SyncFill {
    * Creates one staged entry, and fails if its name exists. In a case-insensitive directory, the existing entry could
    * be another file of the same transaction, which must not be replaced.
    */
-  private stage(step: StageStep, live: SyncLiveTree): PackedMade {
-    const [at, name] = this.locationOf(step);
-    if (step.is === "hard link") call("linkat", live.parentOf(step.of).fd, baseNameOf(step.of), at, name, 0);
-    const fd = step.is === "hard link" ? undefined : call("openat", at, name, CREATE, firstModeOf(step.attributes));
+  private stage(step: StageStep, bytes: Uint8Array, live: SyncLiveTree): PackedMade {
+    const [at, name] = this.locationOf(step[0]);
+    const of = step[1];
+    const rights = step[4];
+    if (!rights) call("linkat", live.parentOf(of!).fd, baseNameOf(of!), at, name, 0);
+    const fd = rights && call("openat", at, name, CREATE, firstModeOf(rights));
     try {
-      if (step.is === "hard link") return linked(at, name, step);
-      return withOpen(fd!, (to) => this.staged(to, step, live), closeDurably);
+      if (fd === undefined) return linked(at, name, step, bytes);
+      return withOpen(fd, (to) => this.staged(to, step, bytes, live), closeDurably);
     } catch (error) {
       tryCall("unlinkat", at, name, 0);
       throw error;
@@ -132,34 +132,33 @@ class SyncFill {
   }
 
   /** Fills a staged file and reads it back. */
-  private staged(fd: number, step: StageStep & { is: "file" | "copy" }, live: SyncLiveTree): PackedMade {
-    if (step.is === "file") write(fd, step.bytes, 0);
-    else live.withFile(step.of, (from) => copy(from, fd, step.sizeBytes));
-    const wanted = step.attributes as Attributes;
-    const stat = this.finish(fd, step.path, wanted.isGroupBound ? setGroup(fd, wanted) : wanted);
-    const [problem] = this.filled.problems.splice(0);
+  private staged(fd: number, step: StageStep, bytes: Uint8Array, live: SyncLiveTree): PackedMade {
+    const [path, of, offset, sizeBytes, rights, mtimeNs, listsChunks] = step;
+    if (of) live.withFile(of, (from) => copy(from, fd, sizeBytes));
+    else writeContentSync(fd, bytes.subarray(offset, offset + sizeBytes));
+    const stat = this.finish(fd, path, rights!.isGroupBound ? setGroup(fd, rights!) : rights!, mtimeNs);
+    const problem = this.filled.problems.splice(0)[0];
     if (problem) throw new Error(problem.why);
-    const bytes = readScratchSync(fd, stat.sizeBytes);
-    const isRead = step.is === "copy" && step.isRead;
-    const lister = step.listsChunks ? new ChunkLister(bytes.length) : undefined;
-    lister?.add(bytes, true);
-    return [packStat(stat), hash("sha256", bytes, "binary"), isRead ? new Uint8Array(bytes) : undefined, lister?.end()];
+    const back = readScratchSync(fd, stat.sizeBytes);
+    if (of && offset >= 0) bytes.set(back.subarray(0, sizeBytes), offset);
+    const lister = listsChunks ? new ChunkLister(back.length) : undefined;
+    lister?.add(back, true);
+    return [packStat(stat), hash("sha256", back, "binary"), lister?.end()];
   }
 
-  private locationOf({ path }: FillStep): [at: number, name: string] {
+  private locationOf(path: string): [at: number, name: string] {
     const slash = path.lastIndexOf("/");
     return [slash < 0 ? this.root : this.hold(path.slice(0, slash)), path.slice(slash + 1)];
   }
 
   private take(step: FillStep): void {
-    const [at, name] = this.locationOf(step);
+    const [at, name] = this.locationOf(step.path);
     if (step.is === "file") this.file(at, name, step);
     else if (step.is === "link") this.link(at, name, step);
     else if (step.is === "hard link") this.hardLink(at, name, step);
     else if (step.is === "directory") this.directory(at, name);
     else if (step.is === "rights") this.rights(at, name, step);
     else if (step.is === "nothing") unlessCode(["ENOENT"], () => call("unlinkat", at, name, 0));
-    else if (step.is === "copy") throw new TypeError("a copy can only be staged");
     else unknownKind(step, "is");
   }
 
@@ -262,7 +261,7 @@ class SyncFill {
       withOpen(opened, (fd) => {
         if (offset === 0 && at === this.root) removeAcl(fd, ACCESS_ACL_XATTR);
         write(fd, bytes, offset);
-        if (attributes) this.finish(fd, path, setGroup(fd, attributes));
+        if (attributes) this.finish(fd, path, setGroup(fd, attributes), attributes.mtimeNs);
       });
     } catch (error) {
       tryCall("unlinkat", at, name, 0);
@@ -270,8 +269,8 @@ class SyncFill {
     }
   }
 
-  private finish(fd: number, path: string, attributes: Attributes): Stat {
-    const { mode, mtimeNs, owner, acl } = attributes;
+  private finish(fd: number, path: string, attributes: StagedRights, mtimeNs: bigint): Stat {
+    const { mode, owner, acl } = attributes;
     const bits = modeAfter(mode, acl, this.setAll(fd, path, earlyWritesOf(attributes)));
     call("futimens", fd, timesOf(mtimeNs));
     const found = statOfSync(fd);
@@ -333,15 +332,15 @@ function setGroup<Of extends Pick<Attributes, "mode" | "acl" | "owner">>(fd: num
  * The mode to create a file with. No other user can enter the directories yet, so the final mode is safe. A file with
  * extended attributes starts at 0600, because setting them needs write permission.
  */
-const firstModeOf = (attributes: Attributes | undefined): number =>
-  attributes && !attributes.xattrs ? attributes.mode : 0o600;
+const firstModeOf = (attributes: StagedRights | undefined): number =>
+  attributes && hasOnlyModeAndOwner(attributes) && !attributes.isGroupBound ? attributes.mode : 0o600;
 
-function linked(at: number, name: string, { readBytes }: FillStep & { is: "hard link" }): PackedMade {
+function linked(at: number, name: string, [, , offset, sizeBytes]: StageStep, bytes: Uint8Array): PackedMade {
   const stat = statIn(at, name);
   if (stat?.type !== "file") throw new Error("it is no plain file");
-  const readAll = (fd: number) => new Uint8Array(readScratchSync(fd, readBytes as number));
-  const bytes = readBytes === undefined ? undefined : withOpen(call("openat", at, name, OPEN_PLAIN, 0), readAll);
-  return [packStat(stat), undefined, bytes];
+  const readAll = (fd: number) => bytes.fill(0, offset, offset + sizeBytes).set(readScratchSync(fd, sizeBytes), offset);
+  if (offset >= 0) withOpen(call("openat", at, name, OPEN_PLAIN, 0), readAll);
+  return [packStat(stat), undefined];
 }
 
 /**

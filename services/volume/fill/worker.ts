@@ -1,5 +1,6 @@
 /** A thread of `Filler`. Tinypool calls the default export for each job. */
 
+import { Tinypool } from "tinypool";
 import { assertOwnBuild } from "../../model/build.js";
 import type { FillJob } from "./job.js";
 
@@ -14,5 +15,7 @@ Error.stackTraceLimit = 0;
  */
 export default async function run(job: FillJob): Promise<unknown> {
   assertOwnBuild();
-  return (await import("./sync-fill.js")).carryOut(job);
+  const result = await (await import("./sync-fill.js")).carryOut(job);
+  if (job.to !== "stage") return result;
+  return Tinypool.move({ [Tinypool.transferableSymbol]: [job.bytes.buffer], [Tinypool.valueSymbol]: result } as never);
 }

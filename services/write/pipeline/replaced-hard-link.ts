@@ -19,9 +19,12 @@ const wasLinked = ({ linkedInode }: Replacing, stat: Stat): boolean =>
 export const withPlannedHardLink = (content: Content, intent: Replacing, stat: Stat | undefined): Content =>
   stat && !content.link && wasLinked(intent, stat) ? { hardLink: stat.inode, ...content } : content;
 
+/** Whether the file has another name, or had one when the change was planned. */
+export const isLinked = (intent: Replacing, stat: Stat): boolean => !!hardLinkOf(stat) || wasLinked(intent, stat);
+
 /** Whether a file that has the content of its head must be saved again, because the head lacks its hard link. */
 export async function lacksHardLink(volume: Volume, intent: Replacing, { change }: Head, stat: Stat): Promise<boolean> {
-  if (!hardLinkOf(stat) && !wasLinked(intent, stat)) return false;
+  if (!isLinked(intent, stat)) return false;
   if (change.content?.hardLink === stat.inode && change.mtimeNs === stat.mtimeNs) return false;
   // A full volume must let a file be deleted, and has no space for another copy (I20).
   if (mayUseReserve()) return false;

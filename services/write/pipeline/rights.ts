@@ -95,6 +95,18 @@ const isSameFile = ({ path, kind, source, owner }: IntentTarget): boolean =>
       ? kind === "MOVE"
       : source?.from === "base");
 
+/**
+ * All that `ofFile` makes of these arguments, as a text. Files of one operation with the same text, whose directories
+ * have the same rights, get the same result unless they have a `last` entry. Undefined if more has a say.
+ */
+export function rightsKeyOf(intent: Intent, source: FileMetadata | undefined, present: FileCircumstances["present"]) {
+  const { kind, mode, keepRights, owner } = intent;
+  if (intent.xattrs || (kind === "COPY" && present)) return undefined;
+  if (source && !(isWhollyRecorded(source) && hasOnlyModeAndOwner(source))) return undefined;
+  const copied = source && `${source.mode} ${source.owner.uid} ${source.owner.gid}`;
+  return `${kind} ${intent.source?.from} ${mode} ${keepRights} ${owner?.uid} ${owner?.gid} ${copied}`;
+}
+
 /** Whether the kernel has refused the owner or the group that an entry was to get. */
 export const isUnowned = (wanted: FileOwner | undefined, given: FileOwner): boolean =>
   wanted !== undefined && !sameOwner(wanted, given);

@@ -3,47 +3,51 @@
  * staged under a temporary name, and its revision is written into a pack of the history.
  */
 
+import { BATCH_BYTES, BatchStaging } from "./batch-staging.js";
 import { type MoveTarget, type Rename, seenOf } from "../history/claims/work-dir.js";
 import { eachOf } from "../model/async/each.js";
-import { sortedInSlices } from "../model/async/event-loop.js";
+import { mapInSlices, sortedInSlices, yieldIfDue } from "../model/async/event-loop.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Identified } from "../storage/protocol/moved-files.js";
 import type { Stat } from "../volume/volume.js";
 import { withPlannedHardLink } from "../write/pipeline/replaced-hard-link.js";
-import { type Bases, type CurrentFile, isExternal, type TreeBase } from "./bases.js";
+import { type Bases, type CurrentFile, isExternal, storedFileOf, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { StagedHardLinks } from "./hard-links.js";
 import type { TreeIntents } from "./intents.js";
 import type { Packing, StagedUnit } from "./packing.js";
-import type { StagedEntry, Staging, StagingRequest } from "./staging.js";
+import type { StagedEntry, Staging } from "./staging.js";
 import type { TreeSurvey, Unit } from "./survey.js";
 import type { TargetDirectories, WorkDir } from "./target-directories.js";
 
 export const PATHS_PARALLEL = 32;
-/** How many paths are checked in one batch, and how many of them do I/O concurrently. */
-const PACE = { paths: 128, parallel: PATHS_PARALLEL };
+/** How many paths are checked together, and how many of them make single calls at once. */
+const PACE = { paths: 256, parallel: PATHS_PARALLEL };
 /**
  * The pace while ordinary writes are running. Each step of such a write waits in the event loop for the current batch,
  * so smaller batches keep its latency low.
  */
 const PACE_BESIDE_OTHERS = { paths: 16, parallel: 4 };
 const OTHERS_MS = 1_000;
-/**
- * The bytes in a "trip", a group of files that is staged in one round trip to a worker thread. The limit bounds memory
- * and file descriptors: until a trip is packed, its small contents stay in memory and its large files stay open.
- */
-const TRIP_BYTES = 2 * 1024 * 1024;
 
-/** A path that has passed the checks of `TreeSurvey`. */
-type SurveyedUnit = Omit<StagedUnit, "staged"> & StagingRequest;
+/** A path that has passed the checks of `TreeSurvey`, with the live files that it needs. */
+interface Gathered extends Omit<StagedUnit, "staged"> {
+  readonly holding: CurrentFile | undefined;
+}
 
 const deepestFirst = ([left]: readonly [string, ...unknown[]], [right]: readonly [string, ...unknown[]]): number =>
   left < right ? 1 : -1;
 
-/** Checks, stages and packs each path of a transaction, and writes the plan of renames that will publish it. */
-export class Execution {
+/**
+ * Checks, stages and packs the paths of a transaction in batches, and writes the plan of renames that will publish it.
+ *
+ * A batch waits for all its paths together: for heads, records, probes, stored copies, contents, and the job that stages
+ * its files. In between, a *plain* path is handled without a wait. Any other takes the single calls for that step, which
+ * have the rare rules and the error messages, and joins the batch again for the next step.
+ */
+export class BatchWriter {
   /**
    * Moved files that could not be hard-linked and were staged as copies, each with its target and its original inode.
    */
@@ -54,11 +58,12 @@ export class Execution {
   readonly forOldNames: Identified[] = [];
   private readonly directories = { clear: [] as Rename[], gone: [] as Rename[] };
   private readonly hardLinks: StagedHardLinks;
+  private readonly batches: BatchStaging;
 
   constructor(
     private readonly intents: TreeIntents,
     private readonly workDir: WorkDir,
-    private readonly dependencies: Pick<TreeDependencies, "volume" | "pipeline">,
+    private readonly dependencies: TreeDependencies,
     private readonly steps: {
       bases: Bases;
       targetDirs: TargetDirectories;
@@ -68,9 +73,10 @@ export class Execution {
     },
   ) {
     this.hardLinks = new StagedHardLinks(dependencies.volume, workDir, steps.targetDirs.unowned);
+    this.batches = new BatchStaging(dependencies, steps.staging, steps.packing);
   }
 
-  /** Processes all intents. `onBatch` is called with the progress before each trip, and may throw to abort. */
+  /** Processes all intents. `onBatch` is called with the progress before each batch, and may throw to abort. */
   async run(onBatch: (doneCount: number) => Promise<void>): Promise<void> {
     const { plan } = this.workDir;
     const { all } = this.intents;
@@ -80,16 +86,19 @@ export class Execution {
     try {
       for (let next = 0; next < all.length; ) {
         const { paths, parallel } = this.pace;
-        const batch = all.slice(next, next + paths);
+        const units = await this.survey(all.slice(next, next + paths), parallel);
         next += paths;
-        for (const trip of this.tripsOf(await this.survey(batch, parallel))) {
-          // Pipelining: two trips are staged while a third is packed, so the disk is not idle at the end of a trip.
+        for (let from = 0; from < units.length; ) {
+          const batch = units.slice(from, this.endOfBatch(units, from));
+          from += batch.length;
+          const gathered = await this.gather(batch.filter((unit) => unit !== undefined), parallel);
+          // Pipelining: two batches are staged while a third is packed, so the disk is not idle at the end of a batch.
           await underWay.at(-2)?.staged;
           if (underWay.length === 3) await underWay.shift()?.packed;
           await onBatch(doneCount);
-          const carried = this.carry(trip, parallel / 2, packed);
+          const carried = this.carry(gathered, parallel / 2, packed);
           packed = carried.packed.then(() => {
-            doneCount += trip.length;
+            doneCount += batch.length;
           });
           packed.catch(() => undefined); // a later `await` reports it
           underWay.push({ staged: carried.staged, packed });
@@ -102,8 +111,8 @@ export class Execution {
     await onBatch(doneCount);
     for (const special of this.intents.specials.values()) await this.planSpecial(special);
     for (const phase of ["clear", "gone"] as const)
-      for (const step of await sortedInSlices(this.directories[phase], deepestFirst)) await plan.add(phase, step);
-    for (const step of await sortedInSlices(this.steps.targetDirs.late, deepestFirst)) await plan.add("rights", step);
+      for (const step of await sortedInSlices(this.directories[phase], deepestFirst)) plan.add(phase, step);
+    for (const step of await sortedInSlices(this.steps.targetDirs.late, deepestFirst)) plan.add("rights", step);
   }
 
   /**
@@ -115,80 +124,94 @@ export class Execution {
     return volume.kind === "local" && pipeline.wasUsedWithin(OTHERS_MS) ? PACE_BESIDE_OTHERS : PACE;
   }
 
-  /**
-   * Checks a batch, and reads the live files that the history lacks. An entry of the result is undefined if its intent
-   * needs no separate change, as for the source of a move.
-   */
-  private async survey(batch: readonly TreeIntent[], parallel: number): Promise<(SurveyedUnit | undefined)[]> {
-    const { bases, survey, staging } = this.steps;
+  /** An entry of the result is undefined if its intent needs no separate change, as for the source of a move. */
+  private async survey(intents: readonly TreeIntent[], parallel: number): Promise<(Unit | undefined)[]> {
+    const { survey } = this.steps;
+    await survey.prefetch(intents, parallel);
+    const units = await mapInSlices(intents, (intent) => (intent.isMovedAway ? undefined : survey.plainUnitOf(intent)));
+    const others = [...intents.keys()].filter((at) => !units[at] && !intents[at]!.isMovedAway);
+    await eachOf(others, parallel, async (at) => {
+      units[at] = await survey.unitOf(intents[at]!);
+    });
+    return units;
+  }
+
+  private endOfBatch(units: readonly (Unit | undefined)[], from: number): number {
+    let end = from;
+    for (let sizeBytes = 0; end < units.length && sizeBytes < BATCH_BYTES; end++)
+      if (units[end]) sizeBytes += this.batches.bytesOf(units[end]!);
+    return end;
+  }
+
+  /** Proves that the history has each live file that is destroyed, and reads those that it lacks (I4). */
+  private async gather(units: readonly Unit[], parallel: number): Promise<Gathered[]> {
+    const { bases, staging } = this.steps;
+    // A file that only gets other attributes keeps its bytes, as the source of a move does.
+    const sound = await bases.soundAmong(units.filter(({ base, origin }) => origin !== base));
+    const found = units.map((unit): Gathered | undefined => {
+      const { base, moved, origin } = unit;
+      staging.checkLinksBefore(unit);
+      const holding = origin && storedFileOf(origin);
+      const isKept = !hasContent(base.stat?.type) || (base.head?.copy !== undefined && sound.has(base.head.copy));
+      const isPlain = isKept && (origin ? holding : !hasContent(moved?.base.stat?.type));
+      return isPlain ? { unit, external: undefined, movedExternal: undefined, holding } : undefined;
+    });
+    await eachOf([...units.keys()].filter((at) => !found[at]), parallel, async (at) => {
+      found[at] = await this.gatherOne(units[at]!);
+    });
+    return found as Gathered[];
+  }
+
+  private async gatherOne(seen: Unit): Promise<Gathered> {
+    const { bases } = this.steps;
     const lacking = (of: TreeBase | undefined) =>
       of && isExternal(of) && hasContent(of.stat?.type) ? bases.holding(of) : undefined;
-    const found: (SurveyedUnit | undefined)[] = batch.map(() => undefined);
-    await survey.prefetch(batch, parallel);
-    await eachOf(batch, parallel, async (intent, at) => {
-      const seen = await survey.unitOf(intent);
-      if (!seen) return;
-      // A file that only gets other attributes keeps its bytes, as the source of a move does.
-      const unit = seen.origin === seen.base ? seen : { ...seen, base: await bases.checked(seen.base, intent) };
-      staging.checkLinksBefore(unit);
-      const { base, moved, origin } = unit;
-      const live = intent.discards && !base.isHead ? undefined : await lacking(base);
-      const external = live && { ...live, content: withPlannedHardLink(live.content, intent, base.stat) };
-      const movedExternal = await lacking(moved?.base);
-      const holding = origin && ((origin === base ? external : movedExternal) ?? (await bases.holding(origin)));
-      found[at] = { unit, external, movedExternal, holding };
-    });
-    return found;
-  }
-
-  private *tripsOf(batch: readonly (SurveyedUnit | undefined)[]): Generator<(SurveyedUnit | undefined)[]> {
-    let from = 0;
-    let sizeBytes = 0;
-    for (const [at, each] of batch.entries()) {
-      sizeBytes += each ? this.steps.staging.loadOf(each.unit) : 0;
-      if (sizeBytes < TRIP_BYTES && at < batch.length - 1) continue;
-      yield batch.slice(from, at + 1);
-      [from, sizeBytes] = [at + 1, 0];
-    }
+    const unit = seen.origin === seen.base ? seen : { ...seen, base: await bases.checked(seen.base, seen.intent) };
+    const { intent, base, moved, origin } = unit;
+    const live = intent.discards && !base.isHead ? undefined : await lacking(base);
+    const external = live && { ...live, content: withPlannedHardLink(live.content, intent, base.stat) };
+    const movedExternal = await lacking(moved?.base);
+    const holding = origin && ((origin === base ? external : movedExternal) ?? (await bases.holding(origin)));
+    return { unit, external, movedExternal, holding };
   }
 
   /**
-   * Starts staging a trip now, and packs it once the previous trip is packed (`before`). Even if staging fails, the
-   * returned `packed` waits for `before`. So awaiting the last trip's `packed` ensures that no earlier trip still runs.
+   * Starts staging a batch now, and packs it once the previous one is packed (`before`). Even if staging fails, the
+   * returned `packed` waits for `before`. So awaiting the last batch's `packed` ensures that no earlier one still runs.
    */
-  private carry(trip: readonly (SurveyedUnit | undefined)[], parallel: number, before: Promise<void>) {
-    const { staging, packing } = this.steps;
+  private carry(batch: readonly Gathered[], parallel: number, before: Promise<void>) {
     const held = new AsyncDisposableStack();
-    const found = trip.filter((each) => each !== undefined);
-    const orders = found.filter(({ unit }) => unit.intent.source);
-    const staged = staging.stage(orders, parallel, (unit, given) => packing.deltaBaseOf(unit, given), held);
-    const packed = staged.finally(() => before).then((entries) => this.pack(found, entries));
+    const staged = this.batches.stage(batch.filter(({ unit }) => unit.parent), parallel, held);
+    const packed = staged.finally(() => before).then((entries) => this.pack(batch, entries));
     return { staged, packed: packed.finally(() => held.disposeAsync()) };
   }
 
-  private async pack(trip: readonly SurveyedUnit[], entries: Map<Unit, StagedEntry>): Promise<void> {
+  private async pack(batch: readonly Gathered[], entries: Map<Unit, StagedEntry>): Promise<void> {
+    const { plan } = this.workDir;
     await this.hardLinks.link(entries);
-    for (const { unit, external, movedExternal, holding } of trip) {
+    for (const { unit, external, movedExternal, holding } of batch) {
       const { base, moved, targetDir } = unit;
       const made = entries.get(unit);
-      const staged = moved ? await this.planMove(unit, moved.base, made, holding) : made;
+      const staged = moved ? this.planMove(unit, moved.base, made, holding) : made;
       // A rename replaces a file or link atomically. If either side is a directory, the old entry needs a removal step.
       const isRemoved = staged ? base.stat?.type === "directory" : !targetDir || hasContent(base.stat?.type);
-      if (isRemoved) await this.planRemoval(base, { isReplaced: Boolean(staged ?? targetDir) });
+      if (isRemoved) this.planRemoval(base, { isReplaced: Boolean(staged ?? targetDir) });
       const { path, movedFrom, directoryTimeNs } = unit.intent;
-      if (movedFrom && directoryTimeNs !== undefined)
-        await this.workDir.plan.add("times", [path, String(directoryTimeNs)]);
+      if (movedFrom && directoryTimeNs !== undefined) plan.add("times", [path, String(directoryTimeNs)]);
       await this.steps.packing.add({ unit, staged, external, movedExternal });
+      const yielded = yieldIfDue();
+      if (yielded) await yielded;
     }
+    await plan.flush();
   }
 
   /** Plans the removal or rename of a move's source. Returns the entry that the move's target will finally hold. */
-  private async planMove(
+  private planMove(
     unit: Unit,
     base: TreeBase,
     staged: StagedEntry | undefined,
     holding: CurrentFile | undefined,
-  ): Promise<StagedEntry | undefined> {
+  ): StagedEntry | undefined {
     const { stat } = base;
     const target = unit.intent.path;
     const isCopy = staged && holding && !staged.isLinked && stat?.type === "file";
@@ -198,11 +221,11 @@ export class Execution {
     // as a copy, the plan instead renames the source over that copy, so that the file keeps its inode. There are two
     // exceptions: the copy is meant to stay, or the source is in the way of another change and must be removed first.
     if (!isCopy || staysCopy || this.intents.isInTheWay(base.path)) {
-      await this.planRemoval(base, { isLinked: staged?.isLinked === true });
+      this.planRemoval(base, { isLinked: staged?.isLinked === true });
       return staged;
     }
     const arrival: MoveTarget = [target, `${staged.content.sizeBytes} ${staged.mtimeNs} ${staged.inode}`];
-    await this.planRemoval(base, { isLinked: true, arrival });
+    this.planRemoval(base, { isLinked: true, arrival });
     this.steps.targetDirs.unowned.delete(target);
     this.steps.targetDirs.stripped.delete(target);
     const { deltaBase, read } = staged;
@@ -214,17 +237,17 @@ export class Execution {
     const stat = await this.steps.survey.special(special);
     // Publication skips a file whose size or mtime has changed since now, and each write to a pipe changes its mtime.
     // With `isLinked`, it is enough that the inode is the same.
-    if (stat) await this.planRemoval({ path, stat }, { isLinked: true, arrival: target && [target, ""] });
+    if (stat) this.planRemoval({ path, stat }, { isLinked: true, arrival: target && [target, ""] });
   }
 
-  private async planRemoval(
+  private planRemoval(
     { path, stat }: { readonly path: FilePath; readonly stat: Stat | undefined },
     { isLinked, isReplaced, arrival }: { isLinked?: boolean; isReplaced?: boolean; arrival?: MoveTarget | undefined },
-  ): Promise<void> {
+  ): void {
     const phase = isReplaced || this.intents.isInTheWay(path) ? "clear" : "gone";
     const taken = [path, this.workDir.nextName(), seenOf(stat, isLinked)] as const;
     const step: Rename = arrival ? [...taken, arrival] : taken;
     if (stat?.type === "directory") this.directories[phase].push(step);
-    else await this.workDir.plan.add(phase, step);
+    else this.workDir.plan.add(phase, step);
   }
 }
