@@ -300,7 +300,7 @@ export class Packing {
     const { header } = this.drafts;
     const record = { ...header, labels: intent.labels ?? header.labels, changes: [change] };
     pack.addChange(record, this.manifest.generation + 1, body, kept?.body);
-    this.drafts.note(change, { ...headAfter(this.manifest, entry, [{ record }]), ctimeNs });
+    this.drafts.note(change, Object.assign(headAfter(this.manifest, entry, [{ record }]), { ctimeNs }));
     if (entry && entry.timeMs > this.newestMs && timeAfter(Date.now(), [entry.timeMs]) > entry.timeMs)
       this.newestMs = entry.timeMs;
   }

@@ -40,7 +40,7 @@ export const SUITES = {
   prefills: { file: "test/write/pipeline/fast-path.slow.test.js", env: {}, only: "wrong prefill", isInProcess: true },
   "request ids": { file: "test/write/pipeline/recent-requests.slow.test.js", env: {}, isInProcess: true },
   "restores in transactions": { file: "test/restore/restoring.test.js", env: {}, isInProcess: true },
-  "bulk staging": { file: "test/trees/bulk.slow.test.js", env: {}, only: "^I[16]:", isInProcess: true },
+  "bulk staging": { file: "test/trees/bulk.slow.test.js", env: {}, only: "^I[146]:", isInProcess: true },
   "bulk reads": {
     file: "test/past/snapshot-states.nightly.test.js",
     env: {},

@@ -1,15 +1,19 @@
 /**
  * A large transaction stages in bulk: on the filler's thread, or by single calls side by side. Both give the same tree.
  */
+import { Chunker } from "../../services/history/packs/chunker.js";
+import { Threads } from "../../services/model/async/threads.js";
+import { seeds } from "../support/seed.js";
+import { TreeReader } from "../../services/history/store/tree-reader.js";
+import { TreeSurvey } from "../../services/trees/survey.js";
+import { Staging } from "../../services/trees/staging.js";
 import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { type Block, BlockKind } from "../../services/history/packs/block.js";
-import { Chunker } from "../../services/history/packs/chunker.js";
 import { PackFile } from "../../services/history/packs/pack-file.js";
-import { Threads } from "../../services/model/async/threads.js";
 import type { LargeChange, SubtreeIntent, TreeIntent } from "../../services/model/large-change.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { ANYTHING } from "../../services/trees/expansion.js";
@@ -30,7 +34,7 @@ const FILES: Record<string, Buffer> = {
   "d/small": randomBytes(5_000),
   "d/middle": randomBytes(70_000),
   "d/holes": Buffer.concat([randomBytes(10), Buffer.alloc(500_000)]),
-  "d/e/large": randomBytes(MIB + 1),
+  "d/e/large": randomBytes(4 * MIB + 1),
   "d/e/marked": randomBytes(300),
 };
 
@@ -177,14 +181,16 @@ for (const [when, expected] of [
     assert(!fs.existsSync(at("a")));
   });
 
-for (const name of ["d/middle", "d/e/large"])
-  test(`I9: a restore of ${name} reports a damaged block, and wrong bytes from a sound block`, async (t) => {
+for (const [name, bytes] of Object.entries({ "a small file": FILES["d/middle"]!, "a larger file": randomBytes(MIB + 1) }))
+  for (const isPlanned of [true, false])
+  test(`I9: a restore of ${name} ${isPlanned ? "by its record" : "by a search"} reports a damaged block, and wrong bytes from a sound block`, async (t) => {
     const { core, large, at } = await start(t);
-    await large(sending("a", { file: FILES[name]! }));
+    await large(sending("a", { file: bytes }));
     const path = "a/file" as FilePath;
-    const content = (await core.revisions.find(path, 1)).content!;
+    const { record, content: found } = await core.revisions.find(path, 1);
+    const [content, operation] = [found!, isPlanned ? record.operation : undefined];
     const { sizeBytes } = content;
-    const source = { from: "revision" as const, path, revision: 1, sizeBytes, find: async () => content };
+    const source = { from: "revision" as const, path, revision: 1, sizeBytes, operation, find: async () => content };
     const intent: TreeIntent = { path: "b" as FilePath, kind: "RESTORE", source, mode: 0o600, precondition: ANYTHING };
     const assertRefused = async () => {
       core.archive.packs.emptyCaches();
@@ -277,6 +283,121 @@ test("I4: a moved file that has got other bytes or rights, with its size and tim
   assert.deepEqual(second, ["new", "out", "old"]);
 });
 
+for (const kind of [BlockKind.contents, BlockKind.revisions])
+  test(`I4: a copied file is stored again before its deletion if a cached block of ${BlockKind[kind]} of its source is damaged`, async (t) => {
+    const { core, large, whole, at } = await start(t);
+    const bytes = FILES["d/small"]!;
+    await large(sending("a", { file: bytes }));
+    const pack = core.archive.manifests.known.manifest.packs[0]!;
+    await whole("copy", "a", "b");
+    await storedAt(core, "b/file", 1);
+    const [block] = (await core.archive.packs.file(pack)).blocksOf(kind);
+    flip(at(`.safefile/history/packs/${pack.name}`), block!.offset + 20);
+    await large({ wholes: [{ action: "delete", path: "b" as FilePath, precondition: ANYTHING }] });
+    assert.equal((await core.archive.headOf("b/file" as FilePath))?.revision, 3, "the live file was not stored again");
+    assert(bytes.equals(await storedAt(core, "b/file", 2)));
+  });
+
+/** Writes, copies, moves, overwrites, deletes and restores a tree that `seed` chooses, beside another program. */
+async function liveThrough({ core, large, whole, at }: Awaited<ReturnType<typeof start>>, seed: number) {
+  const pick = <T>(what: string, among: readonly T[]): T =>
+    among[hash("sha256", `${seed} ${what}`, "buffer").readUInt32LE() % among.length]!;
+  const bytesOf = (what: string) =>
+    Buffer.alloc(pick(`size ${what}`, [0, 9, 255, 256, 256, 900, 5_000, 70_000]), pick(what, [what, what, "alike"]));
+  const names = Array.from({ length: 40 }, (_, n) => `${pick(`in ${n}`, ["", "d/", "d/e/", "f/"])}${n}${n % 9 ? "" : "marked"}`);
+  const some = (what: string) => names.filter((name) => pick(`${what} ${name}`, [true, false, false, false]));
+  const send = (top: string, round: string, which = names) => {
+    const { intents, read } = sending(top, Object.fromEntries(which.map((name) => [name, bytesOf(`${round} ${name}`)])));
+    const varied = intents.map((intent) => ({
+      ...intent,
+      mode: pick(`mode ${round} ${intent.path}`, [undefined, 0o600, 0o644, 0o775]),
+      keepRights: pick(`keeps ${round} ${intent.path}`, [true, false]),
+    }));
+    return large({ intents: varied, read });
+  };
+  const meddle = (top: string) => {
+    for (const name of some(`meddled ${top}`)) {
+      fs.writeFileSync(at(`${top}/${name}`), bytesOf(`outside ${name}`));
+      fs.appendFileSync(at(`${top}/${name}`), "+");
+      fs.utimesSync(at(`${top}/${name}`), 1e9, 1e9);
+    }
+  };
+  const remove = (path: string) => large({ wholes: [{ action: "delete", path: path as FilePath, precondition: ANYTHING }] });
+  const restore = async (from: string, to: string, revision: number) => {
+    const intents = names.map(async (name): Promise<TreeIntent> => {
+      const path = `${from}/${name}` as FilePath;
+      const { record, content } = await core.revisions.find(path, revision);
+      const { sizeBytes, mode } = content!;
+      const { operation } = record;
+      const source = { from: "revision" as const, path, revision, sizeBytes, operation, find: async () => content! };
+      return { path: `${to}/${name}` as FilePath, kind: "RESTORE", source, mode, mtimeNs: TIME_NS, precondition: ANYTHING };
+    });
+    await large({ intents: await Promise.all(intents) });
+  };
+
+  fs.mkdirSync(at("a/f"), { recursive: true });
+  fs.chmodSync(at("a/f"), 0o2750);
+  await send("a", "first");
+  await whole("copy", "a", "b");
+  meddle("b");
+  await whole("copy", "b", "c");
+  await whole("move", "b", "m");
+  meddle("a");
+  await send("a", "second", some("overwritten"));
+  await restore("c", "to", 1);
+  fs.rmSync(at("to"), { recursive: true });
+  await restore("to", "to", 1);
+  await restore("a", "a", 1);
+  await remove("c");
+  await send("c", "third", some("made again"));
+  meddle("m");
+  await remove("m");
+  await restore("m", "m", 1);
+}
+
+/** The records in all packs and the live files, without what differs from run to run: ids, present times and inodes. */
+async function outcomeOf({ core, at }: Awaited<ReturnType<typeof start>>, startMs: number) {
+  const { packs } = core.archive.manifests.known.manifest;
+  const operations = new Map<unknown, number>();
+  const lines: string[] = [];
+  const steady = (name: string, value: unknown): unknown => {
+    if (/operation$/i.test(name)) return operations.get(value) ?? operations.set(value, operations.size).get(value);
+    if (/^(requestId|requestSha256|traceId|timeMs|firstTimeMs|dueMs|pack)$/.test(name)) return undefined;
+    if (/^(inode|ctimeNs)$/.test(name)) return value !== 0n;
+    if (name === "object") return undefined;
+    if (typeof value === "bigint") return value > BigInt(startMs - 1_000) * 1_000_000n ? "now" : String(value);
+    return value;
+  };
+  const add = (value: unknown) => lines.push(JSON.stringify(value, steady));
+  for (const pack of packs) for await (const packed of core.archive.packs.paths(pack)) add(packed);
+  for await (const entry of core.archive.headsIn("")) {
+    const stat = fs.statSync(at(entry.path), { bigint: true, throwIfNoEntry: false });
+    const live = stat?.isFile() && [hash("sha256", fs.readFileSync(at(entry.path))), stat.ino === entry.inode];
+    add([entry, stat?.mode, live]);
+  }
+  return lines;
+}
+
+for (const seed of seeds(1))
+  test(`the batches and the single calls store the same records, with the seed ${seed}`, async (t) => {
+    const startMs = Date.now();
+    const jobs = t.mock.method(VolumeFiller.prototype, "stage");
+    const plans = t.mock.method(Staging.prototype, "plainPlan");
+    const [inBatches, singly] = [await start(t), await start(t)];
+    await liveThrough(inBatches, seed);
+    assert(jobs.mock.calls.flatMap(({ arguments: [steps] }) => steps).length > 8 * 40);
+    assert(plans.mock.calls.filter(({ result }) => result).length > 4 * 40, "few files were plain");
+
+    t.mock.method(VolumeFiller, "of", () => undefined);
+    t.mock.method(TreeSurvey.prototype, "plainUnitOf", () => undefined);
+    t.mock.method(TreeReader.prototype, "map", async (items: unknown[]) => items.map(() => undefined));
+    plans.mock.mockImplementation(() => undefined);
+    await liveThrough(singly, seed);
+    const [found, expected] = [await outcomeOf(inBatches, startMs), await outcomeOf(singly, startMs)];
+    assert.equal(found.length, expected.length);
+    for (const [index, line] of found.entries()) assert.deepEqual(JSON.parse(line), JSON.parse(expected[index]!));
+  });
+
 test("small contents that were sent are read together", async (t) => {
   const { large } = await start(t, "network");
   const { sent, ...change } = sending("a", Object.fromEntries([..."abcdef"].map((name) => [name, randomBytes(10)])));
@@ -284,14 +405,14 @@ test("small contents that were sent are read together", async (t) => {
   assert.equal(sent.reads, 1);
 });
 
-test("the volume is flushed while many files are staged, and not only at the end", async (t) => {
+test("I1: the volume is flushed while many files are staged, and not only at the end", async (t) => {
   const { core, large } = await start(t);
   const flushes = t.mock.method(core.volume, "syncAll");
   await large(sending("a", { one: Buffer.from("1") }));
   const usual = flushes.mock.callCount();
   const bytes = randomBytes(MIB);
   await large(sending("b", Object.fromEntries(Array.from({ length: 17 }, (_, at) => [at, bytes]))));
-  assert.equal(flushes.mock.callCount(), 2 * usual + 2);
+  assert.equal(flushes.mock.callCount(), 2 * usual + 2, "the staged files pile up unflushed");
 });
 
 test("I10: a flush that fails during the staging fails the transaction, though the next one would succeed", async (t) => {

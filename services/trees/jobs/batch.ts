@@ -2,6 +2,8 @@
  * A tree job moves, copies or deletes a directory tree. This file splits the steps of its depth-first walk into
  * batches, each of which commits as one transaction.
  */
+import { eachOf } from "../../model/async/each.js";
+import { VolumeFiller } from "../../volume/fill/filler.js";
 import { ChangedMeanwhileError } from "../../errors/index.js";
 import { allOf, batchesOf } from "../../model/async/each.js";
 import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
@@ -26,6 +28,8 @@ const BYTES_MAX = 1024 ** 3;
  */
 const CHARACTERS_MAX = TREE_NAMES_MAX / 8;
 const STATS_PARALLEL = 32;
+/** How many entries one job of the filler stats. */
+const PROBES_MAX = 256;
 /** The owner's rwx bits. A new directory keeps them for as long as later batches must create entries in it. */
 const OWN_BITS = 0o700;
 
@@ -71,8 +75,14 @@ export class TreeJobBatch {
     const probe = ({ kind, path }: TreeJobStep) =>
       kind === "file" ? unless(["ENOENT"], volume.peek(path)) : peekAnew(volume, path);
     let batch = new TreeJobBatch(parts, work, sourceTimesNs);
-    for await (const some of batchesOf(steps, STATS_PARALLEL)) {
-      const stats = await allOf<(Stat | undefined)[]>(some.map(probe));
+    const filler = VolumeFiller.of(volume);
+    for await (const some of batchesOf(steps, filler ? PROBES_MAX : STATS_PARALLEL)) {
+      const probes = (await filler?.probe(some.map(({ path }) => [path, undefined, -1, 0n]))) ?? [];
+      const stats = some.map((_, at) => probes[at]?.stat);
+      const others = [...some.keys()].filter((at) => !probes[at]);
+      await eachOf(others, STATS_PARALLEL, async (at) => {
+        stats[at] = await probe(some[at]!);
+      });
       for (const [at, step] of some.entries()) {
         const { entries, entered, sizeBytes, characters } = batch;
         const begun = entries + (work.action === "move" ? entered.size : 0);
