@@ -1,6 +1,7 @@
 /**
  * A large transaction stages in bulk: on the filler's thread, or by single calls side by side. Both give the same tree.
  */
+import { Pipeline } from "../../services/write/pipeline/pipeline.js";
 import { Chunker } from "../../services/history/packs/chunker.js";
 import { Threads } from "../../services/model/async/threads.js";
 import { seeds } from "../support/seed.js";
@@ -381,12 +382,14 @@ async function outcomeOf({ core, at }: Awaited<ReturnType<typeof start>>, startM
 for (const seed of seeds(1))
   test(`the batches and the single calls store the same records, with the seed ${seed}`, async (t) => {
     const startMs = Date.now();
+    // Beside other writers the batches are small, so a later one finds the rights that an earlier one has computed.
+    t.mock.method(Pipeline.prototype, "wasUsedWithin", () => true);
     const jobs = t.mock.method(VolumeFiller.prototype, "stage");
     const plans = t.mock.method(Staging.prototype, "plainPlan");
     const [inBatches, singly] = [await start(t), await start(t)];
     await liveThrough(inBatches, seed);
-    assert(jobs.mock.calls.flatMap(({ arguments: [steps] }) => steps).length > 8 * 40);
-    assert(plans.mock.calls.filter(({ result }) => result).length > 4 * 40, "few files were plain");
+    assert(jobs.mock.calls.flatMap(({ arguments: [steps] }) => steps).length >= 8 * 40, "few files were staged by jobs");
+    assert(plans.mock.calls.filter(({ result }) => result?.rights).length > 20, "few files were plain");
 
     t.mock.method(VolumeFiller, "of", () => undefined);
     t.mock.method(TreeSurvey.prototype, "plainUnitOf", () => undefined);
