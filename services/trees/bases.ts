@@ -111,27 +111,6 @@ interface Ahead extends PathToPrefetch, KnownHead {
   probe?: LiveProbe | undefined;
 }
 
-const hadContent = ({ entry, head }: KnownHead): boolean =>
-  head ? head.change.content !== undefined : entry?.type === "file" || entry?.type === "link";
-
-/**
- * Whether the path holds no file or link, and has not changed. A directory without a revision is no change, since parent
- * directories are created without one. But if the head is a directory and nothing is there, another program has removed it.
- */
-function isStillEmpty(known: KnownHead, stat: Stat | undefined): boolean {
-  const hadDirectory = known.head ? known.head.change.kind === "MAKE_DIRECTORY" : known.entry?.type === "directory";
-  return !hadContent(known) && !hasContent(stat?.type) && !(hadDirectory && !stat);
-}
-
-/** The base that a probe shows; undefined if the live file needs a closer look. */
-function provenBase(path: FilePath, known: KnownHead, probe: LiveProbe | undefined): TreeBase | undefined {
-  if (!probe) return undefined;
-  const { entry, head } = known;
-  const { stat } = probe;
-  if (!stat || !hadContent(known)) return { path, entry, head, stat, isHead: isStillEmpty(known, stat) };
-  return head && equalsHead(entry, head, stat, probe.sha256) ? { path, entry, head, stat, isHead: true } : undefined;
-}
-
 /** Determines the state of paths before a transaction: the live entry, the newest revision, and whether they match. */
 export class Bases {
   /** The results of the last `prefetch`. */
@@ -176,20 +155,9 @@ export class Bases {
 
   /** Checks that the service may change `path` (`Volume.dryRun`), unless `prefetch` has already shown that. */
   dryRun(path: FilePath, direction: Direction, restoredEntry?: RestoredEntry): Promise<void> | undefined {
-    if (this.changeable(path, direction)) return undefined;
+    const ahead = this.ahead.get(path);
+    if (ahead?.direction === direction && ahead.probe?.isChangeable) return undefined;
     return this.dependencies.volume.dryRun(path, direction, { verdicts: this.verdicts, restoredEntry });
-  }
-
-  /** The probe of `path`, if it has shown that `dryRun` would succeed. */
-  changeable(path: FilePath, direction: Direction): LiveProbe | undefined {
-    const ahead = this.ahead.get(path);
-    return ahead?.direction === direction && ahead.probe?.isChangeable ? ahead.probe : undefined;
-  }
-
-  /** `of`, if what `prefetch` has found is enough. */
-  known(path: FilePath, isMissing = false): TreeBase | undefined {
-    const ahead = this.ahead.get(path);
-    return ahead && provenBase(path, ahead, isMissing ? NOTHING_THERE : ahead.probe);
   }
 
   /** Whether the live file has the flag "no dump". */
@@ -209,10 +177,18 @@ export class Bases {
   async of(path: FilePath, isMissing = false, etag?: string, isOnlyRead = false): Promise<TreeBase> {
     const { volume, heads, limits } = this.dependencies;
     const ahead = this.ahead.get(path);
-    const known = ahead ?? (await this.headsOf([path], 1))[0]!;
-    const proven = provenBase(path, known, isMissing ? NOTHING_THERE : ahead?.probe);
-    if (proven) return proven;
-    const { entry, head } = known;
+    const { entry, head } = ahead ?? (await this.headsOf([path], 1))[0]!;
+    const hadContent = head ? head.change.content !== undefined : entry?.type === "file" || entry?.type === "link";
+    const hadDirectory = head ? head.change.kind === "MAKE_DIRECTORY" : entry?.type === "directory";
+    // Whether the path has not changed, given that it holds no file or link now and held none at its head. A directory
+    // without a revision is no change, since parent directories are created without one. But if the head is a directory
+    // and nothing is there, another program has removed it.
+    const isStillEmpty = (stat: Stat | undefined) => !hadContent && !hasContent(stat?.type) && !(hadDirectory && !stat);
+    const probe = isMissing ? NOTHING_THERE : ahead?.probe;
+    if (probe && !(hadContent && probe.stat))
+      return { path, entry, head, stat: probe.stat, isHead: isStillEmpty(probe.stat) };
+    if (probe?.stat && head && equalsHead(entry, head, probe.stat, probe.sha256))
+      return { path, entry, head, stat: probe.stat, isHead: true };
     const untilMs = performance.now() + limits.baseSettleMs;
     for (let attempts = 1; ; attempts++) {
       const found = await unless(["ENOENT"], volume.find(path));
@@ -220,11 +196,11 @@ export class Bases {
       const stat = found?.stat;
       if (stat && head && equalsHead(entry, head, stat)) return { path, entry, head, stat, isHead: true };
       const needsProof = !isOnlyRead || (stat && etag === outsideEtagOf(stat, head));
-      const isHead = hadContent(known)
+      const isHead = hadContent
         ? Boolean(live && head && (await heads.isLive(head, live, stat, needsProof)))
-        : isStillEmpty(known, stat);
+        : isStillEmpty(stat);
       // A network volume's cache may be stale. Unless the file matches the head, refresh the cache and check again.
-      const isSure = volume.kind === "local" || (isHead && hadContent(known));
+      const isSure = volume.kind === "local" || (isHead && hadContent);
       const isOld = !isSure && !isHead && head && performance.now() < untilMs && (await heads.isFromBefore(head, stat));
       if (isSure || (attempts > 1 && !isOld)) return { path, entry, head, stat, isHead };
       if (attempts > 1) await sleep(SETTLE_STEP_MS);

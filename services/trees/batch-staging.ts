@@ -1,12 +1,11 @@
 import { eachOf } from "../model/async/each.js";
-import { filterInSlices, forEachInSlices } from "../model/async/event-loop.js";
 import { freeBuffer } from "../model/spent-buffers.js";
-import { type Made, VolumeFiller } from "../volume/fill/filler.js";
+import { VolumeFiller } from "../volume/fill/filler.js";
 import type { StageStep } from "../volume/fill/job.js";
 import { BUFFERED_BYTES_MAX, type CurrentFile, isExternal, type TreeBase } from "./bases.js";
 import { BatchBytes, type Slot } from "./batch-bytes.js";
 import type { TreeDependencies } from "./dependencies.js";
-import { type DeltaBases, needsChunks, type PlannedFile, type StagedEntry, type Staging } from "./staging.js";
+import { type DeltaBaseOf, needsChunks, type PlannedFile, type StagedEntry, type Staging } from "./staging.js";
 import type { Unit } from "./survey.js";
 
 /** A batch ends at this many bytes. Until it is packed, its contents stay in memory and its larger files stay open. */
@@ -38,7 +37,7 @@ export class BatchStaging {
   constructor(
     private readonly dependencies: TreeDependencies,
     private readonly staging: Staging,
-    private readonly deltaBases: DeltaBases,
+    private readonly deltaBaseOf: DeltaBaseOf,
   ) {
     this.filler = VolumeFiller.of(dependencies.volume);
     this.wholeBytesMax = Math.min(this.filler ? BATCH_BYTES : BUFFERED_BYTES_MAX, dependencies.limits.uploadBytesMax);
@@ -60,19 +59,14 @@ export class BatchStaging {
     parallel: number,
     held: AsyncDisposableStack,
   ): Promise<Map<Unit, StagedEntry>> {
-    const { staging, deltaBases } = this;
+    const { staging } = this;
     const entries = new Map<Unit, StagedEntry>();
     const records = await staging.sources.recordsFor(all.map(({ unit }) => unit));
-    const requests = all.map(({ unit, holding }, at) => ({ unit, holding, packed: records[at], at }));
-    const planned: (PlannedFile | undefined)[] = [];
-    const others = await filterInSlices(requests, (request) => {
-      planned[request.at] = staging.plainPlan(request, deltaBases);
-      return !planned[request.at];
-    });
-    await eachOf(others, parallel, async (request) => {
-      const result = await staging.plan(request, deltaBases);
-      if ("given" in result) planned[request.at] = result;
-      else entries.set(request.unit, result);
+    const planned: (PlannedFile | undefined)[] = all.map(() => undefined);
+    await eachOf(all, parallel, async ({ unit, holding }, at) => {
+      const result = await staging.plan(unit, holding, records[at], this.deltaBaseOf);
+      if ("given" in result) planned[at] = result;
+      else entries.set(unit, result);
     });
     const files = planned.filter((file) => file !== undefined);
     const single = this.filler ? await this.byJob(files, parallel, held, entries) : await this.loaded(files, held);
@@ -104,18 +98,14 @@ export class BatchStaging {
     const sent = fitting.filter(({ slot }) => slot?.isLoaded !== false);
     const { made, bytes = loaded } = await this.filler!.stage(sent.map((each) => this.stepOf(each)), loaded);
     this.adopt(bytes, held);
-    const unsure: [PlannedFile, Made, StagedEntry["read"]][] = [];
     const sizes: number[] = [];
-    await forEachInSlices(sent, ({ file, slot }, at) => {
+    await eachOf(sent, parallel, async ({ file, slot }, at) => {
       const result = made[at];
       if (!result) return;
       const read = slot ? () => [bytes.subarray(slot.offset, slot.offset + file.given.sizeBytes!)] : file.given.read;
-      const entry = staging.needsReads(file) ? undefined : staging.entryOf(file, result, read);
-      if (entry) entries.set(file.unit, entry);
-      else unsure.push([file, result, read]);
+      entries.set(file.unit, await staging.finish(file, result, read));
       if (file.rights) sizes.push(result.stat.sizeBytes);
     });
-    await eachOf(unsure, parallel, async (each) => entries.set(each[0].unit, await staging.finish(...each)));
     await staging.flushes.add(sizes);
     return files.filter(({ unit }) => !entries.has(unit));
   }

@@ -6,7 +6,7 @@
 import { BATCH_BYTES, BatchStaging } from "./batch-staging.js";
 import { type MoveTarget, type Rename, seenOf } from "../history/claims/work-dir.js";
 import { eachOf } from "../model/async/each.js";
-import { mapInSlices, sortedInSlices, yieldIfDue } from "../model/async/event-loop.js";
+import { sortedInSlices, yieldIfDue } from "../model/async/event-loop.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
@@ -43,9 +43,8 @@ const deepestFirst = ([left]: readonly [string, ...unknown[]], [right]: readonly
 /**
  * Checks, stages and packs the paths of a transaction in batches, and writes the plan of renames that will publish it.
  *
- * A batch waits for all its paths together: for heads, records, probes, stored copies, contents, and the job that stages
- * its files. In between, a *plain* path is handled without a wait. Any other takes the single calls for that step, which
- * have the rare rules and the error messages, and joins the batch again for the next step.
+ * A batch reads what its paths need together: heads, records, probes, stored copies and contents. One job stages its
+ * files. Where that leaves a path open, the single calls take that step for it, with their rare rules and error messages.
  */
 export class BatchWriter {
   /**
@@ -73,7 +72,7 @@ export class BatchWriter {
     },
   ) {
     this.hardLinks = new StagedHardLinks(dependencies.volume, workDir, steps.targetDirs.unowned);
-    this.batches = new BatchStaging(dependencies, steps.staging, steps.packing);
+    this.batches = new BatchStaging(dependencies, steps.staging, steps.packing.deltaBaseOf.bind(steps.packing));
   }
 
   /** Processes all intents. `onBatch` is called with the progress before each batch, and may throw to abort. */
@@ -128,9 +127,9 @@ export class BatchWriter {
   private async survey(intents: readonly TreeIntent[], parallel: number): Promise<(Unit | undefined)[]> {
     const { survey } = this.steps;
     await survey.prefetch(intents, parallel);
-    const units = await mapInSlices(intents, (intent) => (intent.isMovedAway ? undefined : survey.plainUnitOf(intent)));
-    const others = [...intents.keys()].filter((at) => !units[at] && !intents[at]!.isMovedAway);
-    await eachOf(others, parallel, async (at) => {
+    const units: (Unit | undefined)[] = intents.map(() => undefined);
+    const changing = [...intents.keys()].filter((at) => !intents[at]!.isMovedAway);
+    await eachOf(changing, parallel, async (at) => {
       units[at] = await survey.unitOf(intents[at]!);
     });
     return units;

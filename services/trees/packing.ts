@@ -20,7 +20,7 @@ import { isCreateOnly } from "../model/operation-request.js";
 import type { PathChange } from "../model/record.js";
 import { digestOf, readHandle } from "../storage/objects/store.js";
 import { timeAfter } from "../storage/protocol/clock.js";
-import { type Head, outsideSinceMs } from "../storage/protocol/heads.js";
+import { outsideSinceMs } from "../storage/protocol/heads.js";
 import { cancellable } from "../volume/cancellation.js";
 import { succeeded } from "../volume/volume.js";
 import { readLive } from "../write/pipeline/filling.js";
@@ -57,14 +57,6 @@ const wholeOf = ({ sizeBytes }: Content) => [{ source: undefined, offset: 0, len
 
 const isWorthDelta = ({ sha256, sizeBytes = 0 }: Partial<Digested>): boolean => !!sha256 && sizeBytes >= DELTA_CONTENT_BYTES_MIN;
 
-/** The head that has the bytes of a new file: that of the file which is moved or copied, or the path's own. */
-function likeHeadOf({ origin, base }: Unit, { earlier, sha256 }: FileSource): TreeBase["head"] {
-  if (origin && !isExternal(origin)) return origin.head;
-  return earlier && sha256 && isHeadOf(base, earlier, { sha256 }) ? base.head : undefined;
-}
-
-const idOfHead = ({ record: { operation }, change: { path, revision } }: Head): RevisionId => ({ operation, path, revision });
-
 type OpenChange = { -readonly [Name in keyof PathChange]: PathChange[Name] };
 
 /** Puts the changes of a transaction into its packs. Calls of `add` must not overlap. */
@@ -100,19 +92,17 @@ export class Packing {
    * Finds a packed revision with the same bytes as the new file. The new revision can then reference those bytes
    * instead of storing them again.
    */
-  async deltaBaseOf(unit: Unit, given: FileSource): Promise<RevisionId | undefined> {
-    const head = likeHeadOf(unit, given);
-    const id = head ? idOfHead(head) : given.earlier;
-    const isFit = id && (given.copy || !isWorthDelta(given) || (await this.isFit(id, head?.body ?? given.earlierBody, given)));
-    return isFit ? this.fitDeltaBaseOf(unit, given) : undefined;
-  }
-
-  /** `deltaBaseOf` for a source that has no such revision, or whose revision is known to be fit, as by `given.copy`. */
-  fitDeltaBaseOf(unit: Unit, given: FileSource): RevisionId | undefined {
-    if (!isWorthDelta(given)) return undefined;
-    const head = likeHeadOf(unit, given);
-    if (!head && given.earlier) this.uncertain.push(given.earlier);
-    return head ? idOfHead(head) : given.earlier;
+  async deltaBaseOf({ origin, base }: Unit, given: FileSource): Promise<RevisionId | undefined> {
+    const { sha256, earlier, earlierBody, copy } = given;
+    if (!sha256 || !isWorthDelta(given)) return undefined;
+    const own = earlier && isHeadOf(base, earlier, { sha256 }) ? base.head : undefined;
+    const head = origin && !isExternal(origin) ? origin.head : own;
+    const deltaBase = head
+      ? { operation: head.record.operation, path: head.change.path, revision: head.change.revision }
+      : earlier;
+    if (!deltaBase || !(copy || (await this.isFit(deltaBase, head?.body ?? earlierBody, given)))) return undefined;
+    if (!head) this.uncertain.push(deltaBase);
+    return deltaBase;
   }
 
   /** Whether a revision has the bytes of `given`, none of them lost or scattered. */

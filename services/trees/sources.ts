@@ -62,20 +62,30 @@ export class ContentSources {
    * The source of one unit's new file. `holding` is the content of `origin`, the live file that is moved or copied.
    * `packed` is what `recordsFor` has read for the unit.
    */
-  async of(unit: Unit, holding: CurrentFile | undefined, packed?: ChangeWithCopy): Promise<FileSource> {
-    const known = this.known(unit, holding, packed);
-    const { base } = unit;
-    const { source } = unit.intent;
-    if (known || !source) return known ?? NO_CONTENT;
+  async of({ intent, base, origin }: Unit, holding?: CurrentFile, packed?: ChangeWithCopy): Promise<FileSource> {
+    if (origin && holding) {
+      const { content, bytes } = holding;
+      const { sha256, sizeBytes } = content;
+      const read = () => (bytes ? [bytes] : readLive(this.dependencies.volume, origin.path, sizeBytes));
+      const copy = isExternal(origin) ? undefined : origin.head?.copy;
+      return { sha256, sizeBytes, attributes: content, copy, live: origin.path, bytes, read };
+    }
+    const { source } = intent;
+    if (!source) return NO_CONTENT;
     switch (source.from) {
-      case "sent":
-        return this.sent(source, await this.replacedBy(base));
+      case "sent": {
+        const { sha256, sizeBytes } = source;
+        const attributes = base.stat && (await this.replacedBy(base));
+        return { sha256, sizeBytes, attributes, range: source, read: () => this.read(source) };
+      }
       case "revision": {
         const { operation, path, revision } = source;
-        const isUnread = operation && !packed && !isHeadBy(base, source);
         const { archive } = this.dependencies;
-        const found = isUnread ? await archive.changeAt({ operation, path, revision }).catch(ignoreDamage) : undefined;
-        return this.revision(base, source, found) ?? this.stored(base, await source.find(), source);
+        const found = isHeadBy(base, source)
+          ? base.head
+          : (packed ?? (operation && (await archive.changeAt({ operation, path, revision }).catch(ignoreDamage))));
+        const content = found && found.change.revision === revision ? found.change.content : undefined;
+        return found && content ? this.stored(base, content, source, found) : this.stored(base, await source.find(), source);
       }
       case "copy": {
         const { content, revision = source.revision, attributes, read } = await source.open();
@@ -93,35 +103,9 @@ export class ContentSources {
     }
   }
 
-  /** `of`, if it has nothing to read. */
-  known({ intent, base, origin }: Unit, holding?: CurrentFile, packed?: ChangeWithCopy): FileSource | undefined {
-    if (origin && holding) {
-      const { content, bytes } = holding;
-      const { sha256, sizeBytes } = content;
-      const read = () => (bytes ? [bytes] : readLive(this.dependencies.volume, origin.path, sizeBytes));
-      const copy = isExternal(origin) ? undefined : origin.head?.copy;
-      return { sha256, sizeBytes, attributes: content, copy, live: origin.path, bytes, read };
-    }
-    const { source } = intent;
-    if (source?.from === "revision") return this.revision(base, source, isHeadBy(base, source) ? base.head : packed);
-    if (source?.from !== "sent") return undefined;
-    if (base.stat?.type !== "file") return this.sent(source, undefined);
-    return isExternal(base) ? undefined : this.sent(source, base.head?.change.content);
-  }
-
   /** Reads a range of the upload, which may span several files. */
   read(range: Pick<SentRange, "offset" | "sizeBytes">): ByteChunks {
     return this.change.read?.(range) ?? [];
-  }
-
-  private sent(range: SentRange, attributes: FileSource["attributes"]): FileSource {
-    return { sha256: range.sha256, sizeBytes: range.sizeBytes, attributes, range, read: () => this.read(range) };
-  }
-
-  /** The source for a file that is restored from a revision; undefined unless `found` is the change that made it. */
-  private revision(base: TreeBase, source: Source & { from: "revision" }, found: TreeBase["head"]) {
-    const content = found?.change.revision === source.revision ? found.change.content : undefined;
-    return content && this.stored(base, content, source, found);
   }
 
   private stored(

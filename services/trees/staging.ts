@@ -27,9 +27,9 @@ import { writeChunks } from "../write/pipeline/filling.js";
 import { asksThePast, lastEntryOf } from "../write/pipeline/last-entry.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
 import { type FileRights, isUnowned, rightsKeyOf } from "../write/pipeline/rights.js";
-import { metadataWith, needsXattrs, stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
+import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
 import { stageAttributes } from "./attributes-in-place.js";
-import { type Bases, BUFFERED_BYTES_MAX, type CurrentFile, isExternal, NO_BODY, type TreeBase } from "./bases.js";
+import { type Bases, BUFFERED_BYTES_MAX, type CurrentFile, NO_BODY, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { Flushes, UNFLUSHED_BYTES_MAX } from "./flushes.js";
 import { canBeDeltaBase } from "./head-deltas.js";
@@ -55,20 +55,7 @@ export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   read(): ByteChunks;
 }
 
-/** A change that needs a staged file or link. */
-export interface StagingRequest {
-  readonly unit: Unit;
-  /** The content of the live file `unit.origin`. */
-  readonly holding: CurrentFile | undefined;
-  /** The record of the revision that is restored. */
-  readonly packed: ChangeWithCopy | undefined;
-}
-
-/** See `Packing`. */
-export interface DeltaBases {
-  deltaBaseOf(unit: Unit, given: FileSource): Promise<RevisionId | undefined>;
-  fitDeltaBaseOf(unit: Unit, given: FileSource): RevisionId | undefined;
-}
+export type DeltaBaseOf = (unit: Unit, given: FileSource) => Promise<RevisionId | undefined>;
 
 /** A file that is about to be staged. */
 export interface PlannedFile {
@@ -108,40 +95,26 @@ export class Staging {
     this.flushes = new Flushes(dependencies.volume);
   }
 
-  /** Plans a file. A link, and a change of attributes in place, are staged at once. */
-  async plan({ unit, holding, packed }: StagingRequest, packing: DeltaBases): Promise<PlannedFile | StagedEntry> {
+  /** Plans a file. A link, and a change of attributes in place, are staged at once. See `ContentSources.of`. */
+  async plan(
+    unit: Unit,
+    holding: CurrentFile | undefined,
+    packed: ChangeWithCopy | undefined,
+    deltaBaseOf: DeltaBaseOf,
+  ): Promise<PlannedFile | StagedEntry> {
     const found = await this.sources.of(unit, holding, packed);
     const { workDir } = this.targetDirs;
     const keepsBytes = unit.intent.source?.from === "base" && holding && workDir;
     const inPlace = keepsBytes && (await stageAttributes(this.dependencies.volume, workDir, unit, holding));
-    if (inPlace) {
-      const entry = { ...inPlace, deltaBase: await packing.deltaBaseOf(unit, found), read: found.read };
-      this.targetDirs.changes.noteFile(unit.intent, unit.base.stat, { mode: entry.content.mode, inode: entry.inode });
-      return await this.checked(unit, entry);
-    }
-    const name = this.nameFor(unit);
+    if (inPlace)
+      return await this.accept(unit, { ...inPlace, deltaBase: await deltaBaseOf(unit, found), read: found.read });
+    const name = this.targetDirs.nameFor(unit.intent.path, unit.parent!, seenOf(unit.base.stat));
     const target = targetOf(unit, found);
     if (target) return await this.link(unit, name, target, found);
-    const deltaBase = await packing.deltaBaseOf(unit, found);
-    const rights = isLinked(unit) ? undefined : await this.rightsFor(unit, found);
+    const deltaBase = await deltaBaseOf(unit, found);
+    const rights = unit.moved?.base.stat && !unit.keepsOldName ? undefined : await this.rightsFor(unit, found);
     const given = this.filler && found.sizeBytes === undefined ? await buffered(found, BUFFERED_BYTES_MAX) : found;
     return { unit, holding, name, given, deltaBase, rights };
-  }
-
-  /** `plan` without a wait, for a file whose source is known, and whose rights are those of an earlier one. */
-  plainPlan({ unit, holding, packed }: StagingRequest, packing: DeltaBases): PlannedFile | undefined {
-    const given = unit.origin === unit.base ? undefined : this.sources.known(unit, holding, packed);
-    if (!given || given.attributes?.link) return undefined;
-    const mayHaveDeltaBase = given.earlier || (unit.origin && !isExternal(unit.origin));
-    if (mayHaveDeltaBase && !given.copy) return undefined;
-    const key = isLinked(unit) ? undefined : this.rightsKeyOf(unit, given);
-    const rights = key === undefined ? undefined : this.rights.get(unit.parent!.rights)?.get(key);
-    if (!rights && !isLinked(unit)) return undefined;
-    return { unit, holding, name: this.nameFor(unit), given, deltaBase: packing.fitDeltaBaseOf(unit, given), rights };
-  }
-
-  private nameFor({ intent, parent, base }: Unit): string {
-    return this.targetDirs.nameFor(intent.path, parent!, seenOf(base.stat));
   }
 
   /** Checks that the caller may replace, remove or move the symbolic links that the unit affects. */
@@ -166,25 +139,17 @@ export class Staging {
     else await this.checkRules(unit, given as Required<FileSource>, given.read);
   }
 
-  private async rightsFor(unit: Unit, given: FileSource): Promise<FileRights> {
-    const { intent, base, parent } = unit;
-    const last = this.isMadeAgain(unit, given) ? await this.lastEntryAt(base) : undefined;
-    const circumstances = { options: this.operation, last, present: base.stat };
-    const { permissions, warnings } = this.targetDirs;
-    const rights = await permissions.ofFile(asIntent(intent), given.attributes, intent.mode, circumstances);
-    if (rights.closedText) warnings.add(`${intent.path} ${rights.closedText}`);
-    const key = this.rightsKeyOf(unit, given);
+  private async rightsFor({ intent, base, parent }: Unit, { attributes }: FileSource): Promise<FileRights> {
+    const isMadeAgain = !attributes && !base.stat && base.entry && asksThePast(intent, this.operation);
+    const key = isMadeAgain ? undefined : rightsKeyOf(asIntent(intent), attributes, base.stat);
     const kept = this.rights.get(parent!.rights) ?? new Map<string, FileRights>();
-    if (key !== undefined && kept.size < RIGHTS_KEPT_MAX) this.rights.set(parent!.rights, kept.set(key, rights));
+    if (key && kept.has(key)) return kept.get(key)!;
+    const last = isMadeAgain ? await this.lastEntryAt(base) : undefined;
+    const circumstances = { options: this.operation, last, present: base.stat };
+    const rights = await this.targetDirs.permissions.ofFile(asIntent(intent), attributes, intent.mode, circumstances);
+    if (rights.closedText) this.targetDirs.warnings.add(`${intent.path} ${rights.closedText}`);
+    if (key && kept.size < RIGHTS_KEPT_MAX) this.rights.set(parent!.rights, kept.set(key, rights));
     return rights;
-  }
-
-  private rightsKeyOf(unit: Unit, given: FileSource): string | undefined {
-    return this.isMadeAgain(unit, given) ? undefined : rightsKeyOf(asIntent(unit.intent), given.attributes, unit.base.stat);
-  }
-
-  private isMadeAgain({ intent, base }: Unit, { attributes }: FileSource): boolean {
-    return !attributes && !base.stat && base.entry !== undefined && asksThePast(intent, this.operation);
   }
 
   private lastEntryAt({ head, entry }: TreeBase) {
@@ -195,41 +160,25 @@ export class Staging {
     return lastEntryOf(heads, newest());
   }
 
-  /** Whether `finish` has to read something. If not, `entryOf` is enough. */
-  needsReads({ unit, rights }: PlannedFile): boolean {
-    return (rights !== undefined && needsXattrs(this.dependencies.volume, rights)) || this.hasRules(unit);
-  }
-
-  /** `entryOf` for any file, and the check of its content. */
-  async finish(file: PlannedFile, made: Made, read: FileSource["read"]): Promise<StagedEntry> {
-    const { volume } = this.dependencies;
-    const found = file.rights && (await stagedMetadataOf(volume, volume.control(file.name), made.stat, file.rights));
-    const entry = this.entryOf(file, made, read, found);
-    if (!entry) throw await this.mismatch(file);
-    return await this.checked(file.unit, entry);
-  }
-
-  /** Builds the entry of a staged file from what was read back. Undefined if that is not the file that was meant. */
-  entryOf(
-    { unit, holding, name, given, deltaBase, rights }: PlannedFile,
-    { stat, sha256, chunkList }: Made,
-    read: FileSource["read"],
-    found = rights && metadataWith(stat, rights),
-  ): StagedEntry | undefined {
-    const { intent, moved } = unit;
-    const { sizeBytes, inode } = stat;
-    if (!rights || !found) {
-      const seen = moved?.base.stat;
-      if (inode !== seen?.inode) return undefined;
-      return { content: holding!.content, inode, mtimeNs: seen.mtimeNs, isLinked: true, deltaBase, read };
+  /** Verifies a staged file by what was read back from it, and builds its entry. */
+  async finish(file: PlannedFile, { stat, sha256, chunkList }: Made, read: FileSource["read"]): Promise<StagedEntry> {
+    const { unit, name, given, deltaBase, rights } = file;
+    const { intent } = unit;
+    const { sizeBytes, inode, mtimeNs } = stat;
+    if (!rights) {
+      const { path, stat: seen } = unit.moved!.base;
+      if (inode !== seen?.inode) throw new ChangedMeanwhileError({ path });
+      const { content } = file.holding!;
+      return await this.accept(unit, { content, inode, mtimeNs: seen.mtimeNs, isLinked: true, deltaBase, read });
     }
     const expected = given.sha256 ?? hash("sha256", given.bytes as Uint8Array, "buffer");
-    if (!sha256 || !sameBytes(sha256, expected)) return undefined;
-    const { mode, specialBits, owner, xattrs, acl, systemXattrs } = found.metadata;
+    if (!sha256 || !sameBytes(sha256, expected)) throw await this.mismatch(file);
+    const { volume } = this.dependencies;
+    const { metadata, isStripped } = await stagedMetadataOf(volume, volume.control(name), stat, rights);
+    const { mode, specialBits, owner, xattrs, acl, systemXattrs } = metadata;
     assert.equal(stat.mode, mode, "the staged file has another mode than asked for");
     if (isUnowned(rights.owner, stat.owner)) this.targetDirs.unowned.add(intent.path);
-    if (found.isStripped) this.targetDirs.stripped.add(intent.path);
-    this.targetDirs.changes.noteFile(intent, unit.base.stat, stat);
+    if (isStripped) this.targetDirs.stripped.add(intent.path);
     const content: Content = Object.assign(
       { sha256: expected, sizeBytes, mode, specialBits, owner, xattrs, acl, systemXattrs, body: NO_BODY },
       unsteadyIn(given.attributes, expected),
@@ -238,10 +187,11 @@ export class Staging {
     // A rename changes the ctime, but a file inside a new directory is not renamed itself: only the directory is.
     const ctimeNs = unit.parent?.staged === undefined ? undefined : stat.ctimeNs;
     const linkable = intent.hardLink && { name, wanted: rights };
-    return { content, inode, mtimeNs: stat.mtimeNs, ctimeNs, deltaBase, chunkList, linkable, read };
+    return await this.accept(unit, { content, inode, mtimeNs, ctimeNs, deltaBase, chunkList, linkable, read });
   }
 
-  private async checked(unit: Unit, entry: StagedEntry): Promise<StagedEntry> {
+  private async accept(unit: Unit, entry: StagedEntry): Promise<StagedEntry> {
+    this.targetDirs.changes.noteFile(unit.intent, unit.base.stat, { mode: entry.content.mode, inode: entry.inode });
     if (this.hasRules(unit)) await this.checkRules(unit, entry.content, entry.read);
     return entry;
   }
@@ -368,6 +318,3 @@ export const needsChunks = ({ unit, deltaBase }: PlannedFile, sizeBytes: number)
 
 const targetOf = ({ intent: { source } }: Unit, { attributes }: FileSource): Uint8Array | undefined =>
   source?.from === "link" ? source.target : attributes?.link;
-
-/** Whether the unit's file is staged as a hard link, if the file system allows that. */
-const isLinked = ({ moved, keepsOldName }: Unit): boolean => moved?.base.stat !== undefined && !keepsOldName;

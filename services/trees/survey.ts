@@ -14,12 +14,12 @@ import type { DirectoryRights } from "../model/attributes/acl.js";
 import { hasDirectoryRights } from "../model/attributes/file-metadata.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
-import { type Check, hasCondition, type Intent } from "../model/operation-request.js";
+import type { Check, Intent } from "../model/operation-request.js";
 import { type FilePath, parentOf } from "../model/paths/path.js";
 import { peekAnew } from "../read/query/tree.js";
 import { etagOf, etagOfEntry, isOutsideEtag } from "../storage/protocol/heads.js";
 import { isProven } from "../volume/unchanged.js";
-import type { Direction, RestoredEntry, Stat, Volume } from "../volume/volume.js";
+import type { RestoredEntry, Stat, Volume } from "../volume/volume.js";
 import { checkCondition, checkPreconditions, foundOf } from "../write/pipeline/preconditions.js";
 import { checkType } from "../write/pipeline/validate.js";
 import type { Bases, PathToPrefetch, TreeBase } from "./bases.js";
@@ -41,7 +41,7 @@ export interface Unit extends CheckedPath {
   /** If the change makes a directory: its mode and rights after the transaction. */
   readonly targetDir: TargetDirectory | undefined;
   /** If the path gets a file or link: its directory. */
-  readonly parent: TargetDirectory | undefined;
+  readonly parent?: TargetDirectory;
   /** The source of a move, which this unit removes. */
   readonly moved: CheckedPath | undefined;
   /** The live file or link whose content the path gets. */
@@ -50,9 +50,9 @@ export interface Unit extends CheckedPath {
    * True if the moved file must be copied. On some network file systems, other hosts' caches would still find a renamed
    * inode by its old name.
    */
-  readonly keepsOldName: boolean;
+  readonly keepsOldName?: boolean;
   /** The file that is replaced has the flag "no dump". */
-  readonly isNoDump: boolean;
+  readonly isNoDump?: boolean;
 }
 
 /**
@@ -61,17 +61,9 @@ export interface Unit extends CheckedPath {
  */
 export const asIntent = (intent: TreeIntent): Intent => intent as Intent;
 
-/** All units have the same fields in the same order, which keeps the code that reads them fast. */
-const unitWith = (
-  { intent, base, directoryBefore }: CheckedPath,
-  { targetDir, parent, moved, origin, keepsOldName = false, isNoDump = false }: Partial<Unit> = {},
-): Unit => ({ intent, base, directoryBefore, targetDir, parent, moved, origin, keepsOldName, isNoDump });
-
 /** Checks each path of a transaction against what it holds: preconditions, types, and the rights of the service. */
 export class TreeSurvey {
   private readonly quotas = new Map<number, number>();
-  /** The directories that get an entry by the intents of the last `prefetch`. */
-  private readonly parents = new Map<string, TargetDirectory>();
 
   constructor(
     private readonly volume: Volume,
@@ -86,56 +78,19 @@ export class TreeSurvey {
 
   /** Finds out in bulk what `unitOf` will ask about these intents. */
   async prefetch(intents: readonly TreeIntent[], parallel: number): Promise<void> {
-    const { parents } = this;
-    parents.clear();
-    await eachOf(new Set(intents.filter(makesEntry).map(({ path }) => parentOf(path))), parallel, async (parent) =>
-      parents.set(parent, await this.targetDirs.of(parent)),
-    );
-    const coming: PathToPrefetch[] = [];
-    const add = (path: FilePath, direction?: Direction, isMissing = false) => coming.push({ path, direction, isMissing });
-    for (const intent of intents) {
+    const parents = new Set(intents.filter(makesEntry).map(({ path }) => parentOf(path)));
+    const staged = new Set<string>();
+    await eachOf(parents, parallel, async (parent) => {
+      if ((await this.targetDirs.of(parent)).staged !== undefined) staged.add(parent);
+    });
+    const coming = intents.flatMap((intent): PathToPrefetch[] => {
       const { path, source, movedFrom } = intent;
-      if (makesEntry(intent)) add(path, "in", parents.get(parentOf(path))?.staged !== undefined);
-      else if (!intent.isMovedAway) add(path, "out");
-      if (movedFrom) add(movedFrom.path, "out");
-      else if (source?.from === "held") add(source.path);
-    }
+      if (!makesEntry(intent)) return intent.isMovedAway ? [] : [{ path, direction: "out" }];
+      const own: PathToPrefetch = { path, direction: "in", isMissing: staged.has(parentOf(path)) };
+      if (movedFrom) return [own, { path: movedFrom.path, direction: "out" }];
+      return source?.from === "held" ? [own, { path: source.path }] : [own];
+    });
     await this.bases.prefetch(coming, parallel);
-  }
-
-  /**
-   * `unitOf` without a wait, for a *plain* path: the change meets only regular files, and `prefetch` has shown whether
-   * they are their heads and that they may be changed. Undefined for any other.
-   */
-  plainUnitOf(intent: TreeIntent): Unit | undefined {
-    const { bases } = this;
-    const { path, source, movedFrom } = intent;
-    if (!source) {
-      const removed = intent.kind === "DELETE" && this.plainRemoval(intent);
-      return removed ? unitWith(removed) : undefined;
-    }
-    const parent = this.parents.get(parentOf(path));
-    const isMissing = parent?.staged !== undefined;
-    const base = bases.known(path, isMissing);
-    const probe = bases.changeable(path, "in");
-    if (!base || !(isMissing || probe) || (base.stat && base.stat.type !== "file")) return undefined;
-    const leaving = movedFrom && this.intents.at(movedFrom.path);
-    const moved = leaving?.isMovedAway ? this.plainRemoval(leaving) : undefined;
-    const origin = source.from === "held" ? bases.known(source.path) : moved?.base;
-    const needsOrigin = source.from !== "sent" && source.from !== "revision";
-    if ((needsOrigin || leaving) && origin?.stat?.type !== "file") return undefined;
-    if (hasCondition(intent)) checkPreconditions(asIntent(intent), foundFor(base, intent));
-    if (source.from === "held" && hasCondition(source)) checkCondition(source, foundFor(origin!, source));
-    const isNoDump = base.stat !== undefined && probe?.isNoDump === true;
-    const keepsOldName = this.keepsOldName(intent);
-    return unitWith({ intent, base, directoryBefore: undefined }, { parent, moved, origin, keepsOldName, isNoDump });
-  }
-
-  private plainRemoval(intent: TreeIntent): CheckedPath | undefined {
-    const base = this.bases.changeable(intent.path, "out") && this.bases.known(intent.path);
-    if (base?.stat?.type !== "file" || intent.isListed || intent.kind === "REMOVE_DIRECTORY") return undefined;
-    if (hasCondition(intent)) checkPreconditions(asIntent(intent), foundFor(base, intent));
-    return { intent, base, directoryBefore: undefined };
   }
 
   /**
@@ -143,8 +98,10 @@ export class TreeSurvey {
    */
   async unitOf(intent: TreeIntent): Promise<Unit | undefined> {
     if (intent.isMovedAway) return undefined;
-    if (!makesEntry(intent))
-      return unitWith(await this.removal(intent));
+    if (!makesEntry(intent)) {
+      const { base, directoryBefore } = await this.removal(intent);
+      return { intent, base, directoryBefore, targetDir: undefined, moved: undefined, origin: undefined };
+    }
     const { path, source, movedFrom } = intent;
     const parent = await this.targetDirs.of(parentOf(path));
     const isMissing = parent.staged !== undefined;
@@ -159,9 +116,17 @@ export class TreeSurvey {
     const origin = source.from === "held" ? await this.held(source) : source.from === "base" ? base : moved?.base;
     if (origin && !hasContent(origin.stat?.type))
       throw new PathNotPlainError({ path: origin.path, what: `${origin.stat?.type}` });
-    const isNoDump = base.stat?.type === "file" && (await this.bases.isNoDump(path));
-    const keepsOldName = this.keepsOldName(intent);
-    return unitWith({ intent, base, directoryBefore }, { parent, moved, origin, keepsOldName, isNoDump });
+    return {
+      intent,
+      base,
+      directoryBefore,
+      targetDir: undefined,
+      parent,
+      moved,
+      origin,
+      keepsOldName: this.keepsOldName(intent),
+      isNoDump: base.stat?.type === "file" && (await this.bases.isNoDump(path)),
+    };
   }
 
   /**
@@ -256,7 +221,7 @@ export class TreeSurvey {
     const targetDir = await this.targetDirs.of(path);
     if ((type === "directory") !== (targetDir.staged === undefined)) throw new ChangedMeanwhileError({ path });
     if (hasContent(type)) await this.bases.dryRun(path, "out");
-    const unit = unitWith({ intent, base, directoryBefore: undefined }, { targetDir, moved });
+    const unit = { intent, base, directoryBefore: undefined, targetDir, moved, origin: undefined };
     if (type !== "directory") return unit;
     const before = await this.directoryAt(base);
     if (before.mode === targetDir.mode && hasDirectoryRights(before.rights, targetDir.rights)) return undefined;

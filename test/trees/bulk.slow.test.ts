@@ -1,13 +1,10 @@
 /**
  * A large transaction stages in bulk: on the filler's thread, or by single calls side by side. Both give the same tree.
  */
+import { TargetDirectories } from "../../services/trees/target-directories.js";
 import { Pipeline } from "../../services/write/pipeline/pipeline.js";
-import { Chunker } from "../../services/history/packs/chunker.js";
-import { Threads } from "../../services/model/async/threads.js";
 import { seeds } from "../support/seed.js";
 import { TreeReader } from "../../services/history/store/tree-reader.js";
-import { TreeSurvey } from "../../services/trees/survey.js";
-import { Staging } from "../../services/trees/staging.js";
 import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
 import fs from "node:fs";
@@ -382,19 +379,21 @@ async function outcomeOf({ core, at }: Awaited<ReturnType<typeof start>>, startM
 for (const seed of seeds(1))
   test(`the batches and the single calls store the same records, with the seed ${seed}`, async (t) => {
     const startMs = Date.now();
-    // Beside other writers the batches are small, so a later one finds the rights that an earlier one has computed.
+    // Beside other writers the batches are small, so each transaction has several.
     t.mock.method(Pipeline.prototype, "wasUsedWithin", () => true);
     const jobs = t.mock.method(VolumeFiller.prototype, "stage");
-    const plans = t.mock.method(Staging.prototype, "plainPlan");
     const [inBatches, singly] = [await start(t), await start(t)];
     await liveThrough(inBatches, seed);
     assert(jobs.mock.calls.flatMap(({ arguments: [steps] }) => steps).length >= 8 * 40, "few files were staged by jobs");
-    assert(plans.mock.calls.filter(({ result }) => result?.rights).length > 20, "few files were plain");
 
     t.mock.method(VolumeFiller, "of", () => undefined);
-    t.mock.method(TreeSurvey.prototype, "plainUnitOf", () => undefined);
     t.mock.method(TreeReader.prototype, "map", async (items: unknown[]) => items.map(() => undefined));
-    plans.mock.mockImplementation(() => undefined);
+    // Each file then gets its rights from a call of its own.
+    const { of } = TargetDirectories.prototype;
+    t.mock.method(TargetDirectories.prototype, "of", async function (this: TargetDirectories, path: string) {
+      const directory = await of.call(this, path);
+      return { ...directory, rights: { ...directory.rights } };
+    });
     await liveThrough(singly, seed);
     const [found, expected] = [await outcomeOf(inBatches, startMs), await outcomeOf(singly, startMs)];
     assert.equal(found.length, expected.length);

@@ -1,4 +1,3 @@
-import { type LiveAttributes } from "../../model/attributes/file-metadata.js";
 import { hasEntries } from "../../model/attributes/acl.js";
 import {
   type FileMetadata,
@@ -22,24 +21,11 @@ export async function stagedMetadataOf(
   name: Name,
   stat: Stat,
   rights: FileRights,
-): Promise<ReturnType<typeof metadataWith>> {
-  // The file's mode may forbid reading its `user.` xattrs. In that case, assume that it has the wanted ones.
-  const read = needsXattrs(volume, rights) ? await unless(["EACCES"], volume.extended(name)) : undefined;
-  return metadataWith(stat, rights, read);
-}
-
-/** Whether a staged file may have extended attributes, which must then be read back. */
-export const needsXattrs = (volume: Volume, rights: FileRights): boolean =>
-  volume.assignsXattrs || hasExtendedAttributes(rights);
-
-/** `stagedMetadataOf`, given what was read back of the extended attributes. */
-export function metadataWith(
-  stat: Stat,
-  rights: FileRights,
-  read?: LiveAttributes,
-): { metadata: FileMetadata; isStripped: boolean } {
+): Promise<{ metadata: FileMetadata; isStripped: boolean }> {
   const wanted = rights.isGroupBound && stat.owner.gid !== rights.owner?.gid ? withoutGroup(rights) : rights;
-  const found = read ?? wanted;
+  const isRead = volume.assignsXattrs || hasExtendedAttributes(wanted);
+  // The file's mode may forbid reading its `user.` xattrs. In that case, assume that it has the wanted ones.
+  const found = (isRead && (await unless(["EACCES"], volume.extended(name)))) || wanted;
   // With an ACL, the mode's group bits hold the ACL's mask. If the file system has refused the ACL, the file got other
   // group bits, which `modeUnder` computes. A missing ACL alone does not prove a refusal: it also reads as missing if a
   // competing operation has renamed the file away. So check that the mode differs, too.
