@@ -3,11 +3,12 @@
  * (user-visible) entry and the head, the newest revision in the history. A real transaction has first claimed its
  * trees, which keeps other writers out. A validate-only transaction has not.
  */
-import { type BulkBackupCheck } from "../history/store/stored-heads.js";
-import { changesWithCopies, type PackedCopy } from "../history/store/packed-copies.js";
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
-import { type PackedBody } from "../history/packs/pack.js";
+import type { PackedBody } from "../history/packs/pack.js";
+import { changesWithCopies, type PackedCopy } from "../history/store/packed-copies.js";
+import type { BulkBackupCheck } from "../history/store/stored-heads.js";
 import { allOf, eachOf } from "../model/async/each.js";
 import { type Content, sameBytes } from "../model/content.js";
 import type { TreeIntent } from "../model/large-change.js";
@@ -243,7 +244,8 @@ export class Bases {
   soundAmong(all: readonly { readonly base: TreeBase; readonly intent: TreeIntent }[]): Promise<Set<PackedCopy>> {
     const copies: PackedCopy[] = [];
     for (const { base, intent } of all)
-      if (base.head?.copy && base.stat && !isExternal(base) && !isLinked(intent, base.stat)) copies.push(base.head.copy);
+      if (base.head?.copy && base.stat && !isExternal(base) && !isLinked(intent, base.stat))
+        copies.push(base.head.copy);
     return this.stored.soundAmong(copies);
   }
 

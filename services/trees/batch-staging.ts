@@ -91,12 +91,16 @@ export class BatchStaging {
       // With a delta base the pack needs no bytes, but content rules may.
       const isRead = !given.bytes && (!file.deltaBase || staging.hasRules(unit));
       if (!liveOf(file)) fitting.push({ file, slot: buffer.add(given, sizeBytes) });
-      else if (isRead && (rights || sizeBytes <= BUFFERED_BYTES_MAX)) fitting.push({ file, slot: buffer.reserve(sizeBytes) });
+      else if (isRead && (rights || sizeBytes <= BUFFERED_BYTES_MAX))
+        fitting.push({ file, slot: buffer.reserve(sizeBytes) });
       else fitting.push({ file, slot: undefined });
     }
     const loaded = await buffer.load();
     const sent = fitting.filter(({ slot }) => slot?.isLoaded !== false);
-    const { made, bytes = loaded } = await this.filler!.stage(sent.map((each) => this.stepOf(each)), loaded);
+    const { made, bytes = loaded } = await this.filler!.stage(
+      sent.map((each) => this.stepOf(each)),
+      loaded,
+    );
     this.adopt(bytes, held);
     const sizes: number[] = [];
     await eachOf(sent, parallel, async ({ file, slot }, at) => {
@@ -132,7 +136,10 @@ export class BatchStaging {
     return files.map((file, at) => {
       const slot = slots[at];
       if (!slot?.isLoaded) return file;
-      return { ...file, given: { ...file.given, bytes: all.subarray(slot.offset, slot.offset + file.given.sizeBytes!) } };
+      return {
+        ...file,
+        given: { ...file.given, bytes: all.subarray(slot.offset, slot.offset + file.given.sizeBytes!) },
+      };
     });
   }
 

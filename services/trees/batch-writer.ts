@@ -3,7 +3,6 @@
  * staged under a temporary name, and its revision is written into a pack of the history.
  */
 
-import { BATCH_BYTES, BatchStaging } from "./batch-staging.js";
 import { type MoveTarget, type Rename, seenOf } from "../history/claims/work-dir.js";
 import { eachOf } from "../model/async/each.js";
 import { sortedInSlices, yieldIfDue } from "../model/async/event-loop.js";
@@ -14,6 +13,7 @@ import type { Identified } from "../storage/protocol/moved-files.js";
 import type { Stat } from "../volume/volume.js";
 import { withPlannedHardLink } from "../write/pipeline/replaced-hard-link.js";
 import { type Bases, type CurrentFile, isExternal, storedFileOf, type TreeBase } from "./bases.js";
+import { BATCH_BYTES, BatchStaging } from "./batch-staging.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { StagedHardLinks } from "./hard-links.js";
 import type { TreeIntents } from "./intents.js";
@@ -90,7 +90,10 @@ export class BatchWriter {
         for (let from = 0; from < units.length; ) {
           const batch = units.slice(from, this.endOfBatch(units, from));
           from += batch.length;
-          const gathered = await this.gather(batch.filter((unit) => unit !== undefined), parallel);
+          const gathered = await this.gather(
+            batch.filter((unit) => unit !== undefined),
+            parallel,
+          );
           // Pipelining: two batches are staged while a third is packed, so the disk is not idle at the end of a batch.
           await underWay.at(-2)?.staged;
           if (underWay.length === 3) await underWay.shift()?.packed;
@@ -155,9 +158,13 @@ export class BatchWriter {
       const isPlain = isKept && (origin ? holding : !hasContent(moved?.base.stat?.type));
       return isPlain ? { unit, external: undefined, movedExternal: undefined, holding } : undefined;
     });
-    await eachOf([...units.keys()].filter((at) => !found[at]), parallel, async (at) => {
-      found[at] = await this.gatherOne(units[at]!);
-    });
+    await eachOf(
+      [...units.keys()].filter((at) => !found[at]),
+      parallel,
+      async (at) => {
+        found[at] = await this.gatherOne(units[at]!);
+      },
+    );
     return found as Gathered[];
   }
 
@@ -180,7 +187,11 @@ export class BatchWriter {
    */
   private carry(batch: readonly Gathered[], parallel: number, before: Promise<void>) {
     const held = new AsyncDisposableStack();
-    const staged = this.batches.stage(batch.filter(({ unit }) => unit.parent), parallel, held);
+    const staged = this.batches.stage(
+      batch.filter(({ unit }) => unit.parent),
+      parallel,
+      held,
+    );
     const packed = staged.finally(() => before).then((entries) => this.pack(batch, entries));
     return { staged, packed: packed.finally(() => held.disposeAsync()) };
   }

@@ -1,7 +1,7 @@
-import { type StoredHeads } from "../history/store/stored-heads.js";
 import type { Claims } from "../history/claims/claims.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
 import type { History } from "../history/history.js";
+import type { StoredHeads } from "../history/store/stored-heads.js";
 import type { Index } from "../index/redis/index.js";
 import type { ClientLocks } from "../locks/client-locks/client-locks.js";
 import type { Leases } from "../locks/leases/leases.js";

@@ -55,7 +55,8 @@ const revisionOf = (base: TreeBase): number => (base.entry?.revision ?? 0) + Num
 /** The runs of a delta that equals its base. */
 const wholeOf = ({ sizeBytes }: Content) => [{ source: undefined, offset: 0, length: sizeBytes }];
 
-const isWorthDelta = ({ sha256, sizeBytes = 0 }: Partial<Digested>): boolean => !!sha256 && sizeBytes >= DELTA_CONTENT_BYTES_MIN;
+const isWorthDelta = ({ sha256, sizeBytes = 0 }: Partial<Digested>): boolean =>
+  !!sha256 && sizeBytes >= DELTA_CONTENT_BYTES_MIN;
 
 type OpenChange = { -readonly [Name in keyof PathChange]: PathChange[Name] };
 

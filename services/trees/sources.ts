@@ -2,9 +2,10 @@
  * Finds the bytes and attributes for the new files of a large transaction. They come from the client's upload, from a
  * live file, or from a revision in the history. A `Unit` is the change of one path.
  */
-import { type ChangeWithCopy, changesWithCopies, type PackedCopy } from "../history/store/packed-copies.js";
+
 import { RevisionCorruptError } from "../errors/index.js";
-import { type PackedBody } from "../history/packs/pack.js";
+import type { PackedBody } from "../history/packs/pack.js";
+import { type ChangeWithCopy, changesWithCopies, type PackedCopy } from "../history/store/packed-copies.js";
 import { metadataOf } from "../model/attributes/file-metadata.js";
 import type { Content } from "../model/content.js";
 import type { RevisionId } from "../model/delta.js";
@@ -85,7 +86,9 @@ export class ContentSources {
           ? base.head
           : (packed ?? (operation && (await archive.changeAt({ operation, path, revision }).catch(ignoreDamage))));
         const content = found && found.change.revision === revision ? found.change.content : undefined;
-        return found && content ? this.stored(base, content, source, found) : this.stored(base, await source.find(), source);
+        return found && content
+          ? this.stored(base, content, source, found)
+          : this.stored(base, await source.find(), source);
       }
       case "copy": {
         const { content, revision = source.revision, attributes, read } = await source.open();
@@ -117,7 +120,8 @@ export class ContentSources {
     const id = { path, revision };
     const { sha256, sizeBytes, body } = content;
     const packedBy = () => ("object" in body && body.packed ? ownerOf(body.object)?.operation : undefined);
-    const operation = known?.record.operation ?? (isHeadOf(base, id, content) ? base.head?.record.operation : packedBy());
+    const operation =
+      known?.record.operation ?? (isHeadOf(base, id, content) ? base.head?.record.operation : packedBy());
     const { store } = this.dependencies;
     return {
       sha256,

@@ -3,15 +3,15 @@
  * place after the commit. A `Unit` is the change of one path. Packs are the files of the history.
  */
 
-import { type DirectoryRights } from "../model/attributes/acl.js";
-import { type ChangeWithCopy } from "../history/store/packed-copies.js";
 import assert from "node:assert/strict";
-import { LRUCache } from "lru-cache";
-import { entriesAtMost } from "../model/cache-limit.js";
 import { createHash, hash } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import { ChangedMeanwhileError, ChecksumMismatchError } from "../errors/index.js";
 import { seenOf } from "../history/claims/work-dir.js";
 import { WHOLE_BYTES_MAX as UNCHUNKED_BYTES_MAX } from "../history/packs/chunker.js";
+import type { ChangeWithCopy } from "../history/store/packed-copies.js";
+import type { DirectoryRights } from "../model/attributes/acl.js";
+import { entriesAtMost } from "../model/cache-limit.js";
 import type { ChunkList } from "../model/chunk-list.js";
 import { type Content, sameBytes, unsteadyIn } from "../model/content.js";
 import type { RevisionId } from "../model/delta.js";
@@ -33,7 +33,7 @@ import { type Bases, BUFFERED_BYTES_MAX, type CurrentFile, NO_BODY, type TreeBas
 import type { TreeDependencies } from "./dependencies.js";
 import { Flushes, UNFLUSHED_BYTES_MAX } from "./flushes.js";
 import { canBeDeltaBase } from "./head-deltas.js";
-import { type ByteChunks, type ContentSources, type FileSource, buffered } from "./sources.js";
+import { type ByteChunks, buffered, type ContentSources, type FileSource } from "./sources.js";
 import { asIntent, type Unit } from "./survey.js";
 import type { TargetDirectories } from "./target-directories.js";
 

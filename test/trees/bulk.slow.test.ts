@@ -1,26 +1,29 @@
 /**
  * A large transaction stages in bulk: on the filler's thread, or by single calls side by side. Both give the same tree.
  */
-import { TargetDirectories } from "../../services/trees/target-directories.js";
-import { Pipeline } from "../../services/write/pipeline/pipeline.js";
-import { seeds } from "../support/seed.js";
-import { TreeReader } from "../../services/history/store/tree-reader.js";
+
 import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { type Block, BlockKind } from "../../services/history/packs/block.js";
+import { Chunker } from "../../services/history/packs/chunker.js";
 import { PackFile } from "../../services/history/packs/pack-file.js";
+import { TreeReader } from "../../services/history/store/tree-reader.js";
+import { Threads } from "../../services/model/async/threads.js";
 import type { LargeChange, SubtreeIntent, TreeIntent } from "../../services/model/large-change.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { ANYTHING } from "../../services/trees/expansion.js";
+import { TargetDirectories } from "../../services/trees/target-directories.js";
 import { VolumeFiller } from "../../services/volume/fill/filler.js";
 import { pool } from "../../services/volume/pool.js";
 import { DurabilityError, type Name } from "../../services/volume/volume.js";
+import { Pipeline } from "../../services/write/pipeline/pipeline.js";
 import { flip, stored } from "../integrity/verify/store.js";
 import { type Core, ioError, refusal, World } from "../support/core.js";
 import { aclOf } from "../support/rights.js";
+import { seeds } from "../support/seed.js";
 import { beforeFillerCalls } from "./filler-calls.js";
 import { checkRetry, checkWhole, deploy, prepare, submit } from "./scenario.js";
 
@@ -179,33 +182,42 @@ for (const [when, expected] of [
     assert(!fs.existsSync(at("a")));
   });
 
-for (const [name, bytes] of Object.entries({ "a small file": FILES["d/middle"]!, "a larger file": randomBytes(MIB + 1) }))
+for (const [name, bytes] of Object.entries({
+  "a small file": FILES["d/middle"]!,
+  "a larger file": randomBytes(MIB + 1),
+}))
   for (const isPlanned of [true, false])
-  test(`I9: a restore of ${name} ${isPlanned ? "by its record" : "by a search"} reports a damaged block, and wrong bytes from a sound block`, async (t) => {
-    const { core, large, at } = await start(t);
-    await large(sending("a", { file: bytes }));
-    const path = "a/file" as FilePath;
-    const { record, content: found } = await core.revisions.find(path, 1);
-    const [content, operation] = [found!, isPlanned ? record.operation : undefined];
-    const { sizeBytes } = content;
-    const source = { from: "revision" as const, path, revision: 1, sizeBytes, operation, find: async () => content };
-    const intent: TreeIntent = { path: "b" as FilePath, kind: "RESTORE", source, mode: 0o600, precondition: ANYTHING };
-    const assertRefused = async () => {
-      core.archive.packs.emptyCaches();
-      const { reason } = await refusal(large({ intents: [intent] }));
-      assert.deepEqual([reason, fs.existsSync(at("b"))], ["REVISION_CORRUPT", false]);
-    };
-    const { read } = PackFile.prototype;
-    const { mock } = t.mock.method(PackFile.prototype, "read", async function (this: PackFile, block: Block) {
-      const raw = await read.call(this, block);
-      return block.kind === BlockKind.contents ? raw.reverse() : raw;
+    test(`I9: a restore of ${name} ${isPlanned ? "by its record" : "by a search"} reports a damaged block, and wrong bytes from a sound block`, async (t) => {
+      const { core, large, at } = await start(t);
+      await large(sending("a", { file: bytes }));
+      const path = "a/file" as FilePath;
+      const { record, content: found } = await core.revisions.find(path, 1);
+      const [content, operation] = [found!, isPlanned ? record.operation : undefined];
+      const { sizeBytes } = content;
+      const source = { from: "revision" as const, path, revision: 1, sizeBytes, operation, find: async () => content };
+      const intent: TreeIntent = {
+        path: "b" as FilePath,
+        kind: "RESTORE",
+        source,
+        mode: 0o600,
+        precondition: ANYTHING,
+      };
+      const assertRefused = async () => {
+        core.archive.packs.emptyCaches();
+        const { reason } = await refusal(large({ intents: [intent] }));
+        assert.deepEqual([reason, fs.existsSync(at("b"))], ["REVISION_CORRUPT", false]);
+      };
+      const { read } = PackFile.prototype;
+      const { mock } = t.mock.method(PackFile.prototype, "read", async function (this: PackFile, block: Block) {
+        const raw = await read.call(this, block);
+        return block.kind === BlockKind.contents ? raw.reverse() : raw;
+      });
+      await assertRefused();
+      mock.restore();
+      flip(stored(at(""), "history/packs/*").find((file) => fs.statSync(file).size > sizeBytes)!, 1_000);
+      await assertRefused();
+      await assert.rejects(buffer(core.store.readUndigested(content)), { name: "ContentCorruptError" });
     });
-    await assertRefused();
-    mock.restore();
-    flip(stored(at(""), "history/packs/*").find((file) => fs.statSync(file).size > sizeBytes)!, 1_000);
-    await assertRefused();
-    await assert.rejects(buffer(core.store.readUndigested(content)), { name: "ContentCorruptError" });
-  });
 
 test("the read-back lists the chunks that the writer of a pack would cut, and can be cancelled", async (t) => {
   const { core } = await start(t);
@@ -302,10 +314,16 @@ async function liveThrough({ core, large, whole, at }: Awaited<ReturnType<typeof
     among[hash("sha256", `${seed} ${what}`, "buffer").readUInt32LE() % among.length]!;
   const bytesOf = (what: string) =>
     Buffer.alloc(pick(`size ${what}`, [0, 9, 255, 256, 256, 900, 5_000, 70_000]), pick(what, [what, what, "alike"]));
-  const names = Array.from({ length: 40 }, (_, n) => `${pick(`in ${n}`, ["", "d/", "d/e/", "f/"])}${n}${n % 9 ? "" : "marked"}`);
+  const names = Array.from(
+    { length: 40 },
+    (_, n) => `${pick(`in ${n}`, ["", "d/", "d/e/", "f/"])}${n}${n % 9 ? "" : "marked"}`,
+  );
   const some = (what: string) => names.filter((name) => pick(`${what} ${name}`, [true, false, false, false]));
   const send = (top: string, round: string, which = names) => {
-    const { intents, read } = sending(top, Object.fromEntries(which.map((name) => [name, bytesOf(`${round} ${name}`)])));
+    const { intents, read } = sending(
+      top,
+      Object.fromEntries(which.map((name) => [name, bytesOf(`${round} ${name}`)])),
+    );
     const varied = intents.map((intent) => ({
       ...intent,
       mode: pick(`mode ${round} ${intent.path}`, [undefined, 0o600, 0o644, 0o775]),
@@ -320,7 +338,8 @@ async function liveThrough({ core, large, whole, at }: Awaited<ReturnType<typeof
       fs.utimesSync(at(`${top}/${name}`), 1e9, 1e9);
     }
   };
-  const remove = (path: string) => large({ wholes: [{ action: "delete", path: path as FilePath, precondition: ANYTHING }] });
+  const remove = (path: string) =>
+    large({ wholes: [{ action: "delete", path: path as FilePath, precondition: ANYTHING }] });
   const restore = async (from: string, to: string, revision: number) => {
     const intents = names.map(async (name): Promise<TreeIntent> => {
       const path = `${from}/${name}` as FilePath;
@@ -328,7 +347,14 @@ async function liveThrough({ core, large, whole, at }: Awaited<ReturnType<typeof
       const { sizeBytes, mode } = content!;
       const { operation } = record;
       const source = { from: "revision" as const, path, revision, sizeBytes, operation, find: async () => content! };
-      return { path: `${to}/${name}` as FilePath, kind: "RESTORE", source, mode, mtimeNs: TIME_NS, precondition: ANYTHING };
+      return {
+        path: `${to}/${name}` as FilePath,
+        kind: "RESTORE",
+        source,
+        mode,
+        mtimeNs: TIME_NS,
+        precondition: ANYTHING,
+      };
     });
     await large({ intents: await Promise.all(intents) });
   };
@@ -384,7 +410,10 @@ for (const seed of seeds(1))
     const jobs = t.mock.method(VolumeFiller.prototype, "stage");
     const [inBatches, singly] = [await start(t), await start(t)];
     await liveThrough(inBatches, seed);
-    assert(jobs.mock.calls.flatMap(({ arguments: [steps] }) => steps).length >= 8 * 40, "few files were staged by jobs");
+    assert(
+      jobs.mock.calls.flatMap(({ arguments: [steps] }) => steps).length >= 8 * 40,
+      "few files were staged by jobs",
+    );
 
     t.mock.method(VolumeFiller, "of", () => undefined);
     t.mock.method(TreeReader.prototype, "map", async (items: unknown[]) => items.map(() => undefined));

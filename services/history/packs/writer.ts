@@ -1,5 +1,3 @@
-import { type FilePath } from "../../model/paths/path.js";
-import { type CoveredRange, type PackedChange } from "./pack.js";
 import assert from "node:assert/strict";
 import { createHash, hash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
@@ -7,6 +5,7 @@ import { ContentPackSchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { ChunkCutter, type ChunkList } from "../../model/chunk-list.js";
 import type { Content } from "../../model/content.js";
 import { lengthOf, type RevisionId, type Run } from "../../model/delta.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
 import { spend } from "../../model/spent-buffers.js";
 import { toWire } from "../../model/wire.js";
@@ -28,7 +27,15 @@ import {
   type StoredDelta,
 } from "./entries.js";
 import { type KeyOrder, revisionKey } from "./key-order.js";
-import { ContentMismatchError, type ContentPack, PACKS_DIRECTORY, type PackedPath, type PackRef } from "./pack.js";
+import {
+  ContentMismatchError,
+  type ContentPack,
+  type CoveredRange,
+  PACKS_DIRECTORY,
+  type PackedChange,
+  type PackedPath,
+  type PackRef,
+} from "./pack.js";
 import type { Packs } from "./packs.js";
 import { readBack, type WrittenBytes } from "./read-back.js";
 import { asKey, TableBuilder } from "./table.js";
@@ -202,7 +209,11 @@ export class PackWriter implements AsyncDisposable {
   }
 
   /** Returns the size of the entry. */
-  private addEntry(path: FilePath, ofPath: string, { record, body, externalBody, generation }: PackedChange<GivenBody>) {
+  private addEntry(
+    path: FilePath,
+    ofPath: string,
+    { record, body, externalBody, generation }: PackedChange<GivenBody>,
+  ) {
     const change = record.changes[0];
     assert(change?.path === path && record.changes.length === 1, "a packed record has only the change of its path");
     const value = encodePackedChange({

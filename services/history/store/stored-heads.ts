@@ -1,9 +1,7 @@
-import { type PackedCopy } from "./packed-copies.js";
-import { type PackFile } from "../packs/pack-file.js";
-import { yieldIfDue } from "../../model/async/event-loop.js";
-import { asHint } from "../../model/async/hint.js";
 import { eachOf } from "../../model/async/each.js";
 import { Emitter } from "../../model/async/emitter.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
+import { asHint } from "../../model/async/hint.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
@@ -16,11 +14,13 @@ import type { BackupCheck, BackupChecks } from "../../write/pipeline/backup-chec
 import { type Block, BlockKind } from "../packs/block.js";
 import { keysOf } from "../packs/key-order.js";
 import { isDelta, type PackRef, type Piece } from "../packs/pack.js";
+import type { PackFile } from "../packs/pack-file.js";
 import { bodySeenOf, isListedIn } from "../packs/packed-change.js";
 import { blocksWith } from "../packs/table.js";
 import type { Archive } from "./archive.js";
 import { CheckedBlocks } from "./checked-blocks.js";
 import { piecesIn } from "./layouts.js";
+import type { PackedCopy } from "./packed-copies.js";
 import { readsBack } from "./reads-back.js";
 
 /** A read this shortly before an operation counts for it. The page cache would answer a second read anyway. */

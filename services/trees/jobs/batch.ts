@@ -2,15 +2,15 @@
  * A tree job moves, copies or deletes a directory tree. This file splits the steps of its depth-first walk into
  * batches, each of which commits as one transaction.
  */
-import { eachOf } from "../../model/async/each.js";
-import { VolumeFiller } from "../../volume/fill/filler.js";
+
 import { ChangedMeanwhileError } from "../../errors/index.js";
-import { allOf, batchesOf } from "../../model/async/each.js";
+import { allOf, batchesOf, eachOf } from "../../model/async/each.js";
 import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import { type SpecialFile, TREE_NAMES_MAX, type TreeIntent } from "../../model/large-change.js";
 import { ancestorsOf, type FilePath, isWithin, parentOf } from "../../model/paths/path.js";
 import { peekAnew } from "../../read/query/tree.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { VolumeFiller } from "../../volume/fill/filler.js";
 import { type Stat, unless } from "../../volume/volume.js";
 import { ANYTHING, arrivalOf, removalOf, specialIn } from "../expansion.js";
 import type { TreeJobDependencies } from "./dependencies.js";
