@@ -12,6 +12,7 @@ import { type LocalTarget, targetOf, writeTarget } from "./local-target.js";
 import { onDisk, shownName } from "./names.js";
 import { counted } from "./progress.js";
 import { watchRestore } from "./restore/restore.js";
+import { TransferGarbage } from "./transfer-garbage.js";
 import { treeExcludes, treeIncludes } from "./tree-excludes.js";
 import { unsteadyLines } from "./unsteady.js";
 
@@ -45,9 +46,11 @@ export async function exportTree(context: CommandContext, typed: string, options
   const progress = isStdout && output.json ? { ...context, progress: false } : context;
   // The announced size does not hold if other programs change their files meanwhile.
   let sizeBytes = 0;
+  const garbage = new TransferGarbage();
   const chunks = (async function* () {
     for await (const data of counted(progress, "export", download, download.sizeBytes)) {
       sizeBytes += data.length;
+      garbage.note(sizeBytes);
       yield data;
     }
   })();

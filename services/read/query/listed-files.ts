@@ -80,7 +80,8 @@ export class ListedFiles {
     for (const [index, at] of open.entries()) {
       const [info, found, location] = [described[index], surveyed[at], locations[at] as BatonLocation];
       infos[at] = info;
-      if (mayKeep && isRevision(info) && found && found.names.length < 2)
+      // To find a file in the head tables again costs no more than to remember it.
+      if (mayKeep && isRevision(info) && !info.isUntouched && found && found.names.length < 2)
         this.slots.set(info.path as FilePath, {
           listed: { info: apart(info), stat: found.stat, location, baton: found.names[0] },
         });

@@ -1,5 +1,6 @@
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { PathHash } from "../../model/paths/path.js";
+import type { HeadEntry } from "../journal/packed.js";
 
 /** Identifies the directory that holds a path's baton, its ownership record (see `Baton`). */
 export interface BatonLocation {
@@ -38,6 +39,7 @@ export interface Baton extends BatonLocation {
 export interface ColdHead {
   readonly last: OperationId;
   readonly epochFloor: number;
+  readonly entry?: HeadEntry | undefined;
 }
 
 /**
