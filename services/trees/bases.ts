@@ -3,9 +3,12 @@
  * (user-visible) entry and the head, the newest revision in the history. A real transaction has first claimed its
  * trees, which keeps other writers out. A validate-only transaction has not.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
-import { isDelta, type PackedBody } from "../history/packs/pack.js";
+import type { PackedBody } from "../history/packs/pack.js";
+import { changesWithCopies, type PackedCopy } from "../history/store/packed-copies.js";
+import type { BulkBackupCheck } from "../history/store/stored-heads.js";
 import { allOf, eachOf } from "../model/async/each.js";
 import { type Content, sameBytes } from "../model/content.js";
 import type { TreeIntent } from "../model/large-change.js";
@@ -19,8 +22,7 @@ import { type LiveProbe, VolumeFiller } from "../volume/fill/filler.js";
 import { readAnyway } from "../volume/scan/consistent-read.js";
 import { isProven } from "../volume/unchanged.js";
 import { type Direction, type DryRunCache, type RestoredEntry, type Stat, unless } from "../volume/volume.js";
-import type { BackupCheck } from "../write/pipeline/backup-check.js";
-import { lacksHardLink } from "../write/pipeline/replaced-hard-link.js";
+import { isLinked, lacksHardLink } from "../write/pipeline/replaced-hard-link.js";
 import type { TreeDependencies } from "./dependencies.js";
 
 /** The largest content that is read in one piece and kept in memory until it is written to a pack (a history file). */
@@ -40,7 +42,7 @@ export interface TreeBase {
   /**
    * The record of the head. If the trees are claimed, it is loaded only for a file or link, and only if it is readable.
    */
-  readonly head: (Head & { readonly body?: PackedBody }) | undefined;
+  readonly head: (Head & { readonly body?: PackedBody; readonly copy?: PackedCopy | undefined }) | undefined;
   readonly stat: Stat | undefined;
   /** Whether the live entry still matches the newest revision (the head). */
   readonly isHead: boolean;
@@ -57,6 +59,12 @@ export interface CurrentFile {
 /** Whether the history lacks the live state of the path, which must then be saved as a revision first (I4). */
 export const isExternal = (base: TreeBase): boolean =>
   !base.isHead || base.head?.body === "lost" || base.lacksHardLink === true;
+
+/** The live file or link, if the history has it. */
+export function storedFileOf(base: TreeBase): CurrentFile | undefined {
+  const content = isExternal(base) ? undefined : base.head?.change.content;
+  return content && { content, bytes: content.link };
+}
 
 /** Whether `saved`, the live file, may well be the newest revision, which the history has lost or lacks a part of. */
 export const isStoredAgain = (base: TreeBase, saved: Content): boolean => {
@@ -109,7 +117,7 @@ export class Bases {
   /** The results of the last `prefetch`. */
   private readonly ahead = new Map<FilePath, Ahead>();
   private readonly verdicts: DryRunCache = new Map();
-  private readonly stored: BackupCheck;
+  private readonly stored: BulkBackupCheck;
 
   constructor(
     private readonly dependencies: TreeDependencies,
@@ -207,7 +215,7 @@ export class Bases {
       return await allOf(paths.map(async (path) => ({ entry: undefined, head: await revisions.head(path) })));
     const entries = await archive.headsOf(paths);
     const withContent = entries.map((entry) => (entry?.type === "file" || entry?.type === "link" ? entry : undefined));
-    const heads = await archive.reader().changes(withContent);
+    const heads: KnownHead["head"][] = await changesWithCopies(archive.reader(), withContent);
     const missed = [...heads.keys()].filter((at) => withContent[at] && !heads[at]);
     await eachOf(missed, parallel, async (at) => {
       // If the head's record is damaged, the live file is saved as if another program had written it (I18).
@@ -217,9 +225,6 @@ export class Bases {
         return undefined;
       });
     });
-    await archive
-      .layoutsOf()
-      .readAhead(withContent.filter((_, at) => heads[at] && isDelta(heads[at].body)) as HeadEntry[]);
     return entries.map((entry, at) => ({ entry, head: heads[at] }));
   }
 
@@ -235,12 +240,21 @@ export class Bases {
     return isLacking ? { ...base, lacksHardLink: true } : base;
   }
 
+  /** The stored copies of those bases that `checked` would return as they are. It may leave any out. */
+  soundAmong(all: readonly { readonly base: TreeBase; readonly intent: TreeIntent }[]): Promise<Set<PackedCopy>> {
+    const copies: PackedCopy[] = [];
+    for (const { base, intent } of all)
+      if (base.head?.copy && base.stat && !isExternal(base) && !isLinked(intent, base.stat))
+        copies.push(base.head.copy);
+    return this.stored.soundAmong(copies);
+  }
+
   /** The content of a base that is a file or link. Reads the live entry if the history lacks it. */
   async holding(base: TreeBase): Promise<CurrentFile> {
     const { volume } = this.dependencies;
-    const { path, head } = base;
-    if (!isExternal(base) && head?.change.content)
-      return { content: head.change.content, bytes: head.change.content.link };
+    const { path } = base;
+    const stored = storedFileOf(base);
+    if (stored) return stored;
     const read = async () => {
       await using live = await volume.locate(path);
       // A large file is only hashed here. Packing reads it again, and verifies the bytes against this digest.

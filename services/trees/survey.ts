@@ -40,6 +40,8 @@ export interface CheckedPath {
 export interface Unit extends CheckedPath {
   /** If the change makes a directory: its mode and rights after the transaction. */
   readonly targetDir: TargetDirectory | undefined;
+  /** If the path gets a file or link: its directory. */
+  readonly parent?: TargetDirectory;
   /** The source of a move, which this unit removes. */
   readonly moved: CheckedPath | undefined;
   /** The live file or link whose content the path gets. */
@@ -96,10 +98,13 @@ export class TreeSurvey {
    */
   async unitOf(intent: TreeIntent): Promise<Unit | undefined> {
     if (intent.isMovedAway) return undefined;
-    if (!makesEntry(intent))
-      return { ...(await this.removal(intent)), targetDir: undefined, moved: undefined, origin: undefined };
+    if (!makesEntry(intent)) {
+      const { base, directoryBefore } = await this.removal(intent);
+      return { intent, base, directoryBefore, targetDir: undefined, moved: undefined, origin: undefined };
+    }
     const { path, source, movedFrom } = intent;
-    const isMissing = (await this.targetDirs.of(parentOf(path))).staged !== undefined;
+    const parent = await this.targetDirs.of(parentOf(path));
+    const isMissing = parent.staged !== undefined;
     const found = await this.bases.of(path, isMissing, intent.precondition.etag);
     const base = found.stat && (await this.targetDirs.oldNames.drop(path)) ? await this.bases.of(path, true) : found;
     checkPreconditions(asIntent(intent), foundFor(base, intent));
@@ -116,6 +121,7 @@ export class TreeSurvey {
       base,
       directoryBefore,
       targetDir: undefined,
+      parent,
       moved,
       origin,
       keepsOldName: this.keepsOldName(intent),

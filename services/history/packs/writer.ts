@@ -5,6 +5,7 @@ import { ContentPackSchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { ChunkCutter, type ChunkList } from "../../model/chunk-list.js";
 import type { Content } from "../../model/content.js";
 import { lengthOf, type RevisionId, type Run } from "../../model/delta.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
 import { spend } from "../../model/spent-buffers.js";
 import { toWire } from "../../model/wire.js";
@@ -26,7 +27,15 @@ import {
   type StoredDelta,
 } from "./entries.js";
 import { type KeyOrder, revisionKey } from "./key-order.js";
-import { ContentMismatchError, type ContentPack, PACKS_DIRECTORY, type PackedPath, type PackRef } from "./pack.js";
+import {
+  ContentMismatchError,
+  type ContentPack,
+  type CoveredRange,
+  PACKS_DIRECTORY,
+  type PackedChange,
+  type PackedPath,
+  type PackRef,
+} from "./pack.js";
 import type { Packs } from "./packs.js";
 import { readBack, type WrittenBytes } from "./read-back.js";
 import { asKey, TableBuilder } from "./table.js";
@@ -171,24 +180,50 @@ export class PackWriter implements AsyncDisposable {
     return await this.blocks.addContents(block);
   }
 
+  addWhole(id: RevisionId, deltaBase: RevisionId, sizeBytes: number): StoredDelta {
+    return this.deltas.addWhole(id, deltaBase, sizeBytes);
+  }
+
   /** Adds a path, once. */
   async addPath(packed: PackedPath<GivenBody>): Promise<void> {
+    await this.placeChunks();
+    const ofPath = this.beginPath(packed);
+    for (const change of packed.changes) await this.throttle.spend(this.addEntry(packed.path, ofPath, change));
+  }
+
+  /** `addPath` for a path with one change. After contents that `expect(1)` has not announced, call `placeChunks` first. */
+  addChange(path: FilePath, range: CoveredRange, change: PackedChange<GivenBody>): void {
+    this.addEntry(path, this.beginPath({ path, ranges: [range] }), change);
+  }
+
+  async placeChunks(): Promise<void> {
     await this.chunks.flush();
     this.chunks.areInOrder = false;
+  }
+
+  /** Returns the prefix of the path's keys. */
+  private beginPath(packed: Omit<PackedPath, "changes">): string {
     const ofPath = this.blocks.order.prefixOf(packed.path);
     assert(this.revisions.set(revisionKey(ofPath, 0), encodePath(packed)), "a pack has each path once");
-    for (const { record, body, externalBody, generation } of packed.changes) {
-      const [change, another] = record.changes;
-      assert(change?.path === packed.path && !another, "a packed record has only the change of its path");
-      const value = encodePackedChange({
-        record,
-        generation,
-        body: this.stored(body, change.content),
-        externalBody: this.stored(externalBody, change.external?.deleted ? undefined : change.external?.content),
-      });
-      assert(this.revisions.set(revisionKey(ofPath, change.revision), value), "a pack has each revision once");
-      await this.throttle.spend(value.length);
-    }
+    return ofPath;
+  }
+
+  /** Returns the size of the entry. */
+  private addEntry(
+    path: FilePath,
+    ofPath: string,
+    { record, body, externalBody, generation }: PackedChange<GivenBody>,
+  ) {
+    const change = record.changes[0];
+    assert(change?.path === path && record.changes.length === 1, "a packed record has only the change of its path");
+    const value = encodePackedChange({
+      record,
+      generation,
+      body: this.stored(body, change.content),
+      externalBody: this.stored(externalBody, change.external?.deleted ? undefined : change.external?.content),
+    });
+    assert(this.revisions.set(revisionKey(ofPath, change.revision), value), "a pack has each revision once");
+    return value.length;
   }
 
   addReceipt(record: OperationRecord): void {
