@@ -1,11 +1,10 @@
-import type { OperationId } from "../model/operation.js";
-import { PackedHeads } from "./packed-heads.js";
-import { locatedChangeOf } from "../history/store/tree-reader.js";
 import { PathNotFoundError } from "../errors/index.js";
+import { locatedChangeOf } from "../history/store/tree-reader.js";
 import { BATCH, rebatched } from "../model/async/batches.js";
 import { allOf } from "../model/async/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import { typeOfContent } from "../model/link.js";
+import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
 import { changeOf } from "../model/record.js";
 import { revisionsOf } from "../read/query/revisions.js";
@@ -14,6 +13,7 @@ import type { EntryType } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { isObstacle, type PathNode, type WalkObstacle } from "./directory-merge.js";
 import { FoundDirectories } from "./found-directories.js";
+import { PackedHeads } from "./packed-heads.js";
 import { ignoreUnknown } from "./past-tree.js";
 import { positionIn, type TreeWalk } from "./tree-walk.js";
 

@@ -40,7 +40,8 @@ export async function untouchedAmong(
     // On an error, leave this batch out of the result. The caller then examines these paths one by one, so that the
     // error affects only the path that caused it.
     const surveyed = volume.survey && (await asHint(volume.survey(paths, [])));
-    const stats = surveyed?.map((each) => each?.stat) ?? (await asHint(allOf(paths.map((path) => statOf(volume, path)))));
+    const stats =
+      surveyed?.map((each) => each?.stat) ?? (await asHint(allOf(paths.map((path) => statOf(volume, path)))));
     for (const [at, [node, head]] of some.entries()) {
       const stat = stats?.[at];
       if (stat && isProven(head, stat)) untouched.set(node, stat);

@@ -1,8 +1,8 @@
-import { yieldIfDue } from "../model/async/event-loop.js";
-import { isPackedBy } from "../history/manifest/manifests.js";
 import { LRUCache } from "lru-cache";
 import { fromRow } from "../history/heads/entry.js";
+import { isPackedBy } from "../history/manifest/manifests.js";
 import { eachOf } from "../model/async/each.js";
+import { yieldIfDue } from "../model/async/event-loop.js";
 import { entriesAtMost } from "../model/cache-limit.js";
 import type { OperationId } from "../model/operation.js";
 import { type FilePath, isBelow } from "../model/paths/path.js";

@@ -1,11 +1,10 @@
-import { isParent } from "./directory-merge.js";
 import { headKeyOf } from "../history/heads/entry.js";
 import { rebatched } from "../model/async/batches.js";
 import { allOf } from "../model/async/each.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Point } from "../read/query/timeline.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, type PathNode, type WalkObstacle } from "./directory-merge.js";
+import { isObstacle, isParent, type PathNode, type WalkObstacle } from "./directory-merge.js";
 import { NothingThenError } from "./errors.js";
 import { captureNoteOn } from "./lacking.js";
 import { PackedHeads } from "./packed-heads.js";
@@ -104,7 +103,9 @@ export class PastListing {
     const top = await walk.nodeAt(walk.tree);
     const position = from && positionIn(walk.tree, Buffer.from(from.after, "latin1"));
     const isRecursive = this.depthMax === Number.POSITIVE_INFINITY;
-    for await (const run of isRecursive ? this.all(top, position) : this.visit(top, await this.ownOf(top), 0, position)) {
+    for await (const run of isRecursive
+      ? this.all(top, position)
+      : this.visit(top, await this.ownOf(top), 0, position)) {
       isFound ||= run.some(({ states }) => states.some(({ path }) => path === walk.tree));
       yield run;
     }
@@ -276,7 +277,8 @@ export class PastListing {
     const isLong = this.searched > BATCH_MAX;
     const empty = isLong ? await allOf(nodes.map((node) => this.heads.heldNothing(node, this.point))) : [];
     const open = nodes.filter((_, at) => !empty[at]);
-    const answers = open.length > 0 ? await this.past.ofWalked(open.map(({ path, row }) => ({ path, row, isManaged: true }))) : [];
+    const answers =
+      open.length > 0 ? await this.past.ofWalked(open.map(({ path, row }) => ({ path, row, isManaged: true }))) : [];
     const states = new Map(answers.map((answer) => [answer.path as string, pastStateOf(answer)]));
     return found.map((each) => (isObstacle(each) ? undefined : states.get(each.path)));
   }

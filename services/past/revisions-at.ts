@@ -1,19 +1,18 @@
-import { type FilePath } from "../model/paths/path.js";
+import { operationOf, revisionOf } from "../history/heads/entry.js";
 import { BATCH } from "../model/async/batches.js";
+import { eachOf } from "../model/async/each.js";
+import { asHint } from "../model/async/hint.js";
+import type { RevisionId } from "../model/delta.js";
+import type { FilePath } from "../model/paths/path.js";
+import { oldSnapshotsMayLack } from "../model/paths/path-problem.js";
+import type { Snapshot } from "../model/snapshot.js";
+import { isCaptured } from "../model/snapshot.js";
+import { revisionsOf } from "../read/query/revisions.js";
+import type { Point, RevisionAtPoint } from "../read/query/timeline.js";
 import type { PastParts } from "./dependencies.js";
 import type { PathNode } from "./directory-merge.js";
-import type { Point } from "../read/query/timeline.js";
-import type { RevisionAtPoint } from "../read/query/timeline.js";
-import type { RevisionId } from "../model/delta.js";
-import type { Snapshot } from "../model/snapshot.js";
-import { eachOf } from "../model/async/each.js";
-import { isCaptured } from "../model/snapshot.js";
-import { oldSnapshotsMayLack } from "../model/paths/path-problem.js";
 import { pathOf } from "./directory-merge.js";
 import { recentPast } from "./recent-past.js";
-import { revisionsOf } from "../read/query/revisions.js";
-import { asHint } from "../model/async/hint.js";
-import { operationOf, revisionOf } from "../history/heads/entry.js";
 
 /** A path's revision at a point, or the error that has kept it from being found. */
 export type RevisionOrError = RevisionAtPoint | { readonly error: unknown };

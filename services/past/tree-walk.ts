@@ -118,8 +118,7 @@ export class TreeWalk {
     const resumed = await this.resumedIn(directory, position);
     if (resumed) yield { found: resumed, inside: position.slice(1) };
     for await (const entries of this.entriesIn(directory, position[0]))
-      for (const found of entries)
-        if (isObstacle(found) || (await this.request.filter.shows(found))) yield { found };
+      for (const found of entries) if (isObstacle(found) || (await this.request.filter.shows(found))) yield { found };
   }
 
   /** `directory`, and the directories in it that contain the cursor, as far as the filter lets the walk enter them. */

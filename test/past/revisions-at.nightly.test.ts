@@ -16,7 +16,19 @@ import { FIRST_SEED } from "../support/seed.js";
 
 const FILES = ["t/a", "t/b", "t/d/c", "t/d.e"] as FilePath[];
 const PATHS = [...FILES, "t", "t/d", "t/never"] as FilePath[];
-const ACTS = ["write", "write", "write", "write all", "remove", "edit", "lose", "capture", "pack", "move", "purge"] as const;
+const ACTS = [
+  "write",
+  "write",
+  "write",
+  "write all",
+  "remove",
+  "edit",
+  "lose",
+  "capture",
+  "pack",
+  "move",
+  "purge",
+] as const;
 
 /** A snapshot alone decides about its captured paths, so their answers need not have the later revisions. */
 function canonicalFormOf(answer: RevisionOrError, path: FilePath, { snapshot }: Point): unknown {
@@ -31,7 +43,11 @@ async function compare(core: Core, points: readonly Point[]): Promise<number> {
   let errors = 0;
   for (const [number, each] of points.entries()) {
     const point = await withCaptures({ ...each, askedMs: Date.now() }, "t", await core.history.captures());
-    const answers = await revisionsAt(core, PATHS.map((path) => ({ path })), point);
+    const answers = await revisionsAt(
+      core,
+      PATHS.map((path) => ({ path })),
+      point,
+    );
     for (const [at, path] of PATHS.entries()) {
       const alone = await core.timeline.at(path, point).catch((error: unknown) => ({ error }));
       if ("error" in alone) errors += 1;

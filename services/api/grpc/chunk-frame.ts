@@ -1,9 +1,9 @@
-import { toWire } from "../../model/wire.js";
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { type ContentChunk, ContentChunkSchema } from "#gen/common_pb.js";
 import { ListFilesResponseSchema } from "#gen/file_ops_service_pb.js";
 import { ListPastResponseSchema } from "#gen/history_service_pb.js";
-import { type ContentChunk, ContentChunkSchema } from "#gen/common_pb.js";
+import { toWire } from "../../model/wire.js";
 import { type EncodedMessage, PreEncodedAnswer } from "./frames.js";
 
 /** A message of a download, reduced to the field that may have a chunk. */

@@ -30,11 +30,7 @@ export const listDeleted =
     const [id = randomBytes(12).toString("base64url"), after] = fromToken(request.pageToken, TOKEN) ?? [];
     if (after !== undefined && after !== tree && problemOfPath(checkPagePosition(Buffer.from(after), tree).toString()))
       refuseToken();
-    const deleted = new DeletedPaths(
-      past,
-      readerWalk(past, tree, [undefined], context, id),
-      context,
-    );
+    const deleted = new DeletedPaths(past, readerWalk(past, tree, [undefined], context, id), context);
     const shown = (info: RevisionInfo | undefined) => info && toRevision(volumeName, info, context.rights);
     const entryOf = (path: FilePath, gone: DeletedPath): DeletedEntry => {
       const type = FileType[gone.type.toUpperCase() as Uppercase<EntryType>];

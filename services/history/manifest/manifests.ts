@@ -1,4 +1,3 @@
-import { packsOf } from "./manifest.js";
 import { Emitter } from "../../model/async/emitter.js";
 import { Serial } from "../../model/async/serial.js";
 import type { OperationId } from "../../model/operation.js";
@@ -11,7 +10,7 @@ import { inHistory } from "../../volume/store/history-root.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { treesFreed, withDue } from "./due.js";
-import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
+import { decodeManifest, EMPTY, encodeManifest, type Manifest, packsOf } from "./manifest.js";
 import { invalidatesCut } from "./snapshot-retention.js";
 import { ManifestLostError, Witness } from "./witness.js";
 

@@ -1,9 +1,8 @@
-import type { RevisionId } from "../../model/delta.js";
 import { fromBinary } from "@bufbuild/protobuf";
 import { ContentPackSchema, PackedBodySchema, PackedChangeSchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
 import type { Digested } from "../../model/content.js";
-import type { Run } from "../../model/delta.js";
+import type { RevisionId, Run } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { WireFields } from "../../model/wire-fields.js";

@@ -1,9 +1,9 @@
-import { type RevisionId } from "../../model/delta.js";
 import { LRUCache } from "lru-cache";
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import { asHint } from "../../model/async/hint.js";
 import { extendedBytesOf } from "../../model/attributes/file-metadata.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
+import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
 import { isOperationId } from "../../model/operation.js";
 import { firstIndex } from "../../model/search.js";

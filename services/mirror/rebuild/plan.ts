@@ -1,6 +1,5 @@
-import { isPackedBy } from "../../history/manifest/manifests.js";
-import { type Head } from "../../storage/protocol/heads.js";
 import { entryOf } from "../../history/heads/entry.js";
+import { isPackedBy } from "../../history/manifest/manifests.js";
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
 import { BATCH_PATHS_MAX } from "../../history/store/tree-reader.js";
@@ -10,7 +9,7 @@ import { ancestorsOf, type FilePath, isWithin } from "../../model/paths/path.js"
 import type { Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
 import { type Deletion, EmptiedParents } from "./emptied-parents.js";
 import type { RebuildReport } from "./report.js";
 
@@ -102,7 +101,11 @@ async function planDoubtful(
  * Searches the packs for a path's revision in the snapshot. This is the fallback if the batch lookup fails, because the
  * path has changed often since the snapshot or its later records are damaged.
  */
-async function searched(archive: Archive, { generation }: Snapshot, path: FilePath): Promise<Head | "none" | undefined> {
+async function searched(
+  archive: Archive,
+  { generation }: Snapshot,
+  path: FilePath,
+): Promise<Head | "none" | undefined> {
   const revision = await archive.revisionAt(path, generation).catch(ignoreDamage);
   if (revision === 0) return "none";
   const record = revision === undefined ? undefined : await archive.at(path, revision).catch(ignoreDamage);

@@ -1,5 +1,5 @@
-import { asHint } from "../../model/async/hint.js";
 import { allOf } from "../../model/async/each.js";
+import { asHint } from "../../model/async/hint.js";
 import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import { isNoWider } from "../../model/attributes/directory-access.js";
 import {
@@ -61,7 +61,16 @@ export class RestoreComparison {
   async ofNewFile({ target: path, source, problem, left, note }: SelectedPath): Promise<RestoreStep | undefined> {
     if (source?.type !== "file" || source.hardLinkId || problem || left) return undefined;
     const { revision: sourceRevision, sizeBytes } = source;
-    const idle = { path, type: "file", action: "UNCHANGED", revision: 0, sourceRevision, sizeBytes, note, seen: "" } as const;
+    const idle = {
+      path,
+      type: "file",
+      action: "UNCHANGED",
+      revision: 0,
+      sourceRevision,
+      sizeBytes,
+      note,
+      seen: "",
+    } as const;
     const step = await asHint(this.toward(source, undefined, idle));
     return step && this.intents.allows(step) ? step : undefined;
   }

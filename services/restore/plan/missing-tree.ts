@@ -1,15 +1,14 @@
-import type { SelectedPath } from "./selection.js";
-import { FoundDirectories } from "../../past/found-directories.js";
+import { asHint } from "../../model/async/hint.js";
 import type { Items } from "../../model/async/sequences.js";
-import { RestoreComparison } from "./comparison.js";
+import { type FilePath, isBelow, parentOf } from "../../model/paths/path.js";
+import type { FoundDirectories } from "../../past/found-directories.js";
+import { omitsAny } from "../../read/query/snapshot-scope.js";
+import type { Spill, SpillList, SpillSet } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreRequest } from "../request.js";
 import type { RestoreStep } from "../step.js";
-import { Spill } from "../../volume/spill/spill.js";
-import { omitsAny } from "../../read/query/snapshot-scope.js";
-import { asHint } from "../../model/async/hint.js";
-import { type FilePath, isBelow, parentOf } from "../../model/paths/path.js";
-import type { SpillList, SpillSet } from "../../volume/spill/spill.js";
+import type { RestoreComparison } from "./comparison.js";
+import type { SelectedPath } from "./selection.js";
 
 /**
  * Plans the plain files of missing directories. Nothing is compared or replaced there, and the directory's own step
@@ -32,7 +31,9 @@ export class MissingTree implements Disposable {
   /** Content rules, other writers and patterns, which may leave out the log of a database, concern each file. */
   static suits({ contents }: RestoreDependencies, request: RestoreRequest): boolean {
     const { tree, include, exclude, snapshot, allowWriters, rescue } = request;
-    return tree && !contents && !allowWriters && !rescue && include.length + exclude.length === 0 && !omitsAny(snapshot);
+    return (
+      tree && !contents && !allowWriters && !rescue && include.length + exclude.length === 0 && !omitsAny(snapshot)
+    );
   }
 
   /** Yields the selected paths without those that it has planned. They come in pre-order. */

@@ -1,10 +1,10 @@
-import type { Skips } from "../../past/scope-walk.js";
 import { ArgumentInvalidError, PathNotPlainError } from "../../errors/index.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { hasContent } from "../../model/link.js";
 import { type FilePath, isBelow, problemOfPath } from "../../model/paths/path.js";
 import type { SourceRevision } from "../../past/past-content.js";
 import type { PastPath, PastTree } from "../../past/past-tree.js";
+import type { Skips } from "../../past/scope-walk.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
 import type { RestoreRequest } from "../request.js";
 import { SPARED, Spared } from "./spared.js";

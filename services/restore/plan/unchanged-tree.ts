@@ -1,28 +1,25 @@
+import { isTombstone, timeMsOf } from "../../history/heads/entry.js";
 import { BATCH_PATHS_MAX } from "../../history/store/tree-reader.js";
 import type { FilePath } from "../../model/paths/path.js";
-import type { HeadEntry } from "../../storage/journal/packed.js";
-import { PackedHeads } from "../../past/packed-heads.js";
+import { isWithin, parentOf } from "../../model/paths/path.js";
+import type { Snapshot } from "../../model/snapshot.js";
+import { isWhole } from "../../model/snapshot.js";
 import type { PathNode } from "../../past/directory-merge.js";
+import { packedPager } from "../../past/known-pages.js";
+import { untouchedAmong } from "../../past/live-stats.js";
+import { PackedHeads } from "../../past/packed-heads.js";
+import type { Skips } from "../../past/scope-walk.js";
+import { globsOf, omitsAny } from "../../read/query/snapshot-scope.js";
 import type { Point } from "../../read/query/timeline.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { etagOf } from "../../storage/protocol/heads.js";
+import type { Spill } from "../../volume/spill/spill.js";
+import type { SpillMap } from "../../volume/spill/spill-map.js";
+import type { Stat } from "../../volume/volume.js";
 import type { RestoreDependencies } from "../dependencies.js";
+import { kindOf } from "../kinds.js";
 import type { RestoreRequest } from "../request.js";
 import type { RestoreStep } from "../step.js";
-import type { Skips } from "../../past/scope-walk.js";
-import type { Snapshot } from "../../model/snapshot.js";
-import { Spill } from "../../volume/spill/spill.js";
-import { SpillMap } from "../../volume/spill/spill-map.js";
-import type { Stat } from "../../volume/volume.js";
-import { globsOf } from "../../read/query/snapshot-scope.js";
-import { isTombstone } from "../../history/heads/entry.js";
-import { isWithin } from "../../model/paths/path.js";
-import { kindOf } from "../kinds.js";
-import { omitsAny } from "../../read/query/snapshot-scope.js";
-import { packedPager } from "../../past/known-pages.js";
-import { parentOf } from "../../model/paths/path.js";
-import { untouchedAmong } from "../../past/live-stats.js";
-import { timeMsOf } from "../../history/heads/entry.js";
-import { isWhole } from "../../model/snapshot.js";
-import { etagOf } from "../../storage/protocol/heads.js";
 
 /**
  * Proves the entries of a tree unchanged since a snapshot by their head rows and stats alone, so that a restore in place
@@ -48,7 +45,9 @@ export class UnchangedTree implements Skips, Disposable {
     const isPlain = tree && include.length + exclude.length === 0 && overwrite !== "never" && !makeRoom && !rescue;
     if (!isPlain || !kindOf(request).isInPlace || dependencies.volume.kind !== "local") return undefined;
     if (!snapshot?.hasAllNames || !snapshot.hasCapture || !isWhole(snapshot) || snapshot.erased) return undefined;
-    return isWithin(path, snapshot.path) ? new UnchangedTree(dependencies, path, { ...point, snapshot }, spill) : undefined;
+    return isWithin(path, snapshot.path)
+      ? new UnchangedTree(dependencies, path, { ...point, snapshot }, spill)
+      : undefined;
   }
 
   /** Yields the steps of the proven entries. Read them all before the walk begins. */
@@ -60,7 +59,13 @@ export class UnchangedTree implements Skips, Disposable {
     const pageAfter = await packedPager(dependencies.archive, top);
     for (let after: string = top, isLast = false; !isLast; ) {
       const page = await pageAfter(after, BATCH_PATHS_MAX);
-      const nodes = page.paths.map(({ path, row }) => ({ path, row, live: undefined, hasBelow: false, isManaged: true }));
+      const nodes = page.paths.map(({ path, row }) => ({
+        path,
+        row,
+        live: undefined,
+        hasBelow: false,
+        isManaged: true,
+      }));
       const valid = await heads.validAt(nodes, [point, undefined]);
       const stats = await untouchedAmong(dependencies.volume, valid, false);
       const steps: RestoreStep[] = [];
@@ -111,7 +116,16 @@ export class UnchangedTree implements Skips, Disposable {
 
 function stepOf({ path, type, revision, sizeBytes, operation }: HeadEntry): RestoreStep {
   const action = "UNCHANGED";
-  if (type === "directory") return { path, type, action, revision: 0, sourceRevision: revision, sizeBytes: 0, seen: type };
+  if (type === "directory")
+    return { path, type, action, revision: 0, sourceRevision: revision, sizeBytes: 0, seen: type };
   const shown = type === "link" ? ({ type: "symlink", sizeBytes: 0 } as const) : ({ type: "file", sizeBytes } as const);
-  return { path, type: shown.type, action, revision, sourceRevision: revision, sizeBytes: shown.sizeBytes, seen: etagOf(operation) };
+  return {
+    path,
+    type: shown.type,
+    action,
+    revision,
+    sourceRevision: revision,
+    sizeBytes: shown.sizeBytes,
+    seen: etagOf(operation),
+  };
 }

@@ -1,4 +1,3 @@
-import { yieldIfDue } from "../../model/async/event-loop.js";
 import { drawFor } from "../../admission/call-memory.js";
 import { permitOf } from "../../admission/shares.js";
 import { LimitExceededError, SnapshotEditedError, SnapshotNotFoundError } from "../../errors/index.js";
@@ -9,7 +8,7 @@ import type { TreeLease } from "../../locks/leases/tree-lease.js";
 import { memory } from "../../memory/budget.js";
 import { BATCH } from "../../model/async/batches.js";
 import { eachOf } from "../../model/async/each.js";
-import { filterInSlices, groupInSlices, inSlices } from "../../model/async/event-loop.js";
+import { filterInSlices, groupInSlices, inSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { repeatable } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { enterPhase, nextStage } from "../../monitoring/telemetry/stage-span.js";

@@ -1,9 +1,8 @@
-import { type Head } from "../../storage/protocol/heads.js";
+import { isJobId } from "../../jobs/job-store.js";
+import { TREE_JOB_LABEL } from "../../jobs/tree-job-label.js";
 import { BATCH } from "../../model/async/batches.js";
 import { eachOf } from "../../model/async/each.js";
 import { asHint } from "../../model/async/hint.js";
-import { isJobId } from "../../jobs/job-store.js";
-import { TREE_JOB_LABEL } from "../../jobs/tree-job-label.js";
 import { sameMetadata } from "../../model/attributes/file-metadata.js";
 import { sameBytes } from "../../model/content.js";
 import type { RevisionInfo } from "../../model/file-info.js";
@@ -13,6 +12,7 @@ import { heldFrom, NOTHING, type PastContent } from "../../past/past-content.js"
 import { type StoredRights, storedRights } from "../../past/stored-rights.js";
 import { MoveEndFinder, type MoveEnds } from "../../read/query/move-ends.js";
 import { isOutside } from "../../read/query/timeline.js";
+import type { Head } from "../../storage/protocol/heads.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { requestPrefixOf } from "../job.js";
 import type { Cause } from "../request.js";

@@ -1,9 +1,8 @@
-import { batchesOf } from "../../model/async/each.js";
-import { mapBatches } from "../../model/async/batches.js";
-import { asHint } from "../../model/async/hint.js";
 import { AccessDeniedError } from "../../errors/index.js";
-import { inBatches } from "../../model/async/batches.js";
+import { inBatches, mapBatches } from "../../model/async/batches.js";
+import { batchesOf } from "../../model/async/each.js";
 import { byText, yieldIfDue } from "../../model/async/event-loop.js";
+import { asHint } from "../../model/async/hint.js";
 import { chained, flattened, type Items, mapped } from "../../model/async/sequences.js";
 import { widensMode } from "../../model/attributes/file-metadata.js";
 import type { FileInfo } from "../../model/file-info.js";
@@ -268,7 +267,13 @@ export class Undo {
 
   private readonly mayRead = (path: FilePath): boolean => this.dependencies.rights.allows(this.job, "read", path);
 
-  private async pathOf(path: FilePath, isParent: boolean, isSelected = false, read?: UndoHistory, peeked?: Peeked): Promise<UndoPath> {
+  private async pathOf(
+    path: FilePath,
+    isParent: boolean,
+    isSelected = false,
+    read?: UndoHistory,
+    peeked?: Peeked,
+  ): Promise<UndoPath> {
     try {
       const history = read ?? (await UndoHistory.read(this.dependencies, path, this.cause));
       const { cause } = this;
