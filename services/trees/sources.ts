@@ -3,6 +3,7 @@
  * live file, or from a revision in the history. A `Unit` is the change of one path.
  */
 
+import type { OperationId } from "../model/operation.js";
 import { RevisionCorruptError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
 import { type ChangeWithCopy, changesWithCopies, type PackedCopy } from "../history/store/packed-copies.js";
@@ -93,7 +94,7 @@ export class ContentSources {
       case "copy": {
         const { content, revision = source.revision, operation, attributes, read } = await source.open();
         return content
-          ? this.stored(base, content, { path: source.path, revision }, operation && { operation, body: undefined })
+          ? this.stored(base, content, { path: source.path, revision }, operation && { record: { operation } })
           : { attributes: attributes ?? (await this.replacedBy(base)), read };
       }
       case "held":
@@ -115,7 +116,7 @@ export class ContentSources {
     base: TreeBase,
     content: Content,
     { path, revision }: Omit<RevisionId, "operation">,
-    known?: TreeBase["head"],
+    known?: { readonly record: { readonly operation: OperationId } } & Partial<Pick<ChangeWithCopy, "body" | "copy">>,
   ): FileSource {
     const id = { path, revision };
     const { sha256, sizeBytes, body } = content;
