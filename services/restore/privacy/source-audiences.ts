@@ -31,6 +31,10 @@ export class SourceAudiences {
   private readonly recorded = new LRUCache<string, Map<FilePath, Audience>>(entriesAtMost(KEPT_MAX));
   private readonly before = new LRUCache<string, Promise<DirectoryAccess | undefined>>(entriesAtMost(KEPT_MAX));
   private readonly pasts = new LRUCache<number, Promise<PastDirectories>>(entriesAtMost(POINTS_MAX));
+  /** The last answer of `at` that needed nothing of its file. It holds for the other files of that directory. */
+  private covering:
+    | { readonly parent: string; readonly place: Place; readonly known: Audience[] | undefined }
+    | undefined;
   private readonly startMs = Date.now();
 
   constructor(private readonly parts: PastParts) {
@@ -40,9 +44,16 @@ export class SourceAudiences {
   /** For a restore in place: at its point, or else when the service replaced the revision. */
   async at(source: Source, past: PastDirectories): Promise<Audience[] | undefined> {
     const place = await this.placeAt(source, past);
-    if (!audiencesOf([place])) return undefined;
-    const ended = (await this.covers(source, [place], place)) ? undefined : await this.placeAtEnd(source);
-    return audiencesOf(ended ? [place, ended] : [place]);
+    const parent = parentOf(source.path);
+    const covering = this.covering;
+    if (covering?.parent === parent && covering.place.every((each, at) => each === place[at])) return covering.known;
+    const known = audiencesOf([place]);
+    if (!known || (await this.covers(source, [place], place))) {
+      this.covering = { parent, place, known };
+      return known;
+    }
+    const ended = await this.placeAtEnd(source);
+    return ended ? audiencesOf([place, ended]) : known;
   }
 
   /** For a copy of the tree `top`. As with cp(1), the directories above that do not count. */
@@ -67,8 +78,9 @@ export class SourceAudiences {
     const known = audiencesOf(places);
     if (!known) return true;
     const now: Audience[] = [];
+    let live: DirectoryAccess | undefined;
     for (const [at, directory] of directoriesAbove(path).entries()) {
-      const live = await this.live.directory(directory);
+      if (live || at === 0) live = await this.live.directory(directory);
       now.push(live ? audienceOf(accessOf(live)) : (assumed[at] ?? []));
     }
     return !hasNewUsers(now.flat(), known);
