@@ -16,7 +16,8 @@ make bench CASE=NAME, where NAME is one of:
   locks     leases against npm redlock, a bare SET NX and, where there is Go to build it, etcd
   network   overwrites on GlusterFS and CephFS beside the loop by hand, in ROUNDS (5) rounds; needs root
   paired    this replica beside a released one, AGAINST=0.7.0, or one without the direct gRPC path, AGAINST=plain;
-            WORKLOADS=restore gives the latency of other writers during a restore, WORKLOADS=trees the tree commands
+            WORKLOADS=restore gives the latency of other writers during a restore, WORKLOADS=trees the tree commands,
+            WORKLOADS=processor their processor time, and WORKLOADS=overwrite that of a small write
   pairs     every pair of long calls, at one replica and at two; fails if one waits too long for the other;
             ONLY='2: .*purge' chooses titles, FILES (100) is the size of each tree, ORDERS=both swaps the replicas
   past      processor time and memory of reads of the past, in a captured tree of FILES (20000) files

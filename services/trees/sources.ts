@@ -3,7 +3,6 @@
  * live file, or from a revision in the history. A `Unit` is the change of one path.
  */
 
-import type { OperationId } from "../model/operation.js";
 import { RevisionCorruptError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
 import { type ChangeWithCopy, changesWithCopies, type PackedCopy } from "../history/store/packed-copies.js";
@@ -11,6 +10,7 @@ import { metadataOf } from "../model/attributes/file-metadata.js";
 import type { Content } from "../model/content.js";
 import type { RevisionId } from "../model/delta.js";
 import type { LargeChange, SentRange } from "../model/large-change.js";
+import type { OperationId } from "../model/operation.js";
 import type { Copied, Source } from "../model/operation-request.js";
 import type { FilePath } from "../model/paths/path.js";
 import { unknownKind } from "../model/unknown-kind.js";
