@@ -94,11 +94,22 @@ test("one changed file, a link and a hard link cost only their own records and d
   assert(records < FILES.length / 2, `${records} records`);
 });
 
+test("I16: a file that was deleted before the snapshot, and is there again, is extra", async (t) => {
+  const { root, core } = await site(t);
+  fs.rmSync(`${root}/t/a/b/1`);
+  await settle(root);
+  await capture(core, "t");
+  const snapshot = await snap(core, "later");
+  plant(root, { "t/a/b/1": "again" });
+  const plan = await assertSamePlan(t, core, snapshot);
+  assert(plan.some((step) => step.includes('"DELETED"') && step.includes('"t/a/b/1"')));
+});
+
 test("I13: the files of a missing directory that the caller may not make are planned the long way", async (t) => {
   const { root, core, snapshot } = await site(t);
   fs.rmSync(`${root}/t/a`, { recursive: true });
   const short = t.mock.method(RestoreComparison.prototype, "ofNewFile").mock;
-  const plan = await assertSamePlan(t, core, snapshot, {}, "t/a/b");
+  const plan = await assertSamePlan(t, core, snapshot, {}, "t/a/b/c");
   assert(plan.some((step) => step.includes('"FAILED"')));
   assert((await Promise.all(short.calls.map(({ result }) => result))).some(Boolean), "no file went the short way");
 });
