@@ -21,6 +21,7 @@ make bench CASE=NAME, where NAME is one of:
   pairs     every pair of long calls, at one replica and at two; fails if one waits too long for the other;
             ONLY='2: .*purge' chooses titles, FILES (100) is the size of each tree, ORDERS=both swaps the replicas
   past      processor time and memory of reads of the past, in a captured tree of FILES (20000) files
+  snapshots processor time of the work on one tree, beside 1,000 and beside 100,000 snapshots of other trees
   starts    processor time of `safefile stat` and of a replica's start; COMMAND=PATH measures an installed command
 END
 }
@@ -45,7 +46,7 @@ case ${1:-} in
     exec node dist/bench/locks/main.js
     ;;
   trees | share | network | paired | pairs) exec node "dist/bench/$1/main.js" ;;
-  mount | past | starts) exec node "dist/bench/$1.js" ;;
+  mount | past | snapshots | starts) exec node "dist/bench/$1.js" ;;
   help) cases ;;
   *)
     echo "There is no benchmark \"$1\"." >&2

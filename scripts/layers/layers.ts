@@ -25,6 +25,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["history/store", "history/time"],
   ["history/heads", "history/coordination/members.ts"],
   ["history/manifest"],
+  ["history/catalog"],
   ["history/packs", "jobs", "monitoring/report", "monitoring/webhook"],
   // These wrap the stages from outside, so no stage knows them.
   ["monitoring/audit", "monitoring/incidents", "monitoring/telemetry"],

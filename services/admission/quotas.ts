@@ -108,14 +108,15 @@ export const QUOTAS = {
   treeJobs: { what: "tree jobs under way", limit: "treeJobsMax", share: "strict" },
   locks: { what: "locks", limit: "locksMax", share: "strict", isOnVolume: true, retryAfterMs: 1_000 },
   uploads: { what: "unfinished uploads", limit: "uploadsKeptMax", share: "lent", isOnVolume: true },
-  // Snapshots and pins are limited because every update of the manifest rewrites all of them.
-  snapshots: { what: "snapshots", limit: 1_000, share: "lent", kept: { field: "name", advice: DELETE_SNAPSHOTS } },
+  // The snapshots of callers. Those of the service have their own limits for each tree.
+  snapshots: { what: "snapshots", limit: 100_000, share: "lent", kept: { field: "name", advice: DELETE_SNAPSHOTS } },
   snapshotBytes: {
-    what: "bytes for the names, paths and globs of all snapshots",
-    limit: 512 * 1024,
+    what: "bytes for the names, paths, labels and globs of all snapshots",
+    limit: 256 * 1024 * 1024,
     share: "lent",
     kept: { field: "name", advice: `use fewer globs, ${DELETE_SNAPSHOTS}` },
   },
+  // Pins are limited because every update of the manifest rewrites all of them.
   pins: {
     what: "pinned revisions",
     limit: 10_000,

@@ -1,3 +1,4 @@
+import { oldestFirst, type SnapshotCatalog } from "../history/catalog/catalog.js";
 import type { History } from "../history/history.js";
 import type { SnapshotSteps } from "../history/snapshots/snapshots.js";
 import { shownOf } from "../model/paths/release.js";
@@ -14,6 +15,13 @@ import type { ScheduleStore } from "./schedule-store.js";
 const OF_RELEASE = "auto-release";
 
 const scheduleOf = ({ name, path }: Snapshot) => (name.startsWith(OF_RELEASE) ? shownOf(path)?.path : path);
+
+/** The snapshots that may be restore points of the schedule at `scheduled`, which has now captured `path`. */
+async function candidatesIn(catalog: SnapshotCatalog, scheduled: string, path: string): Promise<Snapshot[]> {
+  const releases = /^.*?[^/]\.releases(?=\/)/s.exec(path === scheduled ? "" : path)?.[0] ?? `${scheduled}.releases`;
+  const ofReleases = await Array.fromAsync(catalog.snapshotsWithin(releases));
+  return [...(await catalog.snapshotsOf(scheduled)), ...ofReleases].sort(oldestFirst);
+}
 
 /** Takes a snapshot, called a restore point, after each scheduled capture. */
 export class RestorePoints {
@@ -41,6 +49,6 @@ export class RestorePoints {
     // The name is derived from the job, so this is idempotent if another replica takes the job over.
     const name = datedName(deployed ? OF_RELEASE : "auto", job.createTimeMs, job.id);
     const point = { name, path, exclude, hasCapture: true, ...left, role: { is: "restore point" } as const };
-    await this.history.snapshotting.createOwn(point, thin, steps);
+    await this.history.snapshotting.createOwn(point, thin, steps, (catalog) => candidatesIn(catalog, scheduled, path));
   }
 }

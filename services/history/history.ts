@@ -1,8 +1,8 @@
+import { type SnapshotCatalog } from "./catalog/catalog.js";
 import { OWN_WORK, Shares } from "../admission/shares.js";
 import { BackupVersionError, LimitExceededError, SnapshotEditedError, SnapshotNotFoundError } from "../errors/index.js";
 import { Emitter } from "../model/async/emitter.js";
 import { mapInSlices } from "../model/async/event-loop.js";
-import type { CapturedTree } from "../model/captured-state.js";
 import type { FilePath, PathHash } from "../model/paths/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 import { tracedBackground } from "../monitoring/telemetry/background-span.js";
@@ -16,7 +16,7 @@ import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
 import { isFull } from "../volume/reserve/reserve-use.js";
 import { BackgroundRetention } from "./compaction/background-retention.js";
 import { Maintenance } from "./compaction/maintenance.js";
-import { isQuicklyMerged } from "./compaction/merges.js";
+import { isQuicklyMerged, isTiny } from "./compaction/merges.js";
 import { regain } from "./compaction/regain.js";
 import type { CopyOf } from "./compaction/rewrite.js";
 import { Barrier, BarrierHeldError } from "./coordination/barrier.js";
@@ -42,6 +42,9 @@ import { type Usage, usageOf } from "./usage.js";
 
 /** The most retention policies on a volume. There is a limit because every manifest update writes all of them. */
 const POLICIES_MAX = 1000;
+/** How many more tiny packs start a merge before the next periodic run. */
+const CROWD_MIN = 24;
+
 const PINS = new Shares("pins", {});
 /**
  * How long to wait for a barrier (a flush of all replicas' journals into packs), as a multiple of `incarnationDeadMs`.
@@ -63,6 +66,7 @@ export class History {
   readonly packWanted: PackWanted = new Emitter();
   private readonly damaged = new Set<string>();
   private readonly counted = new Map<string, PackCounts>();
+  private tinyPacksLeft = 0;
   private readonly retention = new BackgroundRetention();
 
   constructor(private readonly dependencies: HistoryDependencies) {
@@ -93,13 +97,9 @@ export class History {
     return policies;
   }
 
-  /** Oldest first. */
-  async snapshots(): Promise<readonly Snapshot[]> {
-    return (await this.manifests.current()).manifest.snapshots ?? [];
-  }
-
-  async captures(): Promise<readonly CapturedTree[]> {
-    return (await this.manifests.current()).manifest.captures ?? [];
+  /** The snapshots and captured trees as they are now. */
+  catalog(): Promise<SnapshotCatalog> {
+    return this.manifests.catalog();
   }
 
   /** When the store was last rebuilt in place. */
@@ -152,11 +152,11 @@ export class History {
     await this.begin();
     const kept = typeof since === "number" ? { timeMs: since } : { timeMs: NEVER_MS, generation: since.generation };
     const hold = { id, path, ...kept, incarnation: this.dependencies.incarnation.id, takenMs: Date.now() };
-    await this.manifests.update((now) => {
+    await this.manifests.update(async (now) => {
       const others = now.holds.filter((each) => each.id !== id);
       const isNew = others.length === now.holds.length;
       if (isNew && typeof since !== "number") {
-        const snapshot = now.snapshots?.find((each) => each.id === since.id);
+        const snapshot = await this.manifests.catalogOf(now).withId(since.id);
         if (!snapshot) throw new SnapshotNotFoundError(since);
         if (snapshot.erased?.digests.length !== since.erased?.digests.length) throw new SnapshotEditedError(since);
       }
@@ -198,6 +198,22 @@ export class History {
       await run.withRetries(() => run.shrink(undefined, mergeAll, isQuick ? isQuicklyMerged : undefined));
       if (mergeAll) await run.withRetries(() => run.maintainTables(true));
     });
+  }
+
+  /**
+   * Merges the small packs if many have been added since the last time. Each capture and each cut adds one, and every
+   * update of the manifest writes their list.
+   */
+  async mergeIfCrowded(signal: AbortSignal): Promise<void> {
+    const countOf = (): number => this.manifests.known.manifest.packs.filter(isTiny).length;
+    this.tinyPacksLeft = Math.min(this.tinyPacksLeft, countOf());
+    if (countOf() < this.tinyPacksLeft + CROWD_MIN || !(await isOnDuty(this.dependencies))) return;
+    // After a failure, too, the next attempt waits for further packs.
+    this.tinyPacksLeft = countOf();
+    await this.maintain("packing and merging", signal, (run) =>
+      run.withRetries(() => run.shrink(undefined, false, (pack) => isTiny(pack) && isQuicklyMerged(pack))),
+    );
+    this.tinyPacksLeft = Math.min(this.tinyPacksLeft, countOf());
   }
 
   /** Rebuilds the head tables from the packs (writers/build.ts). */

@@ -59,6 +59,7 @@ export const CACHES = {
   packTables: { what: "blocks of records", ...inBytes, limit: 16 * MIB },
   headSections: { what: "sections of head tables", ...inBytes, limit: 12 * MIB },
   headLeaves: { what: "leaves of head tables", ...inBytes, limit: 2 * MIB },
+  catalogTables: { what: "tables of snapshots and captured trees", ...inBytes, limit: 16 * MIB },
   receiptTimes: { what: "times of receipts, for the log", ...per("block", 200, 60 * MINUTE_MS), limit: 100_000 },
   provenChanges: { what: "changes that watches have checked", ...per("change", 250), limit: 100_000 },
   // Holds a sorted listing between the requests for its pages.

@@ -89,9 +89,11 @@ export async function migrate(volume: Volume, on: MigrationDependencies): Promis
       await pack([...ended, ...silent]);
     }
     // An old replica that a full volume has kept from registering fails at this manifest.
-    await manifests.update((now) =>
-      withRootRights(volume, { ...now, epochFloor: now.epochFloor ?? clockEpoch(), oldParentsAfter: "" }),
-    );
+    // Its snapshots and captured states move into the catalog.
+    await manifests.update((now) => {
+      const oldParentsAfter = format.version < 4 ? "" : now.oldParentsAfter;
+      return withRootRights(volume, { ...now, epochFloor: now.epochFloor ?? clockEpoch(), oldParentsAfter });
+    });
   });
   const { volumeId, features } = await openFormat(volume);
   const kept = features.filter((each) => each === HISTORY_ROOT);

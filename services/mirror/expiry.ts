@@ -1,3 +1,4 @@
+import { namesListedIn } from "./state.js";
 import { isClosed } from "../history/coordination/members.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
@@ -27,7 +28,7 @@ export const NOTHING_EXPIRED: ExpiryCounts = { states: 0, files: 0, sizeBytes: 0
  *
  * Invariant: every remaining state keeps all its files. States are removed first, and if the store refuses that, no
  * file is removed. A file's name begins with the manifest generation G in which it was written, and the file can only
- * be added to the manifest in generation G + 1. So if the oldest kept state is newer than G and does not list the file,
+ * be added to the manifest in generation G or G + 1. So if the oldest kept state is newer than G and does not list the file,
  * no later state lists it either, and the file can be removed. Each step may therefore be interrupted, and may run
  * concurrently with an upload.
  *
@@ -87,7 +88,7 @@ export class Expiry {
     // A pack whose list is unknown may refer to any content pack that is no newer than itself.
     const doubted = contents.unknown.reduce((most, { name }) => Math.max(most, numberOf(name)), -1);
     const { generation } = present ?? oldest.manifest;
-    const coming = new Set([...(present?.packs ?? []), ...(present?.heads ?? [])].map(({ name }) => name));
+    const coming = new Set(present && namesListedIn(present));
     const files = [...inventory].filter(
       ([key]) =>
         OWN_FILE.test(key) &&

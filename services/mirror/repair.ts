@@ -1,5 +1,7 @@
 /** The first phase of `safefile-server repair`: it fetches files from the mirror before anything is declared lost. */
 
+import { copiesOfTable } from "../history/catalog/table-format.js";
+import { fileOfTable } from "./state.js";
 import { encodeManifest, type ListedPack, type Manifest } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
 import { isPackDamage } from "../history/packs/failures.js";
@@ -38,7 +40,7 @@ export class MirrorRepair {
   }
 
   /** Fetches the files of `manifest` that are damaged or missing. */
-  async fetchFor({ packs, heads = [] }: Manifest): Promise<void> {
+  async fetchFor({ packs, heads = [], catalog }: Manifest): Promise<void> {
     const { volume, keys } = this.packs;
     for (const pack of packs) {
       if (!this.steps.readsContents && (await this.hasRecords(pack))) continue;
@@ -51,6 +53,11 @@ export class MirrorRepair {
         if (file.name !== pack.name) await this.fetch(file);
     }
     for (const table of heads.map(fileOfPack)) if (!(await isSound(volume, keys, table))) await this.fetch(table);
+    for (const table of catalog.tables) {
+      const copies = copiesOfTable(table).map((place) => ({ ...fileOfTable(table), place }));
+      const areSound = await Array.fromAsync(copies, (copy) => isSound(volume, keys, copy));
+      if (!areSound.includes(true)) await this.fetch(fileOfTable(table));
+    }
   }
 
   /**

@@ -1,7 +1,8 @@
+import { ignoreDamagedCatalog } from "../history/catalog/flush.js";
+import { withoutLaterStates } from "../history/manifest/catalog-changes.js";
 import { detailsNameOf, LossFiles } from "../capture/engine/loss-files.js";
 import type { Current } from "../history/manifest/manifests.js";
 import { SCHEDULES } from "../jobs/schedule-files.js";
-import { capturedUntil } from "../model/captured-state.js";
 import { isIncarnationId } from "../model/operation.js";
 import { openAlarmsIn, type Snapshot } from "../model/snapshot.js";
 import { SUSPECTS_NAME } from "../monitoring/incidents/suspects.js";
@@ -42,8 +43,10 @@ export class Shipments {
   /** Marks a consistent cut in the journals of all replicas, as a snapshot does, and compacts up to it. */
   async take(signal: AbortSignal): Promise<Shipment> {
     const { history } = this.parts;
+    const { manifests } = history;
+    const before = await manifests.current();
     const timeMs = await this.nowMs();
-    let taken = history.manifests.known;
+    let taken = before;
     await history.snapshotting.cuts.take({
       compact: () => history.pack(signal),
       use: (manifest) => {
@@ -54,15 +57,17 @@ export class Shipments {
       },
       signal,
     });
-    return await this.shipmentOf(taken, timeMs);
+    // A capture that has ended meanwhile may have revisions that lie after the cut.
+    const changed = manifests.catalogOf(taken.manifest).capturesSince(before.manifest.catalog);
+    const manifest = await withoutLaterStates(manifests, taken.manifest, changed, timeMs).catch(ignoreDamagedCatalog);
+    return await this.shipmentOf({ ...taken, ...(manifest && { manifest }) }, timeMs);
   }
 
-  private async shipmentOf({ name, manifest: current }: Current, timeMs: number): Promise<Shipment> {
+  private async shipmentOf({ name, manifest }: Current, timeMs: number): Promise<Shipment> {
     const schedules = await this.filesIn(SCHEDULES, /^[0-9a-f]{64}$/);
     const suspects = await this.filesIn("incidents", SUSPECTS_NAME);
-    const alarms = await this.alarmsIn(current.snapshots ?? []);
-    const captures = capturedUntil(current.captures, timeMs);
-    const manifest = { ...current, ...(captures && { captures }) };
+    const catalog = this.parts.archive.manifests.catalogOf(manifest);
+    const alarms = await this.alarmsIn((await catalog.goodStates().catch(ignoreDamagedCatalog)) ?? []);
     return { manifestName: name, manifest, schedules, suspects, alarms, timeMs, endMs: Math.max(timeMs, Date.now()) };
   }
 

@@ -1,3 +1,4 @@
+import { fileOfTable, namesListedIn } from "./state.js";
 import type { ListedPack, Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
 import { isPackDamage } from "../history/packs/failures.js";
@@ -171,6 +172,17 @@ export class Shipper {
     return state !== undefined && stateDigestOf(state) === stateDigestOf(shipment);
   }
 
+  /**
+   * A capture that finds nothing may rewrite tables of the catalog, though no record has changed that a rebuild needs.
+   * The shipment then keeps the tables that the mirror has, so that an idle volume sends nothing.
+   */
+  private withShippedCatalog(shipment: Shipment): Shipment {
+    const catalog = this.newest?.state?.manifest.catalog;
+    const isThere = ({ key }: MirrorFile): boolean => this.holdings.has(key);
+    if (!catalog || !this.isShipped(shipment) || !catalog.tables.map(fileOfTable).every(isThere)) return shipment;
+    return { ...shipment, manifest: { ...shipment.manifest, catalog } };
+  }
+
   /** Whether the mirror's newest state is still the cached one. If not, the caches are reloaded. */
   private async isUnchanged(signal: AbortSignal): Promise<boolean> {
     const known = this.newest;
@@ -208,7 +220,7 @@ export class Shipper {
       const shipment = (await this.shipments.present()) ?? (await this.shipments.take(signal));
       if (await this.repairSchedules(shipment)) continue;
       try {
-        if (await this.shipOnce(shipment, signal)) return shipment;
+        if (await this.shipOnce(this.withShippedCatalog(shipment), signal)) return shipment;
       } catch (error) {
         if (!(error instanceof SweptError)) throw error;
       }
@@ -248,7 +260,9 @@ export class Shipper {
     const lost = files.flatMap(({ key }) => (this.lost.has(key) || unread.has(key) ? key : []));
     for (const key of new Set([...this.settled.values()].flatMap((each) => each.lost))) lost.push(key);
     lost.sort();
-    if (this.isShipped(shipment) && lost.join() === this.newest?.state?.lost.toSorted().join()) return true;
+    const listed = (state: Pick<MirrorState, "manifest" | "lost"> | undefined) =>
+      JSON.stringify([state?.lost.toSorted(), state?.manifest.catalog.tables.map(({ name }) => name)]);
+    if (this.isShipped(shipment) && listed({ ...shipment, lost }) === listed(this.newest?.state)) return true;
     // Check the mirror again: another replica may have uploaded a newer state while the files were being sent.
     if (!(await this.isUnchanged(signal))) return false;
     if ((this.newest?.name.epoch ?? 0) > numberOf(shipment.manifestName)) return false;
@@ -352,6 +366,11 @@ export class Shipper {
 
   private async giveUp({ key, name }: MirrorFile, signal: AbortSignal): Promise<void> {
     const { archive, history } = this.dependencies;
+    const table = archive.manifests.known.manifest.catalog.tables.find((each) => each.name === name);
+    if (table && (await archive.manifests.tables.badCopiesOf(table)).length < 2) {
+      await archive.manifests.tables.renew(table, fileOfTable(table).place);
+      throw new SweptError();
+    }
     if (!name.endsWith(".heads")) return void this.lost.add(key);
     // A head table can be rebuilt from the packs. Report the damage, and run the maintenance that rebuilds it.
     await archive.tables.note(new PackDamagedError(name, 0, "it does not match its digests"));
@@ -362,8 +381,7 @@ export class Shipper {
 
   /** Whether the present manifest still needs the file. */
   private async counts(key: string): Promise<boolean> {
-    const { packs, heads = [] } = (await this.dependencies.archive.manifests.current()).manifest;
-    return [...packs, ...heads].some(({ name }) => name === ownerOfKey(key));
+    return namesListedIn((await this.dependencies.archive.manifests.current()).manifest).includes(ownerOfKey(key));
   }
 
   /** Lists the object files that the packs reference. `unread` has the keys of packs that are too damaged to tell. */

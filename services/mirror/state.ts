@@ -1,4 +1,6 @@
 /** A state is a manifest in the mirror, with all else that a rebuild needs to know. */
+import { copiesOfTable } from "../history/catalog/table-format.js";
+import { type CatalogTable } from "../history/catalog/state.js";
 import { hash } from "node:crypto";
 import { z } from "zod";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "../history/manifest/manifest.js";
@@ -56,7 +58,7 @@ export interface MirrorState extends StateName {
   readonly lost: readonly string[];
 }
 
-/** A pack, content pack, head table or object file. Its name in the mirror begins with a manifest generation number. */
+/** A pack, content pack, table or object file. Its name in the mirror begins with a manifest generation number. */
 export interface MirrorFile extends PackRef {
   readonly key: string;
   /** The file's name on the volume, relative to `.safefile/`. */
@@ -95,8 +97,23 @@ export const fileOfObject = ({ pack, name, sizeBytes, sha256 }: LooseObject): Mi
   place: objectNameOf(name),
 });
 
+const CATALOG_SUFFIX = "-catalog";
+
+/** The mirror has one copy of a table of the catalog. It is sealed as an object file is, since it has paths. */
+export const fileOfTable = (table: CatalogTable): MirrorFile => ({
+  ...{ name: table.name, sizeBytes: table.sizeBytes, sha256: Buffer.from(table.sha256, "base64url"), isObject: true },
+  key: `${OBJECTS}/${table.name}${CATALOG_SUFFIX}`,
+  place: copiesOfTable(table)[0],
+});
+
+export const isCatalogKey = (key: string): boolean => key.endsWith(CATALOG_SUFFIX);
+
+/** The names of the files that a manifest lists, as `ownerOfKey` gives them. */
+export const namesListedIn = ({ packs, heads = [], catalog }: Manifest): string[] =>
+  [...packs, ...heads, ...catalog.tables].map(({ name }) => name);
+
 /**
- * Returns the name of the pack or head table in a key. For an object's key, `objects/<pack>-<object>`, it returns the
+ * Returns the name of the pack or table in a key. For an object's key, `objects/<pack>-<object>`, it returns the
  * pack.
  */
 export const ownerOfKey = (key: string): string => key.split(/[/-]/)[1] ?? "";
@@ -107,6 +124,7 @@ export const isContentKey = (key: string): boolean => key.startsWith(`${OBJECTS}
 /** The files that a state lists itself. Its packs may also refer to content packs. */
 export const filesOf = ({ manifest, objects }: Pick<MirrorState, "manifest" | "objects">): MirrorFile[] => [
   ...[...manifest.packs, ...(manifest.heads ?? [])].map(fileOfPack),
+  ...manifest.catalog.tables.map(fileOfTable),
   ...objects.map(fileOfObject),
 ];
 
@@ -116,16 +134,11 @@ export const filesOf = ({ manifest, objects }: Pick<MirrorState, "manifest" | "o
  */
 export function stateDigestOf(state: Pick<MirrorState, "manifest" | "schedules" | "suspects">): string {
   const { manifest, schedules, suspects = [] } = state;
-  const { packs, heads = [], policies, pins, snapshots = [] } = manifest;
+  const { packs, heads = [], policies, pins, catalog } = manifest;
   const files = [...packs, ...heads].map(({ name }) => name);
-  // Leave `lastMs`, the time of a tree's latest scan, out of the digest. Even a scan that finds no change advances it,
-  // and each new digest causes an upload.
-  const captures = manifest.captures
-    ?.map((tree) => ({ ...tree, states: tree.states.map((state) => ({ ...state, lastMs: 0 })) }))
-    .sort((left, right) => left.states[0]!.endMs - right.states[0]!.endMs);
   // Encode and decode to normalize the order of the fields, on which the digest depends.
-  const kept = decodeManifest("", encodeManifest("", { ...EMPTY, policies, pins, snapshots, captures }));
-  return hash("sha256", JSON.stringify([files, kept, schedules, suspects]));
+  const kept = decodeManifest("", encodeManifest("", { ...EMPTY, policies, pins }));
+  return hash("sha256", JSON.stringify([files, kept, catalog.digest, schedules, suspects]));
 }
 
 const plainName = z.string().regex(/^[0-9A-Z][0-9A-Zx.]*$/);

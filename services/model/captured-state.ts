@@ -1,6 +1,6 @@
 /**
  * A *capture* scans a tree, and records the changes that other programs have made. These types describe completed
- * captures, and are stored as JSON in the manifest (docs/internals/captured-states.md).
+ * captures, and are stored as JSON in the catalog (docs/internals/captured-states.md).
  */
 import type { OperationId } from "./operation.js";
 
@@ -44,11 +44,25 @@ export interface CapturedTree {
   readonly states: readonly CapturedState[];
 }
 
+/** Finds the captured trees of a volume. */
+export interface CapturedTrees {
+  /** Those of `path` and of the trees above it. Neighbouring paths mostly get the same array. */
+  capturesAbove(path: string): Promise<readonly CapturedTree[]>;
+  /** Those at, above and below `tree`. */
+  capturesAround(tree: string): AsyncIterable<CapturedTree> | Iterable<CapturedTree>;
+}
+
+/** Finds only these trees, also those that lie elsewhere than it is asked for. */
+export const amongTrees = (trees: readonly CapturedTree[]): CapturedTrees => ({
+  capturesAbove: async () => trees,
+  capturesAround: () => trees,
+});
+
 /**
  * Returns `trees` with only the states whose first capture had ended by `timeMs`. Trees without such a state are
  * dropped. The mirror, for example, uses this so that it lists no state whose revisions it may lack.
  */
-export const capturedUntil = (trees: readonly CapturedTree[] | undefined, timeMs: number): CapturedTree[] | undefined =>
+export const capturedUntil = (trees: readonly CapturedTree[], timeMs: number): CapturedTree[] =>
   trees
-    ?.map((tree) => ({ ...tree, states: tree.states.filter(({ endMs }) => endMs <= timeMs) }))
+    .map((tree) => ({ ...tree, states: tree.states.filter(({ endMs }) => endMs <= timeMs) }))
     .filter(({ states }) => states.length > 0);

@@ -13,7 +13,7 @@ export interface ErasedPaths {
   readonly digests: readonly string[];
 }
 
-/** The most entries of one snapshot. Each takes 16 bytes in the manifest, which every update writes whole. */
+/** The most entries of one snapshot. Each takes 16 bytes of its record. */
 export const ERASED_MAX = 10_000;
 
 const digestOf = (names: readonly string[]): string =>

@@ -10,7 +10,7 @@ import { shellWord } from "./paths/shown-name.js";
  * A snapshot is usually preceded by a *capture*: a scan of the tree that records other programs' changes.
  */
 export interface Snapshot {
-  /** A unique id. It is also the id of the consistent cut, across all replicas, at which the snapshot was taken. */
+  /** Unique on the volume. A later snapshot has a higher one. */
   readonly id: number;
   /** Unique on the volume. */
   readonly name: string;

@@ -3,16 +3,16 @@
  * point (a past time or a snapshot), this file finds the relevant captures and their missed paths, and builds the
  * warnings for the user.
  */
-import type { CapturedTree, UncapturedPaths } from "../model/captured-state.js";
+import type { CapturedTrees, UncapturedPaths } from "../model/captured-state.js";
 import { isWhole, partsIn } from "../model/snapshot.js";
 import { type LastCapture, PointCaptures } from "../read/query/point-captures.js";
 import type { Point } from "../read/query/timeline.js";
 
 /** Adds to `point` the captures that determine the state of `tree` at that time. */
-export async function withCaptures(point: Point, tree: string, trees: readonly CapturedTree[]): Promise<Point> {
-  if (point.snapshot || trees.length === 0) return point;
+export async function withCaptures(point: Point, tree: string, trees: CapturedTrees): Promise<Point> {
+  if (point.snapshot) return point;
   const captures = await PointCaptures.at(trees, tree, point);
-  return { ...point, timeMs: captures.timeMs, captures };
+  return { ...point, timeMs: captures.timeMs, ...(captures.isAnyCaptured && { captures }) };
 }
 
 /** The warning for a path that was not captured. The full message is `<path> <warning>`. */

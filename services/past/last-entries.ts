@@ -20,7 +20,7 @@ export function lastEntrySearch(parts: Parts, mayHaveBelow = async (_: FilePath)
     const seen = await search().catch(ignoreDamage);
     if (!seen || (own && own.timeMs >= seen.timeMs)) return own;
     const recorded = own?.directory && { ...own.directory, timeMs: own.timeMs };
-    const last = lastAccessOf(parts.archive.manifests.known.manifest, path, recorded, seen) ?? seen;
+    const last = (await lastAccessOf(parts.archive.manifests, path, recorded, seen)) ?? seen;
     return { directory: last, timeMs: last.timeMs };
   };
 }

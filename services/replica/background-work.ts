@@ -64,6 +64,7 @@ export class BackgroundWork {
       "the note of a barrier": () => history.barrier.note(),
       "the end of an abandoned snapshot": () => history.snapshotting.cuts.endAbandoned(),
       compaction: async (signal) => (await history.runPeriodic(signal)) && BEHIND,
+      "the merge of tiny packs": (signal) => history.mergeIfCrowded(signal),
       "the check of Redis' settings": () => components.redis.poll(),
       "the roll call in Redis": () => components.rollCall.check(),
       "the incidents of Redis": () => redisIncidents.check(),

@@ -28,7 +28,7 @@ export async function restorePointOf(
   const isTime = !point.snapshot && !point.operation && !isRebuild;
   const deletedMs = isTime && (await ownDeletionMs(dependencies.revisions, path, point.timeMs));
   if (deletedMs) return { ...point, deletedMs };
-  return withCaptures({ ...point, isRebuild }, path, await dependencies.history.captures());
+  return withCaptures({ ...point, isRebuild }, path, await dependencies.history.catalog());
 }
 
 /** Refuses a request that selects nothing: its path is unknown, or is a directory and `tree` is not set. */

@@ -4,7 +4,7 @@ import type { JobsDependencies } from "../jobs/dependencies.js";
 import type { JobAction } from "../jobs/job-rights.js";
 import type { PassingRequest } from "../locks/client-locks/passing-lease.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
-import type { CapturedTree } from "../model/captured-state.js";
+import type { CapturedTrees } from "../model/captured-state.js";
 import type { RequestName } from "../model/owned-id.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { OperationRecord } from "../model/record.js";
@@ -43,7 +43,7 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Re
   readonly history: Pick<History, "compact" | "dropping" | "rebuiltMs"> & {
     hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void>;
     release(id: string): Promise<void>;
-    captures(): Promise<readonly CapturedTree[]>;
+    catalog(): Promise<CapturedTrees>;
   };
   readonly limits: Readonly<
     Record<"restoresMax" | "restoreParallel" | "restoreGroupMin" | "operationsMax" | "lockWaitMs", number>

@@ -38,8 +38,8 @@ export class RecordedParents {
   /** Undefined if there are none. */
   async at(path: FilePath): Promise<OwnAccess | undefined> {
     const seen = await this.seen.at(path);
-    return lastAccessOf(
-      this.parts.archive.manifests.known.manifest,
+    return await lastAccessOf(
+      this.parts.archive.manifests,
       path,
       await ownAccessOf(this.parts.revisions, path),
       seen,

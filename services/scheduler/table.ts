@@ -157,6 +157,7 @@ export const PERIODIC = {
     from: "serving",
     pace: "pause",
   },
+  "the merge of tiny packs": { does: "starts *packing and merging* on duty, after many captures or cuts", ...beat },
   "completion of the audit trail": { does: "adds the last changes of dead replicas", ...beat },
   "the check of Redis' settings": { does: "reports settings that can lose locks", ...beat, until: "close" },
   "the check of the clock": { does: "notices a jump, which holds back all expiry", ...beat },
@@ -231,7 +232,7 @@ const OF_THE_HISTORY = {
   prune: { does: "packs, then removes all that the policies do not keep", priority: "normal" },
   purge: { does: "removes revisions from every file of the store", priority: "normal" },
   "packing and merging": {
-    does: "frees space on a full volume, or merges the tables that many transactions have added",
+    does: "frees space on a full volume, or merges the tables and tiny packs that many transactions or snapshots have added",
     priority: "normal",
   },
   "repair of the store": { does: "writes a damaged pack or head table anew", priority: "normal" },

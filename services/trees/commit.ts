@@ -4,7 +4,7 @@
  * them. The transaction's claim is the manifest entry that reserves its trees.
  */
 import { DeltaBaseRemovedError, LockFencedError } from "../errors/index.js";
-import { treesFreed, withDue } from "../history/manifest/due.js";
+import { freesAny, withDue } from "../history/manifest/due.js";
 import type { ListedPack, ListedTable, Manifest } from "../history/manifest/manifest.js";
 import { claimOf, type Pages, withClaim } from "../history/manifest/tree-claim.js";
 import { PACKS_DIRECTORY } from "../history/packs/pack.js";
@@ -77,7 +77,7 @@ export class LargeCommit {
       this.isOffered = true;
       // The head table says when retention must next check each path, computed from the manifest `first`. If policies,
       // pins or snapshots have changed since, those times may be too late, so have retention check the whole trees.
-      const due = treesFreed(first, now).length > 0 ? claim.trees : [];
+      const due = freesAny(first, now) ? claim.trees : [];
       return withDue(withClaim(next, operation, { ...claim, state: "committed", pages }), due);
     };
     await manifests.update(commit);

@@ -1,7 +1,7 @@
 /** One caller takes all it can of a quota, including others' unused shares, and another still gets its work done. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FileOpsService, SnapshotService, TreeService } from "@safefile/client";
+import { FileOpsService, TreeService } from "@safefile/client";
 import type { Permit } from "../../services/admission/shares.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -36,22 +36,6 @@ test("one caller crowds out no other", async (t) => {
     const { code, message } = await b.send(changeTree, header, operations, { part: { case: "commit", value: {} } });
     assert.equal(code, "OK", message);
     assert.equal(ended, 0, "a stream was refused, so the others hold paths");
-  });
-
-  await t.test("with snapshots, through any replica", async () => {
-    const snapshot = (caller: Caller, path: string, name: string, globs: number) =>
-      caller.send(SnapshotService.method.createSnapshot, {
-        ...{ path, name, skipCapture: true },
-        exclude: Array(globs).fill("x".repeat(1_000)),
-      });
-    for (let at = 0; at < 5; at++) assert.equal((await snapshot(a, "a", `a${at}`, 100)).code, "OK");
-    const { info, message } = await snapshot(guarded.as(two!, "a"), "a", "more", 25);
-    assert.equal(info?.reason, "LIMIT_EXCEEDED");
-    assert.match(
-      message,
-      /all snapshots on one volume\. You \(token:a\) hold \d+, and other callers 0;.*delete snapshots/,
-    );
-    assert.equal((await snapshot(guarded.as(two!, "b"), "b", "more", 25)).code, "OK");
   });
 
   await t.test("with unfinished uploads", async () => {

@@ -25,10 +25,8 @@ test("each rule keeps the newest capture of its periods, and skips periods witho
   assert.deepEqual(kept({ last: 1 }, ["2099-01-01T00:00", "2027-01-01T00:00"]), ["2027-01-01T00:00"]);
 });
 
-test("precautions are bounded for each tree, and long excludes push out only their own", () => {
+test("precautions are bounded for each tree", () => {
   const left = (all: readonly Snapshot[]) => withinLimit(all, "").map(({ id }) => id);
   const all = Array.from({ length: 17 }, (_, id) => ({ id, path: "", role: { is: "precaution" } }) as Snapshot);
   assert.deepEqual(left(all), [...all.keys()].toSpliced(1, 1));
-  const long = (each: Snapshot) => ({ ...each, path: `tree${each.id}`, exclude: ["x".repeat(200_000)] }) as never;
-  assert.deepEqual(left([all[0]!, ...all.slice(1, 5).map(long), all[5]!]), [0, 3, 4, 5]);
 });

@@ -81,7 +81,7 @@ for (const stored of STORED.filter(({ beside }) => beside === "mirror")) {
     if (stored.hasExactTrees) await assertExactTrees(served.client, rebuilt, "restored");
   });
 
-  if (["release-0.3.0", "release-0.7.0"].includes(stored.name))
+  if (["release-0.3.0", "release-0.8.0"].includes(stored.name))
     test(`the stored volume ${stored.name} goes on with its mirror`, async (t) => {
       const { top, serve } = await open(t, stored);
       const mirrorUrl = `file://${top}/mirror`;

@@ -3,6 +3,7 @@
  * 0.3.0 or later; without it, this version writes. The archive holds a volume, its mirror, and the replica's answers.
  * The replica is killed in the end, so that the next one has something to recover.
  */
+import { fillSnapshots } from "./snapshots.js";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
@@ -43,6 +44,7 @@ try {
     for (const text of texts) await (text ? first.client.write(path, Buffer.from(text)) : first.client.remove(path));
   if (release !== "0.3.0") await fillExactTrees(first.client, volume);
   await fillRecords(first.client, volume, "mirrored");
+  await fillSnapshots(first.client);
   await allCold(volume);
   await mirrored(first.client);
   await first.replica.stop();

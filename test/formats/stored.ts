@@ -1,3 +1,4 @@
+import { assertSnapshots } from "./snapshots.js";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -14,6 +15,7 @@ export interface Stored {
   readonly contents?: typeof CONTENTS;
   readonly logs?: readonly (typeof LOG)[];
   readonly hasExactTrees?: boolean;
+  readonly hasSnapshots?: boolean;
   /** The directory that lies beside the volume, which is then `tree`. With a mirror, main.ts has written it. */
   readonly beside?: "history" | "mirror";
 }
@@ -41,6 +43,7 @@ export const STORED: readonly Stored[] = [
     (name): Stored => ({ name, hasExactTrees: true, beside: "mirror" }),
   ),
   { name: "4", contents: WITH_CONTENT_PACK, hasExactTrees: true, beside: "mirror" },
+  { name: "release-0.8.0", hasExactTrees: true, hasSnapshots: true, beside: "mirror" },
   // The volume `release-0.7.0`, after `move-history` of that release.
   { name: "release-0.7.0-history-root", hasExactTrees: true, beside: "history" },
 ];
@@ -58,10 +61,10 @@ export function unpack({ name, beside }: Stored, top: string): string {
 export const answersIn = (top: string): Record<string, Answers> =>
   existsSync(`${top}/answers.json`) ? JSON.parse(readFileSync(`${top}/answers.json`, "utf8")) : {};
 
-/** The volume has format 4, and nothing is left of a migration or of the names of earlier upgrades. */
+/** The volume has format 5, and nothing is left of a migration or of the names of earlier upgrades. */
 export function assertMigrated(volume: string): void {
   const { version, features } = JSON.parse(readFileSync(`${volume}/.safefile/format`, "utf8"));
-  assert.deepEqual([version, features.includes("migrating")], [4, false]);
+  assert.deepEqual([version, features.includes("migrating")], [5, false]);
   for (const name of ["members", "starts"]) assert(!existsSync(`${volume}/.safefile/${name}`), name);
 }
 
@@ -69,11 +72,12 @@ export function assertMigrated(volume: string): void {
 export async function assertWhole(
   client: SafefileClient,
   volume: string,
-  { contents = CONTENTS, logs = [] }: Stored,
+  { contents = CONTENTS, logs = [], hasSnapshots }: Stored,
   answers: Record<string, Answers> = {},
 ): Promise<void> {
   assertMigrated(volume);
   for (const [tree, answered] of Object.entries(answers)) assert.deepEqual(await answersOf(client, tree), answered);
+  if (hasSnapshots) await assertSnapshots(client);
   const ofLogs = logs.map(
     ({ path, parts }) => [path, upTo(parts.length).map((n) => parts.slice(0, n).join(""))] as const,
   );

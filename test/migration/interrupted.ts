@@ -67,7 +67,7 @@ async function statesOf(cleanup: Cleanup, stored: Stored, top: string, take: (st
   let stepsAfter = 0;
   await stepThrough({ cleanup, volume, redis, config, under }, () => {
     states.push(take(states.length));
-    if (JSON.parse(readFileSync(`${volume}/.safefile/format`, "utf8")).version === 4) stepsAfter++;
+    if (JSON.parse(readFileSync(`${volume}/.safefile/format`, "utf8")).version === 5) stepsAfter++;
     return stepsAfter === STEPS_AFTER;
   });
   assert(states.length > 2 * STEPS_AFTER, "the migration's calls were seen");

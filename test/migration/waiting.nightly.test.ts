@@ -53,7 +53,7 @@ test("a new replica waits beside one of 0.7.0 and says why; then it migrates, an
   const replica = await waiting.ready;
   assertMigrated(site.volume);
   assert.equal((await connect(site.cleanup, replica).client.write("a", "3")).revision?.revision, 3n);
-  await assert.rejects(startReplica({ ...site, main }), /the volume has format 4.*start a newer version/);
+  await assert.rejects(startReplica({ ...site, main }), /the volume has format 5.*start a newer version/);
 });
 
 test("a waiting replica ends at SIGTERM, and leaves the volume to 0.7.0", async (t) => {

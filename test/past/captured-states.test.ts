@@ -1,10 +1,10 @@
+import { amongTrees } from "../../services/model/captured-state.js";
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EMPTY } from "../../services/history/manifest/manifest.js";
 import { DEFAULT_POLICY } from "../../services/history/manifest/policy.js";
 import { expiredWithMove } from "../../services/history/retention/move-links.js";
 import { lifetimesOf } from "../../services/history/retention/retention.js";
-import { BYTES_MAX, STATES_MAX, TREES_MAX, withState } from "../../services/history/snapshots/captured-states.js";
+import { BYTES_MAX, STATES_MAX, withState } from "../../services/history/snapshots/captured-states.js";
 import { type CapturedTree, capturedUntil } from "../../services/model/captured-state.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { PointCaptures } from "../../services/read/query/point-captures.js";
@@ -18,12 +18,13 @@ function captured(trees: CapturedTree[], path: string, seconds: number, more: Pa
   const timeMs = START_MS + 1000 * seconds;
   const times = { beginMs: timeMs - 500, timeMs, endMs: timeMs, lastMs: timeMs };
   const state = { ...times, uncaptured, leftOut: uncaptured.length, counts: { added: 1, changed: 0, deleted: 0 } };
-  return withState(trees, { path, exclude }, state, isIdle);
+  const own = trees.find((each) => each.path === path) ?? { path, exclude, states: [] };
+  return [...trees.filter((each) => each !== own), withState(own, state, isIdle)];
 }
 type Options = { exclude: string[]; uncaptured: string[]; isIdle: boolean };
 
 const lastOf = async (trees: CapturedTree[], path: string, seconds: number) =>
-  await (await PointCaptures.at(trees, path, { timeMs: START_MS + 1000 * seconds })).of(path);
+  await (await PointCaptures.at(amongTrees(trees), path, { timeMs: START_MS + 1000 * seconds })).of(path);
 
 test("any number of captures takes bounded room, and the oldest still proves its state", async () => {
   let trees: CapturedTree[] = [];
@@ -43,16 +44,15 @@ test("any number of captures takes bounded room, and the oldest still proves its
   assert.deepEqual(trees[0]?.states.at(-1), { ...states.at(-1), lastMs: START_MS + 3_000_000 });
   assert.equal(capturedUntil(trees, START_MS + 2_994_000)?.[0]?.states.length, STATES_MAX - 1);
 
-  for (let at = 0; at < TREES_MAX + 20; at++)
-    trees = captured(trees, `once/${at}`, 4_000 + at, { exclude: ["x".repeat(at % 8 === 0 ? 15_000 : 1)] });
-  assert.ok(trees.length <= TREES_MAX && JSON.stringify(trees).length <= BYTES_MAX);
-  assert.ok(await lastOf(trees, "t/x", 0), "trees that were captured once have pushed out a schedule's");
+  for (let at = 0; at < 50; at++) trees = captured(trees, "t", 4_000 + at, { uncaptured: [`t/${at}${"x".repeat(2_000)}`] });
+  assert.ok(JSON.stringify(trees[0]?.states).length <= BYTES_MAX);
+  assert.ok(await lastOf(trees, "t/x", 0));
 });
 
 test("the newest capture of a path decides, and an older one does not answer for what is excluded by now", async () => {
   let trees = captured(captured([], "", 1), "t/db", 2);
   trees = captured(captured(trees, "t/docs", 3), "t", 4, { exclude: ["cache", "db"] });
-  const point = await PointCaptures.at(trees, "", { timeMs: START_MS + 5_000 });
+  const point = await PointCaptures.at(amongTrees(trees), "", { timeMs: START_MS + 5_000 });
   const deciding = ["other", "t/a", "t/docs/a", "t/db/a", "t/cache/a"].map(
     async (path) => (await point.of(path))?.path,
   );
@@ -66,16 +66,15 @@ test("retention keeps what a captured tree answers at the start of an hour, and 
     const times = { firstTimeMs: hourMs - 60_000, foundMs: hourMs + 60_000 };
     return { first: revision, last: revision, pack: "p", sizeBytes: 10, isClosed: true, generation: 1, ...times };
   });
-  const expired = (captures: CapturedTree[], rules: object) => {
-    const lifetimes = lifetimesOf({ ...EMPTY, captures }, "t/a" as FilePath, ranges);
+  const expired = (isCaptured: boolean, rules: object) => {
+    const lifetimes = lifetimesOf({ isCaptured }, "t/a" as FilePath, ranges);
     const policy = { ...DEFAULT_POLICY, daily: 0, monthly: 0, withinMs: 0, ...rules };
     return expiredWithMove(policy, lifetimes, ranges, START_MS + 61 * HOUR_MS).map(({ last }) => last);
   };
-  const trees = captured([], "t", 0);
-  assert.deepEqual([expired([], { hourly: 32 }), expired(trees, { hourly: 32 })], [[2, 1], [1]]);
+  assert.deepEqual([expired(false, { hourly: 32 }), expired(true, { hourly: 32 })], [[2, 1], [1]]);
   for (let hourly = 1; hourly < 60; hourly++)
     for (const bytesMax of [0, 30, 40]) {
-      const before = expired([], { hourly, bytesMax });
-      assert.ok(expired(trees, { hourly, bytesMax }).every((revision) => before.includes(revision)));
+      const before = expired(false, { hourly, bytesMax });
+      assert.ok(expired(true, { hourly, bytesMax }).every((revision) => before.includes(revision)));
     }
 });

@@ -29,7 +29,7 @@ export async function snapshotOf(world: World, core: Core, name: string): Promis
 /** The present as a point in time. */
 export async function timeOf(core: Core): Promise<Point> {
   const timeMs = (await moment()).getTime();
-  const point = await withCaptures({ timeMs, askedMs: timeMs }, TREE, await core.history.captures());
+  const point = await withCaptures({ timeMs, askedMs: timeMs }, TREE, await core.history.catalog());
   return {
     ...point,
     get askedMs() {

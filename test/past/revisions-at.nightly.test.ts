@@ -42,7 +42,7 @@ function canonicalFormOf(answer: RevisionOrError, path: FilePath, { snapshot }: 
 async function compare(core: Core, points: readonly Point[]): Promise<number> {
   let errors = 0;
   for (const [number, each] of points.entries()) {
-    const point = await withCaptures({ ...each, askedMs: Date.now() }, "t", await core.history.captures());
+    const point = await withCaptures({ ...each, askedMs: Date.now() }, "t", await core.history.catalog());
     const answers = await revisionsAt(
       core,
       PATHS.map((path) => ({ path })),

@@ -4,16 +4,15 @@ import type { ApiDependencies } from "../dependencies.js";
 
 /**
  * Checks the *long lists* (.gitignore files over 16 KiB) among excludes that are about to be stored. Throws if the long
- * lists of all snapshots and schedules together would exceed their size limit.
+ * lists of all schedules together would exceed their size limit.
  */
 export async function admitLongLists(on: ApiDependencies, asked: { readonly exclude: readonly string[] }) {
   if (longListBytesOf([asked]) === 0) return;
-  const scheduled = (await on.schedules.all()).flatMap(({ schedule }) => schedule?.request ?? []);
-  const stored = [...(await on.history.snapshots()), ...scheduled];
+  const stored = (await on.schedules.all()).flatMap(({ schedule }) => schedule?.request ?? []);
   if (longListBytesOf([...stored, asked]) <= Math.max(LONG_LISTS_BYTES_MAX, longListBytesOf(stored))) return;
   throw new LimitExceededError({
     field: "exclude",
-    limit: `${LONG_LISTS_BYTES_MAX} compressed bytes for the different exclude files of all snapshots and schedules`,
-    advice: "delete snapshots that have another long exclude file",
+    limit: `${LONG_LISTS_BYTES_MAX} compressed bytes for the different exclude files of all schedules`,
+    advice: "remove schedules that have another long exclude file",
   });
 }

@@ -37,7 +37,7 @@ export async function resolveRestore(
     if (isCopy || (await on.mutations.files.peekAnyway(root)))
       return { request: sent, missingRelease: inRelease(found, release) };
     // If the link and its release were lost together, each has an alarm. The command of the link's restores both.
-    const states = openAlarmsIn(await on.history.snapshots()).map(({ good }) => good);
+    const states = openAlarmsIn(await (await on.history.catalog()).goodStates()).map(({ good }) => good);
     const ofRelease = states.findLast((each) => each.path === root);
     if (!ofRelease || !states.some(({ name }) => name === sent.point.value))
       throw new ReleaseDeletedError({ path: link, release });

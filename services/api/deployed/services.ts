@@ -70,10 +70,8 @@ const WRAPPERS: { readonly [Rpc in Resolving | "readRevision"]: Wrapper<Rpc> | "
   createSnapshot: (on, create) => async (sent, context) => {
     // If this call is a retry, reuse the path of the snapshot that the first attempt made. A deploy may have switched
     // the symlink since, and with another release's path the call would not be recognized as a retry.
-    const { path } =
-      (await on.history.snapshots()).find(
-        (each) => each.name === sent.name && sent.requestId !== "" && each.requestId === sent.requestId,
-      ) ?? {};
+    const named = sent.requestId === "" ? undefined : await (await on.history.catalog()).named(sent.name);
+    const path = named?.requestId === sent.requestId ? named.path : undefined;
     if (path === sent.path) return await create(sent, context);
     if (!path || shownOf(path)?.path !== sent.path) return await onRelease(on, create)(sent, context);
     return await create(redirected(sent, { path }, context), context);

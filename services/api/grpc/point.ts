@@ -1,8 +1,8 @@
+import { type SnapshotCatalog } from "../../history/catalog/catalog.js";
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Point as PointMessage } from "#gen/common_pb.js";
 import type { ExportTreeRequest, StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
-import type { CapturedTree } from "../../model/captured-state.js";
 import { isErased } from "../../model/erased-paths.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
@@ -20,8 +20,7 @@ const SNAPSHOT_NAME = /^[A-Za-z0-9][A-Za-z0-9._:+@-]{0,127}$/;
 export interface PointParts {
   readonly restores: Pick<Restores, "timeOf" | "recordOf">;
   readonly history: {
-    snapshots(): Promise<readonly Snapshot[]>;
-    captures(): Promise<readonly CapturedTree[]>;
+    catalog(): Promise<SnapshotCatalog>;
     rebuiltMs(): Promise<number | undefined>;
   };
 }
@@ -39,7 +38,7 @@ export async function readPoint(
   if (kind?.case === "time") {
     const timeMs = readTime(kind.value, field);
     const isRebuild = timeMs === (await history.rebuiltMs());
-    return withCaptures({ timeMs, askedMs, isRebuild }, path, await history.captures());
+    return withCaptures({ timeMs, askedMs, isRebuild }, path, await history.catalog());
   }
   if (kind?.case === "operation") {
     const point = {
@@ -47,7 +46,7 @@ export async function readPoint(
       askedMs,
       operation: await restores.recordOf(kind.value),
     };
-    return withCaptures(point, path, await history.captures());
+    return withCaptures(point, path, await history.catalog());
   }
   if (kind?.case !== "snapshot") return undefined;
   const snapshot = await readSnapshot(kind.value, field, path, rights, history);
@@ -78,7 +77,7 @@ export async function readSnapshot(
  */
 export async function findSnapshot(name: string, field: string, rights: Rights, history: PointParts["history"]) {
   checkSnapshotName(name, field);
-  const snapshot = (await history.snapshots()).find((each) => each.name === name);
+  const snapshot = await (await history.catalog()).named(name);
   if (snapshot && rights.mayKnowSnapshots(snapshot.path)) return snapshot;
   if (snapshot) rights.concealed = [snapshot.path];
   throw new SnapshotNotFoundError({ name });

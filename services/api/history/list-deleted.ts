@@ -39,7 +39,8 @@ export const listDeleted =
     if (request.summarize) {
       if (tree === "" || (await past.files.peekAnyway(tree)))
         refuse("path", "exists, so it has no deletion to take back");
-      const captured = (await history.captures()).filter(({ path }) => context.rights.mayReadAll(path));
+      const around = await Array.fromAsync((await history.catalog()).capturesAround(tree));
+      const captured = around.filter(({ path }) => context.rights.mayReadAll(path));
       const found = await summaryOf(tree, deleted.scan(true, undefined, true), captured);
       const summary = found.file ? { file: entryOf(tree, found.file) } : found;
       return { summary: { ...summary, ...(await wayBeforeDamage({ alarms, past, history }, tree, summary, context)) } };

@@ -130,6 +130,6 @@ async function pointOf(
 ): Promise<Point> {
   const operation = timeMs && wanted?.kind.case === "operation" && (await on.restores.recordOf(wanted.kind.value));
   if (operation)
-    return withCaptures({ timeMs: Number(timeMs), askedMs: Date.now(), operation }, path, await on.history.captures());
+    return withCaptures({ timeMs: Number(timeMs), askedMs: Date.now(), operation }, path, await on.history.catalog());
   return await requiredPoint(on, path, wanted, rights);
 }

@@ -57,7 +57,7 @@ export async function wayBeforeDamage(
   );
   if (!restoreTime || alarms.length === 0 || !rights.mayReadAll(path)) return {};
   const asked = { timeMs: timestampMs(restoreTime), askedMs: Date.now() };
-  const point = await withCaptures(asked, path, await on.history.captures());
+  const point = await withCaptures(asked, path, await on.history.catalog());
   const alarm = await alarmAt(on.past, alarms, signal, { path, tree: true, include: [], exclude: [] }, point);
   return { goodSnapshot: alarm?.good.name ?? "" };
 }

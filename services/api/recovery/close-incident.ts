@@ -19,11 +19,11 @@ export const closeIncident =
     if (!wasOpen) audit?.changesNothing();
     audit?.concerns([incident.path]);
     const ids = (await alarms.suspects()).flatMap((each) => (each.incident === incidentId ? each.snapshots : []));
-    const snapshots = await history.snapshots();
-    const names = snapshots
-      .filter(({ id, path }) => ids.includes(id) && rights.mayKnowSnapshots(path))
+    const catalog = await history.catalog();
+    const names = (await catalog.withIds(ids))
+      .filter(({ path }) => rights.mayKnowSnapshots(path))
       .flatMap(({ name, role }) => (!role || role.is === "restore point" ? name : []));
-    const good = snapshots.find(({ role }) => role?.is === "former good state" && role.incident === incidentId);
+    const good = (await catalog.formerGoodStates()).find(({ role }) => role?.is === "former good state" && role.incident === incidentId);
     const scope = wasOpen && good ? await alarms.scopeOf(good) : undefined;
     return {
       incident: toIncident(volumeName, incident),

@@ -6,7 +6,6 @@ import type { SnapshotSpec } from "../../history/snapshots/snapshots.js";
 import { waitFor } from "../../model/async/waiting.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { currentTask } from "../../scheduler/task.js";
-import { admitLongLists } from "../capture/long-lists.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkRequestId, checkVolume, readExcludes, readLockId, refuse } from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
@@ -28,7 +27,6 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const underLock = readLockId(request.lockId, "lock_id");
     const ofExcludes = await dependencies.excludeCheck.warningsOfText(asked.path, asked.exclude);
     mutations.enter();
-    await admitLongLists(dependencies, asked);
     const permit = context.rights.permit(context.caller);
     const shown = async (made: Snapshot) => ({
       snapshot: toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights)),

@@ -17,10 +17,10 @@ export async function listedAt(on: ApiDependencies, path: string, rights: Rights
   // caller may read `path` or the snapshot's path. Otherwise it could find the hidden path by trying filters.
   const isAsked = (tree: string): boolean =>
     path === "" || ((isWithin(path, tree) || isWithin(tree, path)) && (rights.mayRead(tree) || rights.mayRead(path)));
-  const shown = (await on.history.snapshots()).filter(
+  const shown = (await Array.fromAsync((await on.history.catalog()).snapshotsAfter(0))).filter(
     ({ path: tree }) => rights.mayKnowSnapshots(tree) && (isAsked(tree) || isAsked(shownOf(tree)?.path ?? tree)),
   );
-  const all = await on.history.captures();
+  const all = await Array.fromAsync((await on.history.catalog()).capturesAround(""));
   const captured = all.filter((each) => rights.mayReadAll(each.path) && isAsked(each.path));
   const isSuspect = shown.length > 0 ? await suspectsFor(on, rights) : undefined;
   return {
@@ -39,7 +39,7 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
     const long = snapshot.exclude.findIndex(longListOf);
     const exclude = snapshot.exclude.map((entry, at) => (at === long ? plainExclude(entry) : entry));
     const isSuspect = await suspectsFor(on, rights);
-    return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, isSuspect, await on.history.captures()) };
+    return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, isSuspect, await (await on.history.catalog()).capturesAbove(snapshot.path)) };
   },
 
   async listSnapshots({ volume, path }, { rights }) {
@@ -53,9 +53,8 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
     checkSnapshotName(name, "name");
     // Read the durable manifest: an earlier call may have deleted the snapshot by a compare-and-swap that is not
     // fsynced yet. Reporting the snapshot as gone would then be wrong after a power cut.
-    const { snapshots = [] } = (await history.manifests.durable()).manifest;
-    const snapshot = snapshots.find((each) => each.name === name && ["", String(each.id)].includes(snapshotId));
-    if (snapshot) {
+    const snapshot = await history.manifests.catalogOf((await history.manifests.durable()).manifest).named(name);
+    if (snapshot && ["", String(snapshot.id)].includes(snapshotId)) {
       const { path } = snapshot;
       audit?.concerns([path]);
       if (rights.mayKnowSnapshots(path)) {

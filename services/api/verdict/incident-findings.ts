@@ -37,7 +37,7 @@ export async function incidentFindings(
     found.push({ topic: "ALARMS", level: "ALARM", text });
   }
   // On a full volume, an alarm may have its snapshot before it has its incident.
-  const kept = (await on.history.snapshots()).filter(({ role }) => role?.is === "good state");
+  const kept = await (await on.history.catalog()).goodStates();
   const hasAlarm = [...open.filter(({ alarm }) => alarm), ...kept].some(({ path }) => touches(path, own));
   if (found.length === 0 && hasAlarm) {
     const text = isAdministrator

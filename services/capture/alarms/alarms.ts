@@ -32,7 +32,7 @@ export class Alarms {
   private sweptMs = performance.now();
 
   constructor(
-    private readonly history: Pick<History, "snapshotting" | "snapshots" | "manifests">,
+    private readonly history: Pick<History, "snapshotting" | "catalog" | "manifests">,
     private readonly incidents: Pick<Incidents, "ledger" | "keep" | "end" | "open" | "close">,
     private readonly files: LossFiles,
     /** Called at the replica that has recorded the incident. */
@@ -68,9 +68,9 @@ export class Alarms {
     // The damage may have filled the volume, and the alarm must open nevertheless. So the details may be omitted, and
     // the manifest update may use the reserved disk space (I20).
     await this.files.write(detailsNameOf(incident), details).catch(unlessFull);
-    await orFromReserve(() => this.history.snapshotting.revise(change));
+    await orFromReserve(() => this.history.snapshotting.revise(good.path, change));
     await this.poll();
-    for (const id of alarmsOf(await this.history.snapshots(), good.path).slice(STAYING.first, -STAYING.last))
+    for (const id of alarmsOf(await this.goodStates(), good.path).slice(STAYING.first, -STAYING.last))
       await this.close(id, { keepsGood: false });
   }
 
@@ -89,7 +89,7 @@ export class Alarms {
   /** The open alarms at, above and below `path`, oldest first. */
   async scopesAt(path: string): Promise<AlarmScope[]> {
     const scopes: AlarmScope[] = [];
-    for (const { good } of openAlarmsIn(await this.history.snapshots()))
+    for (const { good } of openAlarmsIn(await this.goodStates()))
       if (isWithin(path, good.path) || isWithin(good.path, path)) scopes.push((await this.scopeOf(good))!);
     return scopes;
   }
@@ -104,13 +104,15 @@ export class Alarms {
    * (stored counts of lost files, and details of alarms) that no good state needs.
    */
   async poll(): Promise<void> {
-    const open = openAlarmsIn(this.history.manifests.known.manifest.snapshots ?? []);
+    const { manifests } = this.history;
+    const catalog = manifests.catalogOf(manifests.known.manifest);
+    const open = openAlarmsIn(await catalog.goodStates());
     for (const alarm of open) if (!this.recorded.has(alarm.incident)) await orFromReserve(() => this.record(alarm));
     this.recorded = new Set(open.map(({ incident }) => incident));
     if (performance.now() - this.sweptMs < SWEEP_MS) return;
     this.sweptMs = performance.now();
     const kept = open.flatMap(({ incident, good }) => [detailsNameOf(incident), tallyNameOf(good.path)]);
-    for (const { role } of this.history.manifests.known.manifest.snapshots ?? [])
+    for (const { role } of await catalog.formerGoodStates())
       if (role?.is === "former good state") kept.push(detailsNameOf(role.incident));
     await this.files.sweep(Date.now() - LASTING_MS_MAX, new Set(kept));
   }
@@ -122,18 +124,22 @@ export class Alarms {
       .map(({ incident }) => incident)
       .filter(({ alarm, resolveTimeMs }) => alarm?.snapshot === open.good.name && resolveTimeMs === undefined);
     const isFollowUp = same.some(({ id }) => id !== open.incident);
-    const notice = noticeOf(history.manifests.known.manifest, open, await this.detailsOf(open.incident), isFollowUp);
+    const notice = await noticeOf(await history.catalog(), open, await this.detailsOf(open.incident), isFollowUp);
     if (await incidents.keep(open.incident, notice)) this.onOpened(open.incident, notice.message);
     if (!isFollowUp) return;
     // A newer alarm may have replaced `open` meanwhile. So read which alarms are open now, and end all the others.
-    const current = alarmsOf(await history.snapshots(), open.good.path);
+    const current = alarmsOf(await this.goodStates(), open.good.path);
     for (const id of [open.incident, ...same.map((each) => each.id)]) if (!current.includes(id)) await this.end(id);
+  }
+
+  private async goodStates(): Promise<Snapshot[]> {
+    return await (await this.history.catalog()).goodStates();
   }
 
   private async end(id: string): Promise<void> {
     await orFromReserve(() => this.incidents.end(id));
     const isKept = ({ role }: Snapshot): boolean => role?.is === "former good state" && role.incident === id;
-    if (!(await this.history.snapshots()).some(isKept)) await this.files.remove(detailsNameOf(id));
+    if (!(await (await this.history.catalog()).formerGoodStates()).some(isKept)) await this.files.remove(detailsNameOf(id));
   }
 
   /**
@@ -143,7 +149,7 @@ export class Alarms {
   async suspects(): Promise<Suspects[]> {
     // The suspects of an open alarm are derived from the snapshots, and those of a closed alarm come from a list that
     // `close` has stored. Read the snapshots first, so that an alarm that closes between the two reads is not missed.
-    const all = await this.history.snapshots();
+    const all = await Array.fromAsync((await this.history.catalog()).snapshotsAfter(0));
     const stored = [...(await this.incidents.ledger.suspects())].map(([name, text]) => decodeSuspects(name, text, all));
     const damaged = stored.find(({ isDamaged, snapshots }) => isDamaged && snapshots.length > 0);
     if (damaged) {
@@ -159,7 +165,7 @@ export class Alarms {
   private async storeSuspects(id: string): Promise<void> {
     const { ledger } = this.incidents;
     const stored = await ledger.suspects();
-    const all = await this.history.snapshots();
+    const all = await Array.fromAsync((await this.history.catalog()).snapshotsAfter(0));
     const own = suspectsIn(all).find(({ incident }) => incident === id);
     if (own?.snapshots.length) await ledger.addSuspects(own);
     for (const [name, text] of stored) {
@@ -174,15 +180,16 @@ export class Alarms {
     // The ledger does not list an incident whose file is damaged. Such an incident is reconstructed from its snapshots
     // here, since otherwise the alarm could never be closed and the snapshots would stay for ever.
     const isKept = ({ role }: Snapshot): boolean => role?.is === "good state" && role.incident === id;
-    const kept = (await this.history.snapshots()).filter(isKept);
-    const { manifest } = this.history.manifests.known;
-    const [named] = openAlarmsIn(kept).map((each) => noticeOf(manifest, each, undefined, false));
+    const catalog = await this.history.catalog();
+    const goodStates = await catalog.goodStates();
+    const kept = goodStates.filter(isKept);
+    const [named] = await Array.fromAsync(openAlarmsIn(kept), (each) => noticeOf(catalog, each, undefined, false));
     const incident = (await find()) ?? (named && { ...UNNAMED, ...named, id });
     if (incident?.kind !== "ALARM") {
       const problem = incident ? "names an incident that is no alarm, and ends by itself" : "names no incident";
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
-    const followUp = openAlarmsIn(manifest.snapshots ?? []).find(({ good }) => good.name === incident.alarm?.snapshot);
+    const followUp = openAlarmsIn(goodStates).find(({ good }) => good.name === incident.alarm?.snapshot);
     if (followUp && followUp.incident !== id) {
       const problem = `names an alarm whose damage went on: check and close ${followUp.incident}, which has replaced it`;
       throw new ArgumentInvalidError({ field: "incident_id", problem });
@@ -196,7 +203,8 @@ export class Alarms {
       const role = { is: "former good state", incident: id, alarmMs: open.finding.timeMs } as const;
       return [{ ...each, role, expireMs: Date.now() + CLOSED_MS }];
     };
-    if (kept.length > 0) await orFromReserve(() => this.history.snapshotting.revise((all) => all.flatMap(closed)));
+    const path = kept[0]?.path;
+    if (path !== undefined) await orFromReserve(() => this.history.snapshotting.revise(path, (all) => all.flatMap(closed)));
     await this.end(id);
     const wasOpen = incident.resolveTimeMs === undefined;
     return { incident: { resolveTimeMs: Date.now(), ...((await find()) ?? incident) }, wasOpen };

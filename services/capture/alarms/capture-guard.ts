@@ -152,7 +152,7 @@ export class CaptureGuard {
   private async hasNothingToLose(tree: string): Promise<boolean> {
     const { captures, history } = this.dependencies;
     if (await captures.hasHistory(tree)) return false;
-    return !openAlarmsIn(await history.snapshots()).some(({ good }) => treesOverlap(good.path, tree));
+    return !openAlarmsIn(await (await history.catalog()).goodStates()).some(({ good }) => treesOverlap(good.path, tree));
   }
 
   /**
@@ -178,8 +178,9 @@ export class CaptureGuard {
     { filter, estimate, pendingBytes }: AssessmentResult,
   ): Promise<CaptureFilter> {
     const { history, alarms, volume } = this.dependencies;
-    const { snapshots = [], holds } = history.manifests.known.manifest;
-    const open = openAlarmsIn(snapshots).filter(({ good }) => treesOverlap(good.path, tree));
+    const { manifest } = history.manifests.known;
+    const { holds } = manifest;
+    const open = openAlarmsIn(await history.manifests.catalogOf(manifest).goodStates()).filter(({ good }) => treesOverlap(good.path, tree));
     if (open.length === 0) return filter;
     let lostBytes = pendingBytes;
     for (const { incident } of open)
@@ -201,8 +202,8 @@ export class CaptureGuard {
   ) {
     const { history } = this.dependencies;
     const { path } = watched;
-    const known = () => history.manifests.known.manifest.snapshots ?? [];
-    if (!versions.get(path) && provisionalSnapshotsOf(known(), path).length === 0) return;
+    const known = () => history.manifests.catalogOf(history.manifests.known.manifest).snapshotsOf(path);
+    if (!versions.get(path) && provisionalSnapshotsOf(await known(), path).length === 0) return;
     const tally = await loadTally(this.dependencies, watched);
     // The tally is the tree's stored table of recently lost files. `endCapture` copies that table, so charge twice its
     // size to the memory budget.
@@ -213,8 +214,9 @@ export class CaptureGuard {
     const isStored = (fingerprint: number): boolean => hasSeenAll && !leftOut.has(fingerprint);
     if (isWithin(path, tree) && (await tally.endCapture(isStored))) await tally.save();
     // Skip a needless manifest update: it would fsync even if nothing changes.
-    const needed = asNeededBy(known(), path, tally);
-    if (known().some((each, at) => each !== needed[at]))
-      await history.snapshotting.revise((all) => asNeededBy(all, path, tally));
+    const before = await known();
+    const needed = asNeededBy(before, path, tally);
+    if (before.some((each, at) => each !== needed[at]))
+      await history.snapshotting.revise(path, (all) => asNeededBy(all, path, tally));
   }
 }

@@ -60,7 +60,7 @@ interface Seen extends WatchedTree {
 export function loadTally(dependencies: AssessmentDependencies, { path, intervalMs }: WatchedTree): Promise<LossTally> {
   const { files, history, limits, wallMs } = dependencies;
   const timing = { nowMs: wallMs(), intervalMs, alarmFilesMin: limits.alarmFilesMin };
-  return LossTally.load(files, path, () => history.snapshots(), timing);
+  return LossTally.load(files, path, async () => await (await history.catalog()).snapshotsOf(path), timing);
 }
 
 export const treesOverlap = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
@@ -150,7 +150,7 @@ export class LossAssessment implements Disposable {
 
   private async counted(found: WalkResult | undefined) {
     const { dependencies } = this;
-    const open = openAlarmsIn(await dependencies.history.snapshots());
+    const open = openAlarmsIn(await (await dependencies.history.catalog()).goodStates());
     const trees: (Seen & AssessedTree)[] = [];
     for (const tree of this.trees) {
       const isGone = tree.hasSuspects && (await this.isTakenAway(tree));
@@ -281,7 +281,7 @@ export class LossAssessment implements Disposable {
       await tally.save();
       const isUnused = (id: number): boolean => tally.endMsOf(id) === undefined;
       if ([...tally.snapshotIds].some(isUnused))
-        await this.dependencies.history.snapshotting.revise((all) => asNeededBy(all, path, tally));
+        await this.dependencies.history.snapshotting.revise(path, (all) => asNeededBy(all, path, tally));
       return true;
     } catch (error) {
       if (isFull(error)) return false;

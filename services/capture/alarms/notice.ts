@@ -1,8 +1,7 @@
 /** Builds the incident, including its message, that tells the user of an alarm about mass deletion or damage. */
-import type { Manifest } from "../../history/manifest/manifest.js";
+import { type SnapshotCatalog } from "../../history/catalog/catalog.js";
 import { contentTimeOf } from "../../history/snapshots/captured-states.js";
 import type { Evidence } from "../../model/damage.js";
-import { isWithin } from "../../model/paths/path.js";
 import { type OpenAlarm, openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";
 import type { AlarmDetails } from "./accident.js";
 
@@ -25,19 +24,19 @@ function descriptionOf({ kind, files, path, example, suffix }: Evidence): string
   return files === 1 ? `${path} ${what}.` : `${files} files in ${path || "the volume"} ${what}, such as ${example}.`;
 }
 
-export function noticeOf(
-  { snapshots = [], captures }: Manifest,
+export async function noticeOf(
+  catalog: SnapshotCatalog,
   { good, finding: { timeMs, ...finding } }: OpenAlarm,
   details: AlarmDetails | undefined,
   isFollowUp: boolean,
 ) {
   const { id, name, path } = good;
-  const snapshotMs = contentTimeOf(good, captures);
+  const snapshotMs = contentTimeOf(good, await catalog.capturesAbove(path));
   const { files, deleted, rewritten, isGone } = finding;
   const restorePath = details?.tree;
   const command = restoreCommandOf(good);
   const evidence = details?.evidence.map((each) => ({ ...each, description: descriptionOf(each) })) ?? [];
-  const earlier = openAlarmsIn(snapshots).filter((each) => each.good.id < id && isWithin(path, each.good.path));
+  const earlier = openAlarmsIn(await catalog.snapshotsAbove(path)).filter((each) => each.good.id < id);
   const later = details?.later;
   const tree = path || "the volume";
   const sentences = [

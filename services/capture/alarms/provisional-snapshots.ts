@@ -8,7 +8,6 @@ import { newestState } from "../../history/snapshots/captured-states.js";
 import type { CapturedTree } from "../../model/captured-state.js";
 import { isBelow } from "../../model/paths/path.js";
 import { excludesFor } from "../../model/patterns/exclude.js";
-import { bytesWithoutLongLists } from "../../model/patterns/long-excludes.js";
 import { datedName, partsIn, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { orFromReserve } from "../../volume/reserve/reserve-use.js";
@@ -20,12 +19,7 @@ import type { LossTally } from "./tally.js";
  * normally bounds them, but crashes leave snapshots that no tally refers to.
  */
 const OF_TREE_MAX = 2 * ROUNDS_MAX;
-/**
- * The maximum size of the manifest entries of all provisional snapshots. Every manifest update rewrites these entries.
- */
-const BYTES_MAX = 512 * 1024;
-
-/** All snapshots of the volume, oldest first. */
+/** The snapshots of a tree, oldest first. */
 type All = readonly Snapshot[];
 type Scope = Pick<Snapshot, "path" | "exclude">;
 
@@ -44,8 +38,8 @@ export async function takeProvisionalSnapshot(history: History, scope: Scope, si
   const last = await lastWhole(history, scope);
   const inTree = partsIn(path, last?.uncaptured ?? [path]);
   // If that capture has made a snapshot, this one has the same files, and is as unsteady.
-  const twin = (await history.snapshots()).findLast(
-    (each) => each.path === last?.path && each.timeMs >= last.lastMs && each.unsteadyDirectories,
+  const twin = last && (await (await history.catalog()).snapshotsOf(last.path)).findLast(
+    (each) => each.timeMs >= last.lastMs && each.unsteadyDirectories,
   );
   const unsteady = partsIn(path, twin?.unsteadyDirectories ?? []);
   const provisional = {
@@ -69,7 +63,7 @@ export async function takeProvisionalSnapshot(history: History, scope: Scope, si
  */
 async function lastWhole(history: History, { path, exclude }: Scope) {
   const seeing: CapturedTree[] = [];
-  for (const each of await history.captures())
+  for (const each of await (await history.catalog()).capturesAbove(path))
     if (!(isBelow(path, each.path) && (await globsOf(each).excludesAllBelow(path)))) seeing.push(each);
   const asWide = seeing.filter((each) =>
     excludesFor(path, each.path, each.exclude).every((one) => exclude.includes(one)),
@@ -78,22 +72,13 @@ async function lastWhole(history: History, { path, exclude }: Scope) {
 }
 
 /**
- * Enforces the limits after a snapshot of `tree` was appended to `all`. If the tree has too many provisional snapshots,
+ * Enforces the limit after a snapshot of `tree` was appended to `all`. If the tree has too many provisional snapshots,
  * the second oldest is dropped. The others are worth more: the oldest predates all losses, and restoring a recent one
- * discards the least work. Above BYTES_MAX the largest entries are dropped, so that long exclude lists do not crowd out
- * other snapshots.
+ * discards the least work.
  */
 export function withinLimit(all: All, tree: string): All {
   const own = provisionalSnapshotsOf(all, tree);
-  const gone = new Set(own.length > OF_TREE_MAX ? own.slice(1, 2) : []);
-  const others = all.slice(0, -1).filter(({ role }) => role?.is === "precaution");
-  let leftBytes = BYTES_MAX;
-  const sized = others.reverse().map((each) => ({ each, sizeBytes: bytesWithoutLongLists(each) }));
-  for (const { each, sizeBytes } of sized.sort((left, right) => left.sizeBytes - right.sizeBytes)) {
-    leftBytes -= sizeBytes;
-    if (leftBytes < 0) gone.add(each);
-  }
-  return all.filter((each) => !gone.has(each));
+  return own.length > OF_TREE_MAX ? all.filter((each) => each !== own[1]) : all;
 }
 
 /**

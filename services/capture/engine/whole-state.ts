@@ -1,5 +1,5 @@
 import { ulid, ulidToUUID } from "ulid";
-import { mergeUncaptured, newestState, withState } from "../../history/snapshots/captured-states.js";
+import { mergeUncaptured, newestState, withCapture } from "../../history/snapshots/captured-states.js";
 import { Uncaptured } from "../../history/snapshots/uncaptured.js";
 import type { UncapturedPaths } from "../../model/captured-state.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -54,14 +54,15 @@ export class WholeState {
     if (after || timeMs < FIRST_MS) return whole;
     const times = { beginMs: Math.min(recorded?.firstMs ?? timeMs, timeMs), timeMs, endMs, lastMs: endMs };
     const state = { ...times, operation: logged?.operation, counts: { added, changed, deleted } };
-    await archive.manifests.update((now) => {
-      const { captures = [] } = now;
+    const { manifests } = archive;
+    await manifests.update(async (now) => {
       // If `erasures` has changed, a purge ran during this capture, and may have erased revisions of files that the
       // capture had found unchanged. The new state must not claim to have those files. The purge has added them to the
       // `uncaptured` list of the previous state, so copy that list.
-      const purged = now.erasures === this.erasures ? undefined : newestState(captures, path)?.uncaptured;
+      const captures = now.erasures === this.erasures ? [] : await manifests.catalogOf(now).capturesAbove(path);
+      const purged = newestState(captures, path)?.uncaptured;
       whole.left = purged?.length ? { ...own, uncaptured: mergeUncaptured(own.uncaptured, purged) } : own;
-      return { ...now, captures: withState(captures, { path, exclude }, { ...whole.left, ...state }, !recorded) };
+      return await withCapture(manifests, now, { path, exclude }, { ...whole.left, ...state }, !recorded);
     });
     return whole;
   }

@@ -200,7 +200,9 @@ export class Compaction {
     const paths = Map.groupBy(changes, (each) => changeIn(each).path);
     const expiry = steps.isTight ? steps.expiry : undefined;
     const records = committed.map(({ record }) => record);
-    const going = expiry && expiredUnpacked(withCarried(manifest, records), paths, { tree: expiry.tree, nowMs });
+    const { manifests } = this.dependencies.archive;
+    const going =
+      expiry && (await expiredUnpacked(manifests, withCarried(manifest, records), paths, { tree: expiry.tree, nowMs }));
     const keptBytes = changes.reduce((sum, each) => sum + (going?.has(each) ? 0 : bytesToPack(each.record)), 0);
     if (committed.length > 1) steps.assertFits(keptBytes);
     await using pack = await NewPack.begin(this.dependencies, manifest, 3, throttle, nowMs);
@@ -260,8 +262,8 @@ export class Compaction {
     }
     const heads = manifest.heads && [...paths].map(([path, own]) => headAfter(manifest, before.get(path), own));
     const expired = [...(going?.values() ?? [])];
-    await pack.publish((now) => {
-      assertStillExpired(now, manifest.policies, expired);
+    await pack.publish(async (now) => {
+      await assertStillExpired(this.dependencies, now, manifest.policies, expired);
       return { ...marked(withCarried(now, records), marks), keptForRepair: [...now.keptForRepair, ...damaged] };
     }, heads);
     for (const change of expired) expiry?.onRemoved(change);

@@ -4,6 +4,7 @@
  * which any concurrent writer of those paths cancels.
  */
 
+import { hasTombstoneExpired } from "../manifest/deleted.js";
 import { memory } from "../../memory/budget.js";
 import type { Items } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -13,7 +14,6 @@ import { isFull } from "../../volume/reserve/reserve-use.js";
 import { Spill } from "../../volume/spill/spill.js";
 import { Reservation } from "../coordination/reservation.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { tombstoneExpiryOf } from "../manifest/deleted.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { needsDeleted } from "../manifest/snapshot-retention.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
@@ -69,14 +69,15 @@ export class Erasing {
 
   /** Forgets the paths of `tree` whose tombstones have expired. With `packs`, only tombstones in those packs. */
   async forgetExpired(tree: string, packs?: readonly ListedPack[], rewritePolicy?: RewritePolicy): Promise<void> {
-    const expiry: TombstoneExpiry = (manifest) => tombstoneExpiryOf(manifest, this.run.nowMs);
-    const hasTombstoneExpired = expiry(await this.run.manifest());
+    const { manifests } = this.dependencies.archive;
+    const expiry: TombstoneExpiry = (manifest, head) => hasTombstoneExpired(manifests, manifest, head, this.run.nowMs);
+    const first = await this.run.manifest();
     const hidden = new UnreadableDeltas(this.dependencies);
     let heads: HeadEntry[] = [];
     for await (const head of packs ? this.deletedIn(packs) : this.dependencies.archive.headsIn(tree)) {
       await this.run.throttle.spend(0);
-      if (!hasTombstoneExpired(head) || (await livesOn(this.dependencies, head))) continue;
-      const { manifest } = this.dependencies.archive.manifests.known;
+      if (!(await expiry(first, head)) || (await livesOn(this.dependencies, head))) continue;
+      const { manifest } = manifests.known;
       if ((await hidden.mayNeed(manifest, head, this.run.throttle)) || heads.push(head) < SORTED_MAX) continue;
       await this.forget(heads, expiry, needsDeleted, rewritePolicy);
       heads = [];
@@ -141,7 +142,7 @@ export class Erasing {
     const forgetting = new Forgetting(dependencies, run, expiry, needs);
     const work = async (): Promise<number | undefined> => {
       await forgetting.choose(manifest, cold, damaged);
-      if (rewritePolicy && !forgetting.isDue(manifest, rewritePolicy)) return undefined;
+      if (rewritePolicy && !(await forgetting.isDue(manifest, rewritePolicy))) return undefined;
       return await forgetting.swap(manifest, reservation, () => run.removeSources());
     };
     try {

@@ -1,9 +1,11 @@
+import { yieldIfDue } from "../../model/async/event-loop.js";
+import { manifestAt, type PathManifest } from "../manifest/path-manifest.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { Reservation } from "../coordination/reservation.js";
 import { memberOf } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { tombstoneExpiryOf as tombstoneExpiryAt } from "../manifest/deleted.js";
+import { hasTombstoneExpired } from "../manifest/deleted.js";
 import type { ListedPack, ListedTable, Manifest } from "../manifest/manifest.js";
 import { storedBytesOf } from "../manifest/manifest.js";
 import { numberOf } from "../manifest/manifests.js";
@@ -18,17 +20,14 @@ import { nameIn } from "./rewrite-draft.js";
 import type { RewritePolicy } from "./rewrite-policy.js";
 import type { CompactionRun } from "./steps.js";
 
-/**
- * For a given manifest, returns a predicate: whether a deleted path may be forgotten, that is, lose its whole history.
- * `head` is the path's newest change.
- */
-export type TombstoneExpiry = (manifest: Manifest) => (head: HeadEntry) => boolean;
+/** Whether a deleted path may be forgotten, that is, lose its whole history. `head` is the path's newest change. */
+export type TombstoneExpiry = (manifest: Manifest, head: HeadEntry) => Promise<boolean> | boolean;
 
 /**
  * Whether any of these changes must be kept for a snapshot, or for a hold (by which a running restore protects the
  * revisions that it reads).
  */
-export type Needs = (manifest: Manifest, changes: readonly GenerationRange[]) => boolean;
+export type Needs = (manifest: PathManifest, changes: readonly GenerationRange[]) => boolean;
 
 /**
  * Forgets deleted paths: removes them from all packs and head tables in one compare-and-swap of the manifest. So a
@@ -50,7 +49,7 @@ export class Forgetting {
   constructor(
     private readonly dependencies: HistoryDependencies,
     private readonly run: CompactionRun,
-    private readonly tombstoneExpiryOf: TombstoneExpiry,
+    private readonly hasExpired: TombstoneExpiry,
     private readonly needs: Needs,
   ) {}
 
@@ -71,8 +70,9 @@ export class Forgetting {
       // Keep a path that may have revisions in a damaged pack. A forgotten path starts again at revision 1, so the
       // numbers would collide if that pack were later restored from a backup.
       if (!isWhole || holders.some(({ name }) => avoided.has(name))) continue;
-      const changes = lifetimesOf(manifest, path, ranges);
-      if (this.needs(manifest, changes)) continue;
+      const ofPath = await manifestAt(this.dependencies.archive.manifests, manifest, path);
+      const changes = lifetimesOf(ofPath, path, ranges);
+      if (this.needs(ofPath, changes)) continue;
       const more = holders.filter(({ name }) => !sources.has(name)).reduce((sum, each) => sum + each.sizeBytes, 0);
       if (more > 0 && packBytes > 0 && packBytes + more > packBytesMax) {
         this.postponed.push(path);
@@ -88,14 +88,25 @@ export class Forgetting {
   /**
    * Whether forgetting the chosen paths frees enough to justify rewriting their packs, or any of the paths is overdue.
    */
-  isDue(manifest: Manifest, rewritePolicy: RewritePolicy): boolean {
+  async isDue(manifest: Manifest, rewritePolicy: RewritePolicy): Promise<boolean> {
     const going: Tallies = new Map();
     for (const change of this.changes) addTo(going, change, 0);
     const packs = manifest.packs.filter(({ name }) => this.sources.has(name));
-    return (
-      rewritePolicy.isWorthwhile(packs, ({ name }) => going.get(name)) ||
-      this.heads.some(tombstoneExpiryAt(manifest, rewritePolicy.overdueMs))
-    );
+    if (rewritePolicy.isWorthwhile(packs, ({ name }) => going.get(name))) return true;
+    const { manifests } = this.dependencies.archive;
+    for (const head of this.heads)
+      if (await hasTombstoneExpired(manifests, manifest, head, rewritePolicy.overdueMs)) return true;
+    return false;
+  }
+
+  private async mayAllGo(now: Manifest): Promise<boolean> {
+    const changes = Map.groupBy(this.changes, ({ path }) => path);
+    for (const head of this.heads) {
+      const ofPath = await manifestAt(this.dependencies.archive.manifests, now, head.path);
+      if (!(await this.hasExpired(now, head)) || this.needs(ofPath, changes.get(head.path) ?? [])) return false;
+      await yieldIfDue();
+    }
+    return true;
   }
 
   /**
@@ -103,13 +114,12 @@ export class Forgetting {
    * for the head tables and by path hash for the packs, so that each block is read only once.
    */
   private async lapsedOf(manifest: Manifest, paths: readonly FilePath[]) {
-    const { dependencies, tombstoneExpiryOf } = this;
+    const { dependencies } = this;
     const { throttle } = this.run;
-    const hasTombstoneExpired = tombstoneExpiryOf(manifest);
     const heads: { head: HeadEntry; hash: string }[] = [];
     for (const path of paths.toSorted()) {
       const head = await dependencies.archive.tables.find(manifest, path);
-      if (head && hasTombstoneExpired(head)) heads.push({ head, hash: pathHash(path) });
+      if (head && (await this.hasExpired(manifest, head))) heads.push({ head, hash: pathHash(path) });
       await throttle.spend(0);
     }
     const lapsed = new Map<FilePath, { head: HeadEntry } & Awaited<ReturnType<typeof packedPath>>>();
@@ -123,7 +133,7 @@ export class Forgetting {
    * removes the packs that are no longer in the manifest.
    */
   async swap(first: Manifest, reservation: Reservation, sweep: () => Promise<void>): Promise<number> {
-    const { dependencies, heads, changes, sources, tombstoneExpiryOf } = this;
+    const { dependencies, heads, changes, sources } = this;
     const { volume, archive } = dependencies;
     const { throttle, nowMs } = this.run;
     if (heads.length === 0) return 0;
@@ -154,11 +164,11 @@ export class Forgetting {
         manifest.forgottenPacks?.includes(name) ||
         (numberOf(name) === manifest.generation && !own.has(name) && !name.endsWith(".heads")),
     );
-    await commitPacks(dependencies, [table, ...packs], (now) => {
+    await commitPacks(dependencies, [table, ...packs], async (now) => {
       const next = reservation.close(successorOf(now, manifest.generation));
       // Give up if a pin, hold or policy that protects these paths was added meanwhile. Its caller has already been
       // told that the revisions are safe (H4).
-      if (!heads.every(tombstoneExpiryOf(now)) || this.needs(now, changes)) throw new OvertakenError();
+      if (!(await this.mayAllGo(now))) throw new OvertakenError();
       return {
         ...next,
         packs: [...next.packs.filter(({ name }) => !sources.has(name)), ...packs],

@@ -1,3 +1,4 @@
+import { withoutExpired } from "../manifest/catalog-changes.js";
 import { OverloadedError } from "../../errors/index.js";
 import { retry } from "../../model/async/waiting.js";
 import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
@@ -12,7 +13,6 @@ import type { HistoryDependencies, PackWanted } from "../dependencies.js";
 import { forgetsAny } from "../manifest/deleted.js";
 import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
 import type { Policy } from "../manifest/policy.js";
-import { withoutExpired } from "../manifest/snapshot-retention.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
 import { type PackDamagedError, type PackMissingError, placeOfPack } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
@@ -166,7 +166,7 @@ export class Maintenance {
   async plan(tree: string, policies?: readonly Policy[], aheadMs = 0): Promise<RetentionPlan> {
     const now = await this.manifest();
     const manifest = {
-      ...(aheadMs > 0 ? withoutExpired(now, this.nowMs + aheadMs) : now),
+      ...(aheadMs > 0 ? await withoutExpired(this.dependencies.archive.manifests, now, this.nowMs + aheadMs) : now),
       ...(policies && { policies }),
     };
     return new RetentionPlan(this.dependencies, manifest, tree, this.nowMs + aheadMs, this.throttle);

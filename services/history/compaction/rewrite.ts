@@ -4,6 +4,7 @@
  * still in a separate file (an "object").
  */
 
+import { type Keepers } from "../retention/retention.js";
 import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import { partsOf } from "../../model/operation.js";
@@ -46,7 +47,7 @@ export interface Rewrite {
    * Returns the manifest without those snapshots and holds (protections for running restores) that the caller
    * overrides. The commit fails if one of the remaining ones needs a change in `expired`.
    */
-  readonly keepers?: ((manifest: Manifest) => Manifest) | undefined;
+  readonly keepers?: Keepers | undefined;
   /**
    * Paths to drop entirely, without a note of their removed revisions. The caller must have reserved them
    * (forgetting.ts).
@@ -132,10 +133,11 @@ async function replace(
   const { found, damaged } = await copyInto(draft, dependencies, manifest, wanted, memberOf(going));
   const origin = { manifest, sources: names, going };
   const { pack: written, generation } = await bringForward(dependencies, await draft.finish(), origin, throttle.signal);
-  await commitPacks(dependencies, [written], (before) => {
+  await commitPacks(dependencies, [written], async (before) => {
     const now = successorOf(before, generation);
     if (wanted.regained && generation !== manifest.generation) throw new OvertakenError();
-    assertStillExpired(wanted.keepers?.(now) ?? now, isErasure ? now.policies : plan?.manifest.policies, expired);
+    const policies = isErasure ? now.policies : plan?.manifest.policies;
+    await assertStillExpired(dependencies, now, policies, expired, wanted.keepers);
     const others = now.packs.filter(({ name }) => !names.has(name));
     const erasures = isErasure ? (now.erasures ?? 0) + 1 : now.erasures;
     return { ...now, packs: [...others, written], erasures, keptForRepair: [...now.keptForRepair, ...damaged] };

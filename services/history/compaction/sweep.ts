@@ -4,6 +4,10 @@
  * content of a journal record. A "hold" protects the revisions that a running restore needs.
  */
 
+import { type Current } from "../manifest/manifests.js";
+import { CatalogDamagedError } from "../catalog/entries.js";
+import { CATALOG_DIRECTORY, copiesOfTable, epochOfTable } from "../catalog/table-format.js";
+import { withoutExpired } from "../manifest/catalog-changes.js";
 import { eachOf } from "../../model/async/each.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
 import { andMore } from "../../monitoring/incidents/incident.js";
@@ -21,7 +25,6 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { assertCurrent } from "../manifest/evidence.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
 import { MANIFESTS, numberOf } from "../manifest/manifests.js";
-import { withoutExpired } from "../manifest/snapshot-retention.js";
 import { claimOf, isUncommitted } from "../manifest/tree-claim.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { isLoose } from "../writers/loose.js";
@@ -61,7 +64,9 @@ export class Sweep {
     await assertCurrent(this.dependencies.volume, manifests);
     // Continue on a full volume: the removals below may be the only way to free space.
     await this.abandonPacks().catch(unlessFull);
+    const tables = await this.list(CATALOG_DIRECTORY);
     const { name, manifest } = await manifests.durable();
+    await this.removeTables(tables, { name, manifest });
     await this.remove(MANIFESTS, (each) => numberOf(each) <= numberOf(name) && ![name, `${name}.copy`].includes(each));
     await this.removeUnlisted(manifest);
     await this.remove(PACKS_DIRECTORY, (each) => this.isDeadDraft(each, manifest));
@@ -87,6 +92,18 @@ export class Sweep {
   async removePacks(manifest: Manifest): Promise<void> {
     await this.removeUnlisted(manifest);
     await sweepContents(this.dependencies);
+  }
+
+  /**
+   * Removes those of `files` that the catalog does not list. They were found before the manifest was read, so only a
+   * table for the next epoch may yet be committed.
+   */
+  private async removeTables(files: readonly string[], { name, manifest }: Current): Promise<void> {
+    const listed = new Set(manifest.catalog.tables.flatMap(copiesOfTable));
+    const garbage = new Set(
+      files.filter((each) => !listed.has(`${CATALOG_DIRECTORY}/${each}`) && epochOfTable(each) !== numberOf(name) + 1),
+    );
+    if (garbage.size > 0) await this.remove(CATALOG_DIRECTORY, (each) => garbage.has(each));
   }
 
   private async removeUnlisted(manifest: Manifest): Promise<void> {
@@ -227,12 +244,19 @@ export class Sweep {
     for (const [name, { isOver, foreignAborts }] of Object.entries(manifest.journals))
       if (isOver && !there.has(name) && foreignAborts.length === 0) empty.add(name);
     const reservation = (await this.isOfClosed(manifest.offer?.id.split(".")[0])) ? manifest.offer : undefined;
-    if (lapsed.size + empty.size === 0 && !reservation && withoutExpired(manifest, nowMs) === manifest) return;
+    // A damaged table of the catalog must not stop compaction.
+    const expire = (now: Manifest) =>
+      withoutExpired(archive.manifests, now, nowMs).catch((error: unknown) => {
+        if (!(error instanceof CatalogDamagedError)) throw error;
+        this.dependencies.warn("expired snapshots stay while their table is damaged", error);
+        return now;
+      });
+    if (lapsed.size + empty.size === 0 && !reservation && (await expire(manifest)) === manifest) return;
     // Make the removal of those journals durable before dropping their marks. Another sweep may have removed them
     // without having synced that yet.
     await checkpoints.syncNames();
-    await archive.manifests.update((now) => ({
-      ...withoutExpired(now, nowMs),
+    await archive.manifests.update(async (now) => ({
+      ...(await expire(now)),
       offer: now.offer?.id === reservation?.id ? undefined : now.offer,
       holds: now.holds.filter(({ id, incarnation }) => !lapsed.has(`${id} ${incarnation}`)),
       journals: Object.fromEntries(Object.entries(now.journals).filter(([name]) => !empty.has(name))),

@@ -1,10 +1,12 @@
+import { isNeeded } from "../manifest/deleted.js";
+import { isProtected } from "../retention/retention.js";
+import { type PathManifest } from "../manifest/path-manifest.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { keepingAlarmOf } from "../manifest/alarm-retention.js";
-import { needOf } from "../manifest/deleted.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { isInSnapshot, snapshotsWith } from "../manifest/snapshot-retention.js";
-import { type ExpiredChange, protectionOf } from "../retention/retention.js";
+import { type ExpiredChange } from "../retention/retention.js";
 
 export const HOLDER_KINDS = ["live", "retention", "deleted", "snapshot", "pin", "expired"] as const;
 export type HolderKind = (typeof HOLDER_KINDS)[number];
@@ -28,62 +30,66 @@ export const firstOf = (...holders: (Holder | undefined)[]): Holder | undefined 
  * usually goes last.
  */
 export class Holders {
-  readonly byRank: Holder[] = [];
-  readonly live = this.add("live");
-  readonly retention = this.add("retention");
-  readonly deleted = this.add("deleted");
+  /** It gets a snapshot only when that is found to hold something. */
+  readonly byRank = new Map<number, Holder>();
+  readonly live = this.add("live", 0);
+  readonly retention = this.add("retention", 1);
+  readonly deleted = this.add("deleted", 2);
   /** Keeps a move that leads to a pinned revision under an earlier name. */
   readonly pinBeforeMove: Holder;
   readonly expired: Holder;
   private readonly hold: Holder;
-  private readonly snapshots = new Map<Snapshot | undefined, Holder>();
   private readonly pins: ReadonlyMap<string, Holder[]>;
-  private readonly alarmOf: ReturnType<typeof keepingAlarmOf>;
-  private readonly isProtected: ReturnType<typeof protectionOf>;
-  private readonly isNeeded: ReturnType<typeof needOf>;
+  /** The ranks before this one are left for the snapshots, by their ids. */
+  private readonly firstPinRank: number;
 
-  constructor(private readonly manifest: Manifest) {
-    for (const snapshot of manifest.snapshots?.toReversed() ?? [])
-      this.snapshots.set(snapshot, this.add("snapshot", { snapshot }));
-    const pins = manifest.pins.map((pin) => this.add("pin", { pin }));
-    this.pins = Map.groupBy(pins, ({ pin }) => pin!.path);
-    this.hold = this.add("pin", { pin: { path: "", revision: 0 } });
-    this.pinBeforeMove = this.add("pin");
-    this.expired = this.add("expired");
-    this.alarmOf = keepingAlarmOf(manifest);
-    this.isProtected = protectionOf(manifest);
-    this.isNeeded = needOf(manifest);
+  constructor({ catalog, pins }: Manifest) {
+    this.firstPinRank = this.byRank.size + catalog.lastId;
+    let rank = this.firstPinRank;
+    const holders = pins.map((pin) => this.add("pin", rank++, { pin }));
+    this.pins = Map.groupBy(holders, ({ pin }) => pin!.path);
+    this.hold = this.add("pin", rank++, { pin: { path: "", revision: 0 } });
+    this.pinBeforeMove = this.add("pin", rank++);
+    this.expired = this.add("expired", rank);
   }
 
-  /** What protects a change from its policy. It names the reason for `keptFromRetention`. */
-  ofChange(change: ExpiredChange): Holder | undefined {
+  /** What protects a change from its policy. It names the reason for `isKeptFromRetention`. */
+  ofChange(manifest: PathManifest, change: ExpiredChange): Holder | undefined {
     const { path, first, last, untilFoundMs } = change;
     const pin = this.pins.get(path)?.find(({ pin }) => pin!.revision === first || pin!.revision === last);
-    const alarm = this.snapshots.get(this.alarmOf(path, untilFoundMs));
-    return firstOf(this.newestSnapshotWith(change), alarm, pin) ?? (this.isProtected(change) ? this.hold : undefined);
+    const alarm = this.ofSnapshot(keepingAlarmOf(manifest, untilFoundMs));
+    const found = firstOf(this.newestSnapshotWith(manifest, change), alarm, pin);
+    return found ?? (isProtected(manifest, change) ? this.hold : undefined);
   }
 
-  /** What keeps a deleted path from being forgotten. It names the reason for `tombstoneExpiryOf` and `needsDeleted`. */
-  ofDeleted(head: Pick<HeadEntry, "path" | "timeMs">, changes: readonly ExpiredChange[]): Holder | undefined {
-    let found = firstOf(this.snapshots.get(this.alarmOf(head.path, head.timeMs)), this.pins.get(head.path)?.[0]);
-    let isHeld = this.isNeeded(head);
+  /** What keeps a deleted path from being forgotten. It names the reason for `hasTombstoneExpired` and `needsDeleted`. */
+  ofDeleted(manifest: PathManifest, head: Pick<HeadEntry, "path" | "timeMs">, changes: readonly ExpiredChange[]) {
+    let found = firstOf(this.ofSnapshot(keepingAlarmOf(manifest, head.timeMs)), this.pins.get(head.path)?.[0]);
+    let isHeld = isNeeded(manifest, head);
     for (const change of changes.filter(({ untilGeneration }) => Number.isFinite(untilGeneration))) {
-      found = firstOf(found, this.newestSnapshotWith(change));
-      isHeld ||= isInSnapshot(this.manifest, change);
+      found = firstOf(found, this.newestSnapshotWith(manifest, change));
+      isHeld ||= isInSnapshot(manifest, change);
     }
     return found ?? (isHeld ? this.hold : undefined);
   }
 
-  private newestSnapshotWith(change: ExpiredChange): Holder | undefined {
-    const all = snapshotsWith(this.manifest, change);
-    const newest = this.snapshots.get(all.at(-1));
+  private newestSnapshotWith(manifest: PathManifest, change: ExpiredChange): Holder | undefined {
+    const all = snapshotsWith(manifest, change);
+    const newest = this.ofSnapshot(all.at(-1));
     if (newest) newest.olderSnapshots = Math.max(newest.olderSnapshots, all.length - 1);
     return newest;
   }
 
-  private add(kind: HolderKind, name?: Pick<Holder, "snapshot" | "pin">): Holder {
-    const holder = { kind, rank: this.byRank.length, olderSnapshots: 0, ...name };
-    this.byRank.push(holder);
+  private ofSnapshot(snapshot: Snapshot | undefined): Holder | undefined {
+    if (!snapshot) return undefined;
+    // A snapshot from after the manifest, which a reader of a replaced table may get, ranks just before the others.
+    const rank = Math.max(this.firstPinRank - snapshot.id, this.deleted.rank + 1 / snapshot.id);
+    return this.byRank.get(rank) ?? this.add("snapshot", rank, { snapshot });
+  }
+
+  private add(kind: HolderKind, rank: number, name?: Pick<Holder, "snapshot" | "pin">): Holder {
+    const holder = { kind, rank, olderSnapshots: 0, ...name };
+    this.byRank.set(rank, holder);
     return holder;
   }
 }

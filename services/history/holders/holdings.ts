@@ -36,7 +36,7 @@ export class Holdings {
   /** The shares of snapshots and pins. They are not divided by place, so memory grows with the sum and not the product. */
   private readonly named = new Map<Holder, Figures>();
 
-  constructor(private readonly holders: readonly Holder[]) {}
+  constructor(private readonly holders: ReadonlyMap<number, Holder>) {}
 
   add(place: string, holder: Holder, more: Partial<Figures>): void {
     addTo(figuresAt(this.places.get(holder.kind)!, place), more);
@@ -56,7 +56,7 @@ export class Holdings {
       if (places.size === 0) continue;
       const sum = none();
       const largest: Share[] = [];
-      const holder = this.holders.find((each) => each.kind === kind)!;
+      const holder = [...this.holders.values()].find((each) => each.kind === kind)!;
       await forEachInSlices(places, ([place, figures]) => {
         addTo(sum, figures);
         if (kind !== "snapshot" && kind !== "pin") offer(largest, { holder, place, figures });

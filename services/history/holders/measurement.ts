@@ -1,3 +1,4 @@
+import { withoutExpired } from "../manifest/catalog-changes.js";
 import { allOf } from "../../model/async/each.js";
 import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { inPlace } from "../../model/delta.js";
@@ -5,7 +6,6 @@ import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import type { Policy } from "../manifest/policy.js";
-import { withoutExpired } from "../manifest/snapshot-retention.js";
 import { isDelta } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
 import { Layouts, stepOf } from "../store/layouts.js";
@@ -46,9 +46,10 @@ export async function measureHoldings(dependencies: HistoryDependencies, request
   const { archive, time } = dependencies;
   const nowMs = time.nowMs + (request.trustsClock ? time.heldMs : 0);
   await archive.refresh();
-  return await archive.withManifestRetry((known) => {
-    const manifest = { ...withoutExpired(known, nowMs), policies: request.policies ?? known.policies };
-    return new Measurement(dependencies, manifest, request, nowMs).run();
+  return await archive.withManifestRetry(async (known) => {
+    const lasting = await withoutExpired(archive.manifests, known, nowMs);
+    const manifest = { ...lasting, policies: request.policies ?? known.policies };
+    return await new Measurement(dependencies, manifest, request, nowMs).run();
   });
 }
 
@@ -276,7 +277,7 @@ class Measurement {
     const { byRank, expired } = this.paths.holders;
     const charge = (at: number, bytes: number, rank: number): void => {
       const { place } = users[at]!;
-      if (place !== undefined) this.holdings.add(place, byRank[rank]!, { storedBytes: bytes });
+      if (place !== undefined) this.holdings.add(place, byRank.get(rank)!, { storedBytes: bytes });
     };
     shared.divide(storedBytes, charge, { rankOf: (at) => (users[at]!.holder ?? expired).rank, references });
   }

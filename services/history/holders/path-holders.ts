@@ -1,3 +1,4 @@
+import { manifestAt } from "../manifest/path-manifest.js";
 import { LRUCache } from "lru-cache";
 import type { RevisionId } from "../../model/delta.js";
 import type { FilePath } from "../../model/paths/path.js";
@@ -138,17 +139,18 @@ export class PathHolders {
     if (cached) return cached;
 
     const ranges = await this.rangesOf(path, question.known);
-    const lifetimes = lifetimesOf(manifest, path, ranges);
+    const ofPath = await manifestAt(this.dependencies.archive.manifests, manifest, path);
+    const lifetimes = lifetimesOf(ofPath, path, ranges);
     const usual =
       forgetMsOf(policy, head) <= nowMs
-        ? firstOf(holders.ofDeleted({ path, ...head }, lifetimes), await this.afterMove(path, head, question))
+        ? firstOf(holders.ofDeleted(ofPath, { path, ...head }, lifetimes), await this.afterMove(path, head, question))
         : await this.standingOf(path, head, question);
     const minor = new MinorChanges(policy, withAllTimes(lifetimes, ranges), ranges, nowMs);
     const unwanted = minor.among(expiredWithMove(policy, lifetimes, ranges, nowMs));
     const links = await this.moveLinks.pinnedAmong(manifest, unwanted, ranges);
     const others = new Map<number, Holder>();
     for (const change of unwanted) {
-      const holder = holders.ofChange(change) ?? (links.has(change) ? holders.pinBeforeMove : holders.expired);
+      const holder = holders.ofChange(ofPath, change) ?? (links.has(change) ? holders.pinBeforeMove : holders.expired);
       others.set(change.first, holder).set(change.last, holder);
     }
     const verdict = { usual: usual ?? holders.expired, others };

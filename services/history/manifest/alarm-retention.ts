@@ -3,9 +3,9 @@
  * state. Retention cannot tell which one that is. So it keeps each revision that another program has replaced or deleted
  * since the good state. A purge and `--make-room` may still remove them.
  */
-import { isWithin } from "../../model/paths/path.js";
+import { type OpenAlarm } from "../../model/snapshot.js";
+import { type PathManifest } from "./path-manifest.js";
 import { openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
-import type { Manifest } from "./manifest.js";
 
 /**
  * Losses that are found later than this after an alarm get no protection from it, or an alarm that nobody closes would
@@ -13,17 +13,13 @@ import type { Manifest } from "./manifest.js";
  */
 const LATER_MS_MAX = 30 * 24 * 3_600_000;
 
-/** Returns a search for the good state of an open alarm that keeps a content of `path`, found lost at `foundMs`. */
-export function keepingAlarmOf({ snapshots = [] }: Manifest) {
-  const alarms = openAlarmsIn(snapshots);
-  return (path: string, foundMs = 0): Snapshot | undefined =>
-    alarms.find(
-      ({ good, finding }) =>
-        good.timeMs <= foundMs && foundMs <= finding.timeMs + LATER_MS_MAX && isWithin(path, good.path),
-    )?.good;
-}
+/** By list of snapshots. Many paths have the same list. */
+const alarms = new WeakMap<readonly Snapshot[], OpenAlarm[]>();
 
-export function keptByAlarms(manifest: Manifest): (path: string, foundMs: number | undefined) => boolean {
-  const alarmOf = keepingAlarmOf(manifest);
-  return (path, foundMs) => alarmOf(path, foundMs) !== undefined;
+/** The good state of an open alarm that keeps a content of the path, found lost at `foundMs`. */
+export function keepingAlarmOf({ snapshots }: PathManifest, foundMs = 0): Snapshot | undefined {
+  if (!alarms.has(snapshots)) alarms.set(snapshots, openAlarmsIn(snapshots));
+  return alarms
+    .get(snapshots)
+    ?.find(({ good, finding }) => good.timeMs <= foundMs && foundMs <= finding.timeMs + LATER_MS_MAX)?.good;
 }

@@ -48,6 +48,7 @@ function expiryMsAfter(policy: Policy | undefined, head: HeadEntry, step: Step):
 export function withDue(manifest: Manifest, trees: readonly string[]): Manifest {
   if (trees.length === 0 || !manifest.heads) return manifest;
   const marked = manifest.dueTrees ?? [];
+  if (trees.length > TREES_MAX) return withDue(manifest, [""]);
   // Give the new entries a `mark` that no entry has. A running retention scan ends by removing the entries that it
   // began with, and would otherwise also remove a new entry for the same tree.
   const mark = 1 + Math.max(0, ...marked.map((each) => each.mark));
@@ -58,14 +59,20 @@ export function withDue(manifest: Manifest, trees: readonly string[]): Manifest 
   return { ...manifest, dueTrees: dueTrees.length > TREES_MAX ? [{ path: "", mark }] : dueTrees };
 }
 
-/** The trees in which a manifest update from `before` to `after` may let more expire, or sooner. */
+/** Whether more may expire under `after` than under `before`, or sooner. */
+export const freesAny = (before: Manifest, after: Manifest): boolean =>
+  before.catalog.totals.removals !== after.catalog.totals.removals || treesFreed(before, after).length > 0;
+
+/**
+ * The trees in which a manifest update from `before` to `after` may let more expire, or sooner. The removal of a
+ * snapshot marks its tree by itself.
+ */
 export function treesFreed(before: Manifest, after: Manifest): string[] {
   return [
     ...pathsGone(before.policies, after.policies).map(fixedPartOf),
     ...pathsGone(after.policies, before.policies).map(fixedPartOf),
     ...pathsGone(before.pins, after.pins),
     ...pathsGone(before.holds, after.holds),
-    ...(before.snapshots ? pathsGone(before.snapshots, after.snapshots ?? []) : []),
     ...(before.sharing.length > 0 && after.sharing.length === 0 ? [""] : []),
   ];
 }

@@ -4,12 +4,13 @@
  * run of a replica, and has its own journal. A "baton" is the file that records which operation owns a path.
  */
 
+import { StoredCaptures, StoredSnapshot } from "../catalog/records.js";
+import { catalogFrom } from "../catalog/edit.js";
+import { CatalogState, EMPTY_CATALOG } from "../catalog/state.js";
 import { z } from "zod";
-import type { CapturedTree } from "../../model/captured-state.js";
 import { checkedText, withChecksum } from "../../model/checksummed.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
-import { withExpandedLists, withSharedLists } from "../../model/patterns/long-excludes.js";
-import type { Snapshot } from "../../model/snapshot.js";
+import { listExpander } from "../../model/patterns/long-excludes.js";
 import { FORMAT_VERSION } from "../../storage/protocol/format.js";
 import type { PackKey } from "../packs/keys.js";
 import type { ContentFile } from "../packs/pack.js";
@@ -126,59 +127,6 @@ const PackedJournal = z.object({
 });
 export type PackedJournal = z.infer<typeof PackedJournal>;
 
-const Finding = z.strictObject({
-  ...{ files: whole, deleted: whole, rewritten: whole },
-  ...{ isGone: z.boolean(), captureId: z.string(), timeMs: z.number() },
-});
-
-const Role = z.discriminatedUnion("is", [
-  z.strictObject({ is: z.literal("restore point") }),
-  // A stored manifest may have `isOver`, which nothing reads.
-  z.strictObject({ is: z.literal("precaution"), isOver: z.boolean().optional() }),
-  z.strictObject({ is: z.literal("good state"), incident: z.string(), finding: Finding.optional() }),
-  z.strictObject({ is: z.literal("former good state"), incident: z.string(), alarmMs: z.number() }),
-]);
-
-const StoredSnapshot = z.strictObject({
-  id: whole,
-  name: z.string(),
-  path: z.custom<Snapshot["path"]>((path) => typeof path === "string"),
-  generation: whole,
-  timeMs: z.number(),
-  expireMs: z.number().optional(),
-  exclude: z.array(z.string()).readonly(),
-  uncaptured: z.array(z.string()).readonly(),
-  hasCapture: z.boolean(),
-  leftOut: whole,
-  identity: z.string(),
-  requestId: z.string(),
-  unsteady: whole.optional(),
-  unsteadyDirectories: z.array(z.string()).readonly().optional(),
-  hasAllNames: z.literal(true).optional(),
-  role: Role.optional(),
-  erased: z.strictObject({ timeMs: z.number(), digests: z.array(z.string()).readonly() }).optional(),
-}) satisfies z.ZodType<Snapshot>;
-
-const StoredCaptures = z.strictObject({
-  path: z.string(),
-  exclude: z.array(z.string()).readonly(),
-  states: z
-    .array(
-      z.strictObject({
-        uncaptured: z.array(z.string()).readonly(),
-        leftOut: whole,
-        beginMs: z.number(),
-        timeMs: z.number(),
-        endMs: z.number(),
-        lastMs: z.number(),
-        operation: z.custom<OperationId>((id) => typeof id === "string" && isOperationId(id)).optional(),
-        counts: z.strictObject({ added: whole, changed: whole, deleted: whole }).optional(),
-      }),
-    )
-    .min(1)
-    .readonly(),
-}) satisfies z.ZodType<CapturedTree>;
-
 /** The schema rejects unknown fields. A replica that ignored one would write the next manifest without it. */
 const Manifest = z.strictObject({
   /**
@@ -233,10 +181,8 @@ const Manifest = z.strictObject({
    * Those above all paths up to this key of the head tables have them.
    */
   oldParentsAfter: z.string().optional(),
-  /** Oldest first. */
-  snapshots: z.array(StoredSnapshot).optional(),
-  /** The complete captures. */
-  captures: z.array(StoredCaptures).optional(),
+  /** The snapshots and the complete captures. */
+  catalog: CatalogState,
   policies: z.array(Policy).readonly(),
   /** Unpacked moves whose policies were already copied to their targets (retention/policy-moves.ts). */
   carriedMoves: z.array(z.string()).optional(),
@@ -265,6 +211,7 @@ export const EMPTY: Manifest = {
   journals: {},
   sharing: [],
   keptForRepair: [],
+  catalog: EMPTY_CATALOG,
   policies: [],
   pins: [],
   holds: [],
@@ -280,7 +227,7 @@ export function encodeManifest(name: string, manifest: Manifest): Buffer {
   const fields = { ...manifest, packs: packs.map(inHex), ...(heads && { heads: heads.map(inHex) }) };
   // Validate before writing: an unparsable manifest would make the whole history unreadable.
   Manifest.parse(fields);
-  const json = `${JSON.stringify({ name, format: FORMAT_VERSION, ...withSharedLists(fields) })}\n`;
+  const json = `${JSON.stringify({ name, format: FORMAT_VERSION, ...fields })}\n`;
   return Buffer.from(withChecksum(json));
 }
 
@@ -293,7 +240,15 @@ export function decodeManifest(name: string, bytes: Buffer): Manifest | undefine
   if (own !== name) return undefined;
   z.number().max(FORMAT_VERSION).optional().parse(format);
   for (const field of FORMER_FIELDS) delete fields[field];
-  return withExpandedLists(Manifest.parse(fields));
+  return Manifest.parse(fields.catalog ? fields : withCatalog(fields));
+}
+
+/** Up to format 4, the manifest had all records in two lists. The id of a snapshot was the number of a barrier. */
+function withCatalog({ snapshots = [], captures = [], ...fields }: Record<string, unknown>) {
+  const expanded = listExpander();
+  const all = z.array(StoredSnapshot).parse(snapshots).map(expanded);
+  const trees = z.array(StoredCaptures).parse(captures).map(expanded);
+  return { ...fields, catalog: catalogFrom(all, trees, whole.parse(fields.barrier ?? 0)) };
 }
 
 /** The packs that may hold something of `operation`. */

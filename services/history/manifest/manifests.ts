@@ -1,3 +1,7 @@
+import { TableFiles } from "../catalog/table-files.js";
+import { type CatalogState, type CatalogTable } from "../catalog/state.js";
+import { CATALOG_SIZES, flushed } from "../catalog/flush.js";
+import { SnapshotCatalog } from "../catalog/catalog.js";
 import { Emitter } from "../../model/async/emitter.js";
 import { Serial } from "../../model/async/serial.js";
 import type { OperationId } from "../../model/operation.js";
@@ -5,7 +9,7 @@ import { waitForReplica } from "../../scheduler/waits.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { readWhole } from "../../volume/network/stale-names.js";
-import { orFromReserve } from "../../volume/reserve/reserve-use.js";
+import { orFromReserve, unlessFull } from "../../volume/reserve/reserve-use.js";
 import { inHistory } from "../../volume/store/history-root.js";
 import { isUnreadable } from "../../volume/unreadable.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
@@ -61,6 +65,11 @@ export function isPackedBy(manifest: Manifest, operation: OperationId, generatio
   return packs.length > 0 && packs.every(({ name }) => numberOf(name) < generation);
 }
 
+function replacedTables({ catalog: before }: Manifest, { catalog: after }: Manifest): CatalogTable[] {
+  const listed = new Set(after.tables.map(({ name }) => name));
+  return before.tables.filter(({ name }) => !listed.has(name));
+}
+
 /** The pointer file that exists while the manifest `name` is current. */
 export const batonOfManifest = (name: string): string => `${HISTORY}/${BATON}${name}`;
 
@@ -87,13 +96,33 @@ export class Manifests {
   readonly erased = new Emitter();
   /** Emitted when a new manifest marks a snapshot's consistent cut, before any caller receives that manifest. */
   readonly struck = new Emitter<[id: number]>();
+  readonly tables: TableFiles;
+  private readonly catalogs = new WeakMap<CatalogState, SnapshotCatalog>();
 
   constructor(
     private readonly volume: Volume,
     private readonly nextOperation: () => OperationId,
     /** Completes each manifest that `update` writes. */
     private readonly complete = async (manifest: Manifest): Promise<Manifest> => manifest,
-  ) {}
+    private readonly sizes = CATALOG_SIZES,
+  ) {
+    this.tables = new TableFiles(volume, nextOperation);
+  }
+
+  /** The snapshots and captured trees of `manifest`. */
+  catalogOf({ catalog: state }: Pick<Manifest, "catalog">): SnapshotCatalog {
+    const known = this.catalogs.get(state);
+    if (known) return known;
+    const current = async () => (await this.current()).manifest.catalog;
+    const catalog = new SnapshotCatalog(state, { read: (table) => this.tables.read(table), current });
+    this.catalogs.set(state, catalog);
+    return catalog;
+  }
+
+  /** The snapshots and captured trees as they are now. */
+  async catalog(): Promise<SnapshotCatalog> {
+    return this.catalogOf((await this.current()).manifest);
+  }
 
   /** The cached manifest, which may be stale. */
   get known(): Current {
@@ -169,7 +198,7 @@ export class Manifests {
   /** For a repair, while no replica runs: makes `manifest` current, with an epoch after `epoch`. Older batons stay. */
   async install(epoch: number, manifest: Manifest): Promise<void> {
     const name = `${epoch + 1}.${this.nextOperation()}`;
-    await this.write(name, manifest, MANIFESTS);
+    await this.write(name, await this.withTables(manifest, epoch + 1), MANIFESTS);
     await this.giveBaton(name);
   }
 
@@ -210,13 +239,15 @@ export class Manifests {
         // Make the current pointer durable before writing the next manifest. Otherwise a power cut could leave a
         // manifest file two epochs ahead of the pointer, which would be taken as evidence of a rollback.
         if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");
-        if (next && !(await orFromReserve(() => this.complete(next).then((whole) => this.replace(seen.name, whole)))))
-          continue;
+        const stored = next && (await this.withTables(next, numberOf(seen.name) + 1));
+        const replace = async (whole: Manifest) => await this.replace(seen.name, await this.complete(whole));
+        if (stored && !(await orFromReserve(() => replace(stored)))) continue;
         const { name } = this.seen;
         await this.sync(HISTORY, ".");
         this.synced = name;
         if (name) await new Witness(this.volume).note(numberOf(name));
         if (next) await this.remove(seen.name);
+        if (stored) await this.tables.remove(replacedTables(seen.manifest, stored));
         return next !== undefined;
       }
       throw new Error(`the pointer to the manifest moved away ${ATTEMPTS_MAX} times`);
@@ -234,6 +265,18 @@ export class Manifests {
     if (bad.length === 0 || (await this.current()).name !== name) return [];
     if (renews) await this.update((same) => same);
     return bad;
+  }
+
+  /**
+   * Moves the catalog's newest entries into tables, if they have outgrown the manifest of that epoch. On a full volume
+   * they stay, so that a snapshot can still be deleted.
+   */
+  private async withTables(manifest: Manifest, epoch: number): Promise<Manifest> {
+    const { catalog: before, generation } = manifest;
+    const catalog = (await flushed(before, this.tables, { generation, epoch }, this.sizes).catch(unlessFull)) ?? before;
+    // The directory of the tables may be new.
+    if (before.tables.length === 0 && catalog.tables.length > 0) await this.sync(HISTORY);
+    return { ...manifest, catalog };
   }
 
   private async replace(seen: string, manifest: Manifest): Promise<boolean> {

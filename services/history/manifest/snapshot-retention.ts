@@ -2,6 +2,8 @@
  * Decides which changes retention must keep for snapshots. A snapshot is a tree and a generation (version number) of
  * the manifest. For each path in the tree, it contains the change that was the newest in that generation.
  */
+import { firstOf } from "../catalog/entries.js";
+import { type PathManifest } from "./path-manifest.js";
 import { type ErasedPaths, isErased } from "../../model/erased-paths.js";
 import { isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
@@ -28,31 +30,27 @@ const holds = (
   isWithin(change.path, keeper.path) &&
   !isErased(keeper.erased, change.path);
 
-export const snapshotsWith = ({ snapshots = [] }: Manifest, change: GenerationRange): Snapshot[] =>
-  snapshots.filter((snapshot) => holds(snapshot, change));
+/** The snapshots whose generation is in the range. */
+function snapshotsDuring({ snapshots }: PathManifest, range: GenerationRange): Snapshot[] {
+  const firstFrom = (least: number): number => firstOf(snapshots, ({ generation }) => generation < least);
+  return snapshots.slice(firstFrom(range.generation), firstFrom(range.untilGeneration));
+}
+
+export const snapshotsWith = (manifest: PathManifest, change: GenerationRange): Snapshot[] =>
+  snapshotsDuring(manifest, change).filter((snapshot) => holds(snapshot, change));
 
 /**
  * Whether a snapshot contains the change. That includes a deleted snapshot that a restore or export is still reading.
  */
-export const isInSnapshot = (manifest: Manifest, change: GenerationRange): boolean =>
-  manifest.snapshots?.some((each) => holds(each, change)) || manifest.holds.some((each) => holds(each, change));
+export const isInSnapshot = (manifest: PathManifest, change: GenerationRange): boolean =>
+  snapshotsDuring(manifest, change).some((each) => holds(each, change)) || manifest.holds.some((each) => holds(each, change));
 
 /**
  * Whether a snapshot needs the history of a deleted path, given all its `changes`. A snapshot that contains only the
  * final deletion does not need it.
  */
-export const needsDeleted = (manifest: Manifest, changes: readonly GenerationRange[]): boolean =>
+export const needsDeleted = (manifest: PathManifest, changes: readonly GenerationRange[]): boolean =>
   changes.some((change) => Number.isFinite(change.untilGeneration) && isInSnapshot(manifest, change));
-
-/** Removes the snapshots that `isGone` selects. If none remains, the field `snapshots` is unset. */
-function withoutSnapshots(manifest: Manifest, isGone: (snapshot: Snapshot) => boolean): Manifest {
-  if (!manifest.snapshots?.some(isGone)) return manifest;
-  const kept = manifest.snapshots.filter((each) => !isGone(each));
-  return { ...manifest, snapshots: kept.length > 0 ? kept : undefined };
-}
-
-export const withoutExpired = (manifest: Manifest, nowMs: number): Manifest =>
-  withoutSnapshots(manifest, ({ expireMs }) => expireMs !== undefined && expireMs <= nowMs);
 
 /**
  * Whether a manifest update invalidates the snapshot in progress. The snapshot must contain exactly the changes before

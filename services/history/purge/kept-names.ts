@@ -1,5 +1,7 @@
 /** Finds where the store keeps the names of forgotten paths, which a purge must not or cannot remove. */
 
+import { CATALOG_DIRECTORY } from "../catalog/table-format.js";
+import { type SnapshotCatalog } from "../catalog/catalog.js";
 import { type KeptName, mayHaveName, mayName } from "../../model/paths/kept-name.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { readWhole } from "../../volume/network/stale-names.js";
@@ -13,6 +15,8 @@ import { PACKS_DIRECTORY } from "../packs/pack.js";
 /** The last time that an answer can express. */
 const LAST_MS = Date.UTC(9999, 0);
 
+const NAMED_MAX = 100;
+
 /** Directories of small files that name paths in their text. */
 const NOTES = {
   incidents: "An incident may name them. It stays until newer ones displace it.",
@@ -21,7 +25,7 @@ const NOTES = {
 };
 
 export async function keptNamesOf(
-  { volume, limits }: HistoryDependencies,
+  { volume, limits, archive }: HistoryDependencies,
   manifest: Manifest,
   top: FilePath,
 ): Promise<KeptName[]> {
@@ -38,7 +42,10 @@ export async function keptNamesOf(
     const why = "The stored results of recent requests may name them. They answer repeated calls.";
     kept.push({ place: PACKS_DIRECTORY, why, leaveMs: nowMs + 4 * limits.requestIdKeepMs + delayMs });
   }
-  for (const why of inManifest(manifest, top)) kept.push({ place: MANIFESTS, why });
+  for (const why of await inCatalog(archive.manifests.catalogOf(manifest), top))
+    kept.push({ place: manifest.catalog.tables.length > 0 ? CATALOG_DIRECTORY : MANIFESTS, why });
+  if (manifest.policies.some((policy) => mayName(JSON.stringify(policy), top)))
+    kept.push({ place: MANIFESTS, why: "A retention policy names them. Remove that policy." });
   for (const [place, why] of Object.entries(NOTES))
     for (const name of (await volume.list(volume.control(place))) ?? []) {
       const text = String((await readWhole(volume, volume.control(`${place}/${name}`))) ?? "");
@@ -51,21 +58,17 @@ export async function keptNamesOf(
   );
 }
 
-function* inManifest({ snapshots = [], captures = [], policies }: Manifest, top: FilePath): Generator<string> {
+/** Only the records of a tree at, above or below `top` have its path. */
+async function inCatalog(catalog: SnapshotCatalog, top: FilePath): Promise<string[]> {
   const names = (...texts: readonly string[]) => texts.some((text) => mayName(JSON.stringify(text), top));
   const excludes = (patterns: readonly string[]) => mayHaveName(JSON.stringify(patterns), top);
-  const own = snapshots.filter(
-    ({ path, exclude, uncaptured, unsteadyDirectories = [] }) =>
-      isWithin(path, top) || excludes(exclude) || names(...uncaptured, ...unsteadyDirectories),
-  );
-  if (own.length > 0)
-    yield `These snapshots name them, as their path, as left out or as unsteady: ${own.map(({ name }) => name).join(", ")}.`;
-  if (
-    captures.some(
-      ({ path, exclude, states }) => excludes(exclude) || names(path, ...states.flatMap((each) => each.uncaptured)),
-    )
-  )
-    yield "The list of captures names them, as a captured tree or as left out.";
-  if (policies.some((policy) => mayName(JSON.stringify(policy), top)))
-    yield "A retention policy names them. Remove that policy.";
+  const own: string[] = [];
+  for await (const { name, path, exclude, uncaptured, unsteadyDirectories = [] } of catalog.snapshotsAround(top))
+    if (isWithin(path, top) || excludes(exclude) || names(...uncaptured, ...unsteadyDirectories)) own.push(name);
+  const listed = `${own.slice(0, NAMED_MAX).join(", ")}${own.length > NAMED_MAX ? `, and ${own.length - NAMED_MAX} more` : ""}`;
+  const reasons = own.length > 0 ? [`These snapshots name them, as their path, as left out or as unsteady: ${listed}.`] : [];
+  for await (const { path, exclude, states } of catalog.capturesAround(top))
+    if (excludes(exclude) || names(path, ...states.flatMap((each) => each.uncaptured)))
+      return [...reasons, "The list of captures names them, as a captured tree or as left out."];
+  return reasons;
 }

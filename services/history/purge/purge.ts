@@ -18,12 +18,12 @@ import type { TombstoneExpiry } from "../compaction/forgetting.js";
 import type { Maintenance } from "../compaction/maintenance.js";
 import { hotAmong } from "../coordination/reservation.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { needOf } from "../manifest/deleted.js";
+import { isNeeded } from "../manifest/deleted.js";
 import { Removals } from "../retention/removals.js";
 import { mayHaveCommitted } from "../writers/new-table.js";
 import { CopySearch } from "./copies.js";
 import { keptNamesOf } from "./kept-names.js";
-import { asUncaptured, needsBelow } from "./live-paths.js";
+import { asUncaptured, forgetCaptures, needsBelow } from "./live-paths.js";
 import { PurgeMemory, purgePartsOf } from "./purge-memory.js";
 import type { PurgeNotes } from "./purge-notes.js";
 import { type Remaining, RemainingList } from "./remaining.js";
@@ -160,6 +160,7 @@ export class Purge implements AsyncDisposable {
     await this.commit(edit);
     await this.erase(heads, survey);
     await this.forget(survey);
+    await forgetCaptures(dependencies, this.target.path);
     await run.withRetries(() => run.maintainTables(true));
     const { generation } = await run.manifest();
     const suspects = await suspectsOf(dependencies, survey.going);
@@ -186,7 +187,7 @@ export class Purge implements AsyncDisposable {
   private async editOf(heads: Items<PurgeHead>): Promise<SnapshotEdit> {
     const { dependencies, run, target } = this;
     const { path, permitEdit } = target;
-    if (!permitEdit) return new SnapshotEdit(path, [], 0);
+    if (!permitEdit) return new SnapshotEdit(dependencies.archive.manifests, path, [], 0);
     const { obstacles } = await run.withManifestRetry(async (manifest) => {
       const selection = new PurgeSelection(dependencies, manifest, run.throttle);
       for await (const _ of selection.of(target, heads));
@@ -195,9 +196,10 @@ export class Purge implements AsyncDisposable {
     // An edit takes out all below the path, too. The purge of a single file must not cost a snapshot the entries of a
     // directory that had its name then.
     const isFilesOnly = !target.isRecursive && (await this.hasPathsBelow());
-    const snapshots = [...obstacles].flatMap(([each, hasContent]) => (hasContent || !isFilesOnly ? each : []));
+    const snapshots = [...obstacles.values()].flatMap((each) => (each.hasContent || !isFilesOnly ? each.snapshot : []));
     for (const each of snapshots) permitEdit(each);
     return new SnapshotEdit(
+      dependencies.archive.manifests,
       path,
       snapshots.sort((left, right) => left.id - right.id),
       Date.now(),
@@ -250,7 +252,7 @@ export class Purge implements AsyncDisposable {
     const { dependencies, run } = this;
     const { path: top, keepsLive } = this.target;
     const forgetAll = async (): Promise<void> => {
-      const needs = keepsLive ? await needsBelow(await run.manifest(), top) : undefined;
+      const needs = keepsLive ? await needsBelow(dependencies, await run.manifest(), top) : undefined;
       for await (const part of purgePartsOf(deleted, ({ changes }) => changes))
         await run.erasing.forget(part, expiryAt(part), needs);
     };
@@ -290,7 +292,7 @@ export class Purge implements AsyncDisposable {
    */
   private survey(heads: Items<PurgeHead>, edit: SnapshotEdit): Promise<PurgeSurvey> {
     return this.run.withManifestRetry(async (now) => {
-      const manifest = edit.applyTo(now);
+      const manifest = await edit.applyTo(now);
       using onFailure = new DisposableStack();
       const survey = onFailure.use(new PurgeSurvey(this.dependencies, this.spill, manifest, this.run.throttle));
       await survey.run(this.target, heads);
@@ -368,8 +370,5 @@ function unfinished(cause: unknown, done: string): unknown {
 /** Accepts only paths that still have these heads. A path that has changed since has revisions outside the purge. */
 function expiryAt(heads: readonly PurgeHead[]): TombstoneExpiry {
   const operations = new Map(heads.map(({ path, operation }) => [path, operation]));
-  return (manifest) => {
-    const isNeeded = needOf(manifest);
-    return (head) => operations.get(head.path) === head.operation && !isNeeded(head);
-  };
+  return (manifest, head) => operations.get(head.path) === head.operation && !isNeeded(manifest, head);
 }

@@ -3,6 +3,9 @@
  * "forgetting" the path, which removes its whole history.
  */
 
+import { isNeeded } from "../manifest/deleted.js";
+import { isProtected, isPinned } from "../retention/retention.js";
+import { manifestAt } from "../manifest/path-manifest.js";
 import { ArgumentInvalidError, LimitExceededError } from "../../errors/index.js";
 import { byText } from "../../model/async/event-loop.js";
 import type { Items } from "../../model/async/sequences.js";
@@ -13,13 +16,12 @@ import type { Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { SpillList } from "../../volume/spill/spill.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { needOf } from "../manifest/deleted.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { needsDeleted, snapshotsWith } from "../manifest/snapshot-retention.js";
 import { changeIn } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
 import type { Throttle } from "../packs/throttle.js";
-import { type ExpiredChange, lifetimesOf, packedPath, protectionOf } from "../retention/retention.js";
+import { type ExpiredChange, lifetimesOf, packedPath } from "../retention/retention.js";
 import { needsBelow } from "./live-paths.js";
 
 /**
@@ -104,8 +106,8 @@ export class PurgeSelection {
   isDoubtful = false;
   /** Whether any revision that the target names is removed already. */
   hasGaps = false;
-  /** The snapshots that keep a revision from being removed. The value says whether any such revision has a content. */
-  readonly obstacles = new Map<Snapshot, boolean>();
+  /** By id, the snapshots that keep a revision from being removed, and whether any such revision has a content. */
+  readonly obstacles = new Map<number, { readonly snapshot: Snapshot; readonly hasContent: boolean }>();
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -119,27 +121,25 @@ export class PurgeSelection {
     heads: Items<PurgeHead>,
     deleted?: SpillList<PurgedPath>,
   ): AsyncGenerator<Named> {
-    const { dependencies, manifest, throttle } = this;
-    const { packs, tables } = dependencies.archive;
-    const isProtected = protectionOf(manifest);
-    const isPinned = protectionOf({ ...manifest, holds: [], snapshots: [] });
-    const isNeeded = needOf(manifest);
-    const needs = keepsLive ? await needsBelow(manifest, top) : needsDeleted;
+    const { dependencies, throttle } = this;
+    const { packs, tables, manifests } = dependencies.archive;
+    const needs = keepsLive ? await needsBelow(dependencies, this.manifest, top) : needsDeleted;
     let count = 0;
     for await (const head of heads) {
       const { path } = head;
-      const newest = await tables.find(manifest, path);
+      const newest = await tables.find(this.manifest, path);
       // Skip a path that was forgotten since `heads` were read, and perhaps recreated. This also saves time: without a
       // head, `packedPath` would search every pack.
       if (!newest || newest.revision < head.revision) continue;
-      const { ranges, holders, isWhole } = await packedPath(dependencies, manifest, path, newest, throttle);
+      const { ranges, holders, isWhole } = await packedPath(dependencies, this.manifest, path, newest, throttle);
+      const manifest = await manifestAt(manifests, this.manifest, path);
       this.isDoubtful ||= !isWhole;
       const lifetimes = new Map(lifetimesOf(manifest, path, ranges).map((each) => [each.last, each]));
       const same = newest.revision === head.revision ? newest : await dependencies.archive.at(path, head.revision);
       if (same && same.operation !== head.operation) continue;
       this.hasGaps ||= ranges.some(({ pack, first, last }) => !pack && (only === 0 || (first <= only && only <= last)));
       const isDeleted = only === 0 && (keepsLive || head.type === "nothing");
-      const isGoing = isDeleted && !isNeeded(head) && !needs(manifest, [...lifetimes.values()]);
+      const isGoing = isDeleted && !isNeeded(manifest, head) && !needs(manifest, [...lifetimes.values()]);
       if (isGoing) await deleted?.push({ ...head, changes: keepsLive ? lifetimes.size : 1 });
       for (const pack of holders)
         for (const { record } of (await packs.path(pack, path))?.changes ?? []) {
@@ -157,15 +157,16 @@ export class PurgeSelection {
               revision < lifetime.last ? { ...one, untilMs: record.timeMs, untilGeneration: one.generation } : one;
             const keepers = snapshotsWith(manifest, held);
             for (const each of !isGoing && (keepsLive || !isHead) ? keepers : [])
-              this.obstacles.set(each, content !== undefined || this.obstacles.get(each) === true);
+              if (!this.obstacles.get(each.id)?.hasContent)
+                this.obstacles.set(each.id, { snapshot: each, hasContent: content !== undefined });
             // Skip a retained directory or tombstone: it has no content to report.
             if ((isHead || keepsLive) && !content && !isGoing) continue;
             const snapshots = keepers.map(({ name }) => name);
-            const protection = isPinned(held)
+            const protection = isPinned(manifest, held)
               ? "PINNED"
               : snapshots[0]
                 ? "SNAPSHOT"
-                : isProtected(held)
+                : isProtected(manifest, held)
                   ? "HELD"
                   : undefined;
             // The reason to report for a head that stays. Normally that is NEWEST. With `keepsLive` the head would have

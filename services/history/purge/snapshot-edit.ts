@@ -1,3 +1,5 @@
+import { type Manifests } from "../manifest/manifests.js";
+import { withRecords } from "../manifest/catalog-changes.js";
 import { LimitExceededError } from "../../errors/index.js";
 import { ERASED_MAX, isErased, withErased } from "../../model/erased-paths.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
@@ -12,22 +14,22 @@ import type { Manifest } from "../manifest/manifest.js";
  * not matter how far the removal gets.
  */
 export class SnapshotEdit {
-  private readonly ids: ReadonlySet<number>;
-
   constructor(
+    private readonly manifests: Manifests,
     private readonly path: FilePath,
     readonly snapshots: readonly Snapshot[],
     private readonly timeMs: number,
-  ) {
-    this.ids = new Set(snapshots.map(({ id }) => id));
-  }
+  ) {}
 
-  readonly applyTo = (manifest: Manifest): Manifest =>
-    this.ids.size === 0 ? manifest : { ...manifest, snapshots: manifest.snapshots?.map((each) => this.edited(each)) };
+  readonly applyTo = async (manifest: Manifest): Promise<Manifest> => {
+    const before = await this.manifests.catalogOf(manifest).withIds(this.snapshots.map(({ id }) => id));
+    const after = before.map((each) => this.edited(each));
+    return await withRecords(this.manifests, manifest, { snapshots: { before, after } });
+  };
 
   private edited(snapshot: Snapshot): Snapshot {
     const { path } = this;
-    if (!this.ids.has(snapshot.id) || isErased(snapshot.erased, path)) return snapshot;
+    if (isErased(snapshot.erased, path)) return snapshot;
     const erased = withErased(snapshot.erased, path, this.timeMs);
     if (erased.digests.length > ERASED_MAX) {
       const limit = `${ERASED_MAX} purges of one snapshot`;

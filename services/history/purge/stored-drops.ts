@@ -4,6 +4,10 @@
  * newest revision.
  */
 
+import { type Snapshot } from "../../model/snapshot.js";
+import { isProtected, type Keepers } from "../retention/retention.js";
+import { manifestAt } from "../manifest/path-manifest.js";
+import { withRecords } from "../manifest/catalog-changes.js";
 import { drawFor } from "../../admission/call-memory.js";
 import { OWN_WORK } from "../../admission/shares.js";
 import { keyOf, type RevisionId } from "../../model/delta.js";
@@ -15,7 +19,6 @@ import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { snapshotsWith } from "../manifest/snapshot-retention.js";
 import { changeIn } from "../packs/packed-change.js";
-import { protectionOf } from "../retention/retention.js";
 import { lackingAlso, mergeUncaptured } from "../snapshots/captured-states.js";
 import { sharesOf } from "../store/pack-shares.js";
 import { REVISION_BYTES } from "./purge-memory.js";
@@ -85,23 +88,22 @@ export class StoredDrops {
   }
 
   /** The manifest without this restore's own hold, and without the snapshots that may lose revisions. */
-  private readonly keepers = (manifest: Manifest): Manifest => ({
+  private readonly keepers: Keepers = (manifest) => ({
     ...manifest,
     holds: manifest.holds.filter(({ id }) => id !== this.holdId),
-    snapshots: manifest.snapshots?.filter((each) => !mayLoseRevisions(each)),
+    snapshots: manifest.snapshots.filter((each) => !mayLoseRevisions(each)),
   });
 
   private async unprotected(manifest: Manifest, heads: readonly HeadEntry[], wanted: readonly Wanted[]) {
     const operations = new Map(wanted.map((each) => [keyOf(each), each.operation]));
-    const isProtected = protectionOf(this.keepers(manifest));
-    // Pass no pins, for speed: `selection.of` would build a set of all pins for each path. `isProtected` checks them.
-    const selection = new PurgeSelection(this.dependencies, { ...manifest, pins: [] }, this.run.throttle);
+    const selection = new PurgeSelection(this.dependencies, manifest, this.run.throttle);
     using drawn = drawFor(OWN_WORK, "purges");
     const found: Named[] = [];
     for (const head of heads) {
       const target = { path: head.path, revision: 0, isRecursive: false };
+      const keeping = this.keepers(await manifestAt(this.dependencies.archive.manifests, manifest, head.path));
       for await (const each of selection.of(target, [head]))
-        if (operations.get(keyOf(each)) === each.operation && !isProtected(each))
+        if (operations.get(keyOf(each)) === each.operation && !isProtected(keeping, each))
           drawn.resize(REVISION_BYTES * found.push(each));
     }
     return found;
@@ -118,14 +120,19 @@ export class StoredDrops {
 
   /** Marks the paths of `going` as uncaptured in automatic snapshots, so that those do not appear complete. */
   private async markRestorePoints(going: readonly Named[]): Promise<void> {
-    await this.dependencies.archive.manifests.update(async (now) => {
-      const snapshots = [];
-      for (const snapshot of now.snapshots ?? []) {
-        const alone = { ...now, snapshots: [snapshot] };
-        const lost = mayLoseRevisions(snapshot) ? going.filter((each) => snapshotsWith(alone, each).length > 0) : [];
-        snapshots.push(await lackingAlso(snapshot, mergeUncaptured(lost.map(({ path }) => path))));
-      }
-      return snapshots.some((each, at) => each !== now.snapshots?.[at]) ? { ...now, snapshots } : undefined;
+    const { manifests } = this.dependencies.archive;
+    await manifests.update(async (now) => {
+      const losing = new Map<number, { snapshot: Snapshot; paths: string[] }>();
+      for (const each of going)
+        for (const snapshot of snapshotsWith(await manifestAt(manifests, now, each.path), each)) {
+          if (!mayLoseRevisions(snapshot)) continue;
+          if (!losing.has(snapshot.id)) losing.set(snapshot.id, { snapshot, paths: [] });
+          losing.get(snapshot.id)?.paths.push(each.path);
+        }
+      const all = [...losing.values()];
+      const after = await Array.fromAsync(all, ({ snapshot, paths }) => lackingAlso(snapshot, mergeUncaptured(paths)));
+      const next = await withRecords(manifests, now, { snapshots: { before: all.map((each) => each.snapshot), after } });
+      return next === now ? undefined : next;
     });
   }
 }

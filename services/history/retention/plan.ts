@@ -4,26 +4,23 @@
  * check a path again.
  */
 
+import { isKeptFromRetention } from "./retention.js";
+import { freesAny } from "../manifest/due.js";
+import { hasTombstoneExpired } from "../manifest/deleted.js";
+import { manifestAt } from "../manifest/path-manifest.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { fromRow, revisionOf } from "../heads/entry.js";
-import { forgetMsOf, tombstoneExpiryOf } from "../manifest/deleted.js";
-import { mayExpire, treesFreed } from "../manifest/due.js";
+import { forgetMsOf } from "../manifest/deleted.js";
+import { mayExpire } from "../manifest/due.js";
 import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
 import { NEWEST_KEPT, nextExpiryMsOf, policyOf } from "../manifest/policy.js";
 import { needsDeleted } from "../manifest/snapshot-retention.js";
 import type { Throttle } from "../packs/throttle.js";
 import { MinorChanges } from "./minor-changes.js";
 import { expiredWithMove, livesOn, MoveLinks, withAllTimes } from "./move-links.js";
-import {
-  type ExpiredChange,
-  keptFromRetention,
-  lifetimesOf,
-  packedPath,
-  type RevisionRange,
-  revisionsIn,
-} from "./retention.js";
+import { type ExpiredChange, lifetimesOf, packedPath, type RevisionRange, revisionsIn } from "./retention.js";
 import { UnreadableDeltas } from "./unreadable-deltas.js";
 
 /** About how many expired changes a plan caches. Other paths are evaluated again when their pack is rewritten. */
@@ -65,8 +62,6 @@ export class RetentionPlan {
   isSurveyed = false;
   /** Whether `schedule` has found an expired tombstone. */
   hasMetExpiredTombstone = false;
-  readonly hasTombstoneExpired: (head: HeadEntry) => boolean;
-  private readonly isProtected: (change: ExpiredChange) => boolean;
   private readonly remembered = new Map<FilePath, readonly ExpiredChange[]>();
   private rememberedCount = 0;
   private readonly unreadableDeltas: UnreadableDeltas;
@@ -79,10 +74,8 @@ export class RetentionPlan {
     readonly nowMs: number,
     readonly throttle: Throttle,
   ) {
-    this.isProtected = keptFromRetention(manifest);
     this.unreadableDeltas = new UnreadableDeltas(dependencies);
     this.moveLinks = new MoveLinks(dependencies, manifest, throttle);
-    this.hasTombstoneExpired = tombstoneExpiryOf(manifest, nowMs);
   }
 
   /** Evaluates every path of the tree, and fills `tallies`. */
@@ -152,8 +145,10 @@ export class RetentionPlan {
 
   /** All packed changes of a deleted path that may be forgotten; undefined for any other path. */
   async lapsedChangesOf(head: HeadEntry): Promise<ExpiredChange[] | undefined> {
-    if (!this.hasTombstoneExpired(head)) return undefined;
-    const { dependencies, manifest, throttle } = this;
+    const { dependencies, throttle } = this;
+    const { manifests } = dependencies.archive;
+    if (!(await hasTombstoneExpired(manifests, this.manifest, head, this.nowMs))) return undefined;
+    const manifest = await manifestAt(manifests, this.manifest, head.path);
     const { ranges } = await packedPath(dependencies, manifest, head.path, head, throttle);
     const changes = lifetimesOf(manifest, head.path, ranges);
     return needsDeleted(manifest, changes) ? undefined : changes;
@@ -201,7 +196,7 @@ export class RetentionPlan {
    * plan's result may replace that estimate.
    */
   covers(now: Manifest, { expired }: ListedPack): boolean {
-    return this.tree === "" && (expired?.atMs ?? 0) <= this.nowMs && treesFreed(this.manifest, now).length === 0;
+    return this.tree === "" && (expired?.atMs ?? 0) <= this.nowMs && !freesAny(this.manifest, now);
   }
 
   private async expiredAt(now: Manifest, path: FilePath): Promise<readonly ExpiredChange[]> {
@@ -224,12 +219,13 @@ export class RetentionPlan {
     const revisions = revisionsIn(ranges.filter(({ pack }) => pack));
     const policy = this.policyOf(path);
     if (!policy) return { expired: [], dueMs: NEVER_MS, revisions };
-    const lifetimes = lifetimesOf(this.manifest, path, ranges);
+    const manifest = await manifestAt(this.dependencies.archive.manifests, this.manifest, path);
+    const lifetimes = lifetimesOf(manifest, path, ranges);
     const times = withAllTimes(lifetimes, ranges);
     const minor = new MinorChanges(policy, times, ranges, this.nowMs);
     const unprotected = minor
       .among(expiredWithMove(policy, lifetimes, ranges, this.nowMs))
-      .filter((change) => !this.isProtected(change));
+      .filter((change) => !isKeptFromRetention(manifest, change));
     const deltaBases = await this.unreadableDeltas.basesAmong(packs, unprotected);
     const links = await this.moveLinks.pinnedAmong(packs, unprotected, ranges);
     const expired = unprotected.filter((change) => !deltaBases.has(change) && !links.has(change));

@@ -3,6 +3,10 @@
  * revision, or two if it also records an earlier write by an external program.
  */
 
+import { yieldIfDue } from "../../model/async/event-loop.js";
+import { keepingAlarmOf } from "../manifest/alarm-retention.js";
+import { pinsOf } from "../manifest/deleted.js";
+import { manifestAt, type PathManifest } from "../manifest/path-manifest.js";
 import { isBaseAtAnySize } from "../../model/delta.js";
 import { isOperationId } from "../../model/operation.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
@@ -10,7 +14,6 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { keptByAlarms } from "../manifest/alarm-retention.js";
 import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
 import type { Lifetime } from "../manifest/policy.js";
 import { type GenerationRange, isInSnapshot } from "../manifest/snapshot-retention.js";
@@ -51,43 +54,47 @@ export interface ExpiredChange extends Lifetime, GenerationRange, Pick<RevisionR
 export const foundMsOf = ({ changes: [change], timeMs }: OperationRecord): number | undefined =>
   change?.captured || change?.external ? timeMs : undefined;
 
+export const isPinned = (manifest: Manifest, { path, first, last }: ExpiredChange): boolean =>
+  pinsOf(manifest, path).some(({ revision }) => revision === first || revision === last);
+
 /**
- * Returns a predicate: whether a change is pinned, is in a snapshot, or is under a "hold", which protects the revisions
- * that a running restore reads.
+ * Whether a change is pinned, is in a snapshot, or is under a "hold", which protects the revisions that a running
+ * restore reads.
  */
-export function protectionOf(manifest: Manifest): (change: ExpiredChange) => boolean {
-  const pinned = new Set(manifest.pins.map(({ path, revision }) => `${revision} ${path}`));
-  return (change) => {
-    const { path, first, last } = change;
-    const untilMs = Math.max(change.untilMs, change.untilFoundMs ?? 0);
-    return (
-      pinned.has(`${first} ${path}`) ||
-      pinned.has(`${last} ${path}`) ||
-      manifest.holds.some((hold) => isWithin(path, hold.path) && untilMs >= hold.timeMs) ||
-      isInSnapshot(manifest, change)
-    );
-  };
+export function isProtected(manifest: PathManifest, change: ExpiredChange): boolean {
+  const untilMs = Math.max(change.untilMs, change.untilFoundMs ?? 0);
+  return (
+    isPinned(manifest, change) ||
+    manifest.holds.some((hold) => isWithin(change.path, hold.path) && untilMs >= hold.timeMs) ||
+    isInSnapshot(manifest, change)
+  );
 }
 
-/** As `protectionOf`, but also with what open alarms keep from retention alone. */
-export function keptFromRetention(manifest: Manifest): (change: ExpiredChange) => boolean {
-  const isProtected = protectionOf(manifest);
-  const isKept = keptByAlarms(manifest);
-  return (change) => isProtected(change) || isKept(change.path, change.untilFoundMs);
-}
+/** As `isProtected`, but also with what open alarms keep from retention alone. */
+export const isKeptFromRetention = (manifest: PathManifest, change: ExpiredChange): boolean =>
+  isProtected(manifest, change) || keepingAlarmOf(manifest, change.untilFoundMs) !== undefined;
+
+/** Returns a path's manifest without those snapshots and holds that a caller overrides. */
+export type Keepers = (manifest: PathManifest) => PathManifest;
 
 /**
  * Checks at commit time that `expired` may still be removed. Throws OvertakenError if the policies have changed, or a
  * new pin, hold or snapshot protects a change. The user who added that protection already relies on it (H4).
  */
-export function assertStillExpired(
+export async function assertStillExpired(
+  { archive }: Pick<HistoryDependencies, "archive">,
   now: Manifest,
   policies: Manifest["policies"] | undefined,
   expired: readonly ExpiredChange[],
-): void {
+  keepers: Keepers = (all) => all,
+): Promise<void> {
   if (expired.length === 0) return;
-  if (JSON.stringify(now.policies) !== JSON.stringify(policies) || expired.some(protectionOf(now)))
-    throw new OvertakenError();
+  if (JSON.stringify(now.policies) !== JSON.stringify(policies)) throw new OvertakenError();
+  for (const [path, changes] of Map.groupBy(expired, (each) => each.path)) {
+    const manifest = keepers(await manifestAt(archive.manifests, now, path));
+    if (changes.some((change) => isProtected(manifest, change))) throw new OvertakenError();
+    await yieldIfDue();
+  }
 }
 
 export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[]): number =>
@@ -97,12 +104,11 @@ export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[])
  * The changes of a path that retention may evaluate, with their lifetimes, newest first. No change is packed before its
  * predecessor (H11). So a revision that is missing from `ranges` is lost, and the later ones count as usual (I18).
  */
-export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly RevisionRange[]): ExpiredChange[] {
+export function lifetimesOf({ isCaptured }: Pick<PathManifest, "isCaptured">, path: FilePath, ranges: readonly RevisionRange[]): ExpiredChange[] {
   const lifetimes: ExpiredChange[] = [];
   let untilMs = LAST_MS;
   let untilGeneration = Number.POSITIVE_INFINITY;
   let untilFoundMs: number | undefined;
-  const isCaptured = manifest.captures?.some((tree) => isWithin(path, tree.path));
   for (const { first, last, firstTimeMs, pack, sizeBytes, generation, foundMs, mayBeDeltaBase } of ranges.toSorted(
     (left, right) => right.first - left.first,
   )) {

@@ -38,7 +38,7 @@ export class UnreadableDeltas {
   async mayNeed(manifest: Manifest, head: HeadEntry, throttle: Throttle): Promise<boolean> {
     if ((await this.hidingIn(manifest)).length === 0) return false;
     const { ranges } = await packedPath(this.dependencies, manifest, head.path, head, throttle);
-    return (await this.basesAmong(manifest, lifetimesOf(manifest, head.path, ranges))).size > 0;
+    return (await this.basesAmong(manifest, lifetimesOf({ isCaptured: false }, head.path, ranges))).size > 0;
   }
 
   private async hidingIn(manifest: Manifest): Promise<ListedPack[]> {

@@ -1,9 +1,13 @@
 /**
- * A capture stores the current files of a tree in the history. The manifest records each completed capture as a
- * "state": its times, and the paths that it could not store (`uncaptured`). This file keeps that list small, by merging
- * old states and evicting trees (docs/internals/captured-states.md).
+ * A capture stores the current files of a tree in the history. The catalog records each completed capture as a
+ * "state": its times, and the paths that it could not store (`uncaptured`). This file keeps the list of a tree
+ * small, by merging old states (docs/internals/captured-states.md).
  */
 
+import { type Manifest } from "../manifest/manifest.js";
+import { type Manifests } from "../manifest/manifests.js";
+import { withRecords } from "../manifest/catalog-changes.js";
+import { LimitExceededError } from "../../errors/index.js";
 import {
   type CapturedState,
   type CapturedTree,
@@ -11,79 +15,54 @@ import {
   type UncapturedPaths,
 } from "../../model/captured-state.js";
 import { isWithin } from "../../model/paths/path.js";
-import {
-  bytesWithoutLongLists,
-  LONG_LISTS_BYTES_MAX,
-  longListBytesOf,
-  withoutLongLists,
-} from "../../model/patterns/long-excludes.js";
 import { isCaptured, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { Uncaptured } from "./uncaptured.js";
 
-/**
- * Limits on the states per tree, on the trees, and on the total size. They are needed because every manifest update
- * writes all states. A state takes about 200 bytes.
- */
+/** The most states of one tree, and their size. Each capture writes them all. A state takes about 200 bytes. */
 export const STATES_MAX = 100;
-export const TREES_MAX = 200;
-export const BYTES_MAX = 256 * 1024;
+export const BYTES_MAX = 64 * 1024;
+/** The most captured trees on a volume. A tree counts once for each list of excludes with which it was captured. */
+export const TREES_MAX = 1_000_000;
 /** This many of a tree's newest states are merged last, since users pick restore points from them. */
 const RECENT = 20;
-/**
- * The size limit for a capture's exclude patterns, so that they cannot displace the states of other trees. A capture
- * with more is recorded as if it had excluded everything.
- */
-const EXCLUDE_BYTES_MAX = 16 * 1024;
-
 const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
 const lacksSame = (one: UncapturedPaths, other: UncapturedPaths): boolean =>
   one.leftOut === other.leftOut && isSame(one.uncaptured, other.uncaptured);
-const lastMsOf = ({ states }: CapturedTree): number => Math.max(...states.map(({ lastMs }) => lastMs));
-const isRepeated = ({ states }: CapturedTree): boolean => states.length > 1 || states[0]!.lastMs > states[0]!.endMs;
 
 /** Adds the state of a capture. If it recorded no change (`isIdle`), it extends the previous state where possible. */
-export function withState(
-  trees: readonly CapturedTree[],
-  { path, exclude: asked }: Omit<CapturedTree, "states">,
-  state: CapturedState,
-  isIdle: boolean,
-): CapturedTree[] {
-  const exclude = Buffer.byteLength(withoutLongLists(asked).join("")) > EXCLUDE_BYTES_MAX ? ["**"] : asked;
-  const own = trees.find((each) => each.path === path && isSame(each.exclude, exclude));
-  const last = own?.states.at(-1);
+export function withState(tree: CapturedTree, state: CapturedState, isIdle: boolean): CapturedTree {
+  const last = tree.states.at(-1);
   const states =
-    own && last && isIdle && last.lastMs <= state.timeMs && lacksSame(last, state)
-      ? own.states.with(-1, { ...last, lastMs: state.lastMs })
-      : [...(own?.states ?? []), state].sort((left, right) => left.timeMs - right.timeMs);
-  const tree = { path, exclude, states };
-  return bounded(
-    trees.filter((each) => each !== own),
-    states.length > STATES_MAX ? shorter(tree) : tree,
-  );
+    last && isIdle && last.lastMs <= state.timeMs && lacksSame(last, state)
+      ? tree.states.with(-1, { ...last, lastMs: state.lastMs })
+      : [...tree.states, state].sort((left, right) => left.timeMs - right.timeMs);
+  return bounded({ ...tree, states });
 }
 
-/** Enforces the limits. Trees captured only once are evicted first, so that they do not displace scheduled ones. */
-function bounded(others: readonly CapturedTree[], newest: CapturedTree): CapturedTree[] {
-  const byWorth = others.toSorted(
-    (left, right) => Number(isRepeated(left)) - Number(isRepeated(right)) || lastMsOf(left) - lastMsOf(right),
-  );
-  const trees = [...byWorth, newest].slice(-TREES_MAX);
-  while (longListBytesOf(trees) > LONG_LISTS_BYTES_MAX) {
-    const least = trees.findIndex((each) => longListBytesOf([each]) > 0);
-    trees.splice(least, 1);
+/** As `withState`, for the catalog of a manifest. Throws past the limit on trees. */
+export async function withCapture(
+  manifests: Manifests,
+  manifest: Manifest,
+  { path, exclude }: Omit<CapturedTree, "states">,
+  state: CapturedState,
+  isIdle: boolean,
+): Promise<Manifest> {
+  const before = (await manifests.catalogOf(manifest).capturesOf(path)).filter((each) => isSame(each.exclude, exclude));
+  if (before.length === 0 && manifest.catalog.totals.trees >= TREES_MAX) {
+    const advice = "purge trees that are deleted, or capture a directory above them";
+    throw new LimitExceededError({ field: "path", limit: `${TREES_MAX} captured trees on one volume`, advice });
   }
-  for (let bytes = bytesWithoutLongLists(trees); bytes > BYTES_MAX; ) {
-    const longest = trees.reduce((most, each) => (each.states.length > most.states.length ? each : most));
-    if (longest.states.length === 1) {
-      bytes -= bytesWithoutLongLists(trees.shift() as CapturedTree);
-      continue;
-    }
-    const merged = shorter(longest);
-    trees[trees.indexOf(longest)] = merged;
-    bytes += bytesWithoutLongLists(merged) - bytesWithoutLongLists(longest);
-  }
-  return trees;
+  const after = [withState(before[0] ?? { path, exclude, states: [] }, state, isIdle)];
+  return await withRecords(manifests, manifest, { captures: { before, after } });
+}
+
+function bounded(first: CapturedTree): CapturedTree {
+  let tree = first;
+  const isLarge = ({ states }: CapturedTree): boolean =>
+    states.length > STATES_MAX || (states.length > 1 && Buffer.byteLength(JSON.stringify(states)) > BYTES_MAX);
+  while (isLarge(tree)) tree = shorter(tree);
+  return tree;
 }
 
 /**
@@ -122,10 +101,9 @@ export async function withUncaptured(trees: readonly CapturedTree[], path: strin
       uncaptured: mergeUncaptured(state.uncaptured, [path]),
       leftOut: Math.max(1, state.leftOut),
     }));
-    marked.push((await globsOf(tree).selects(path)) ? { ...tree, states } : tree);
+    marked.push((await globsOf(tree).selects(path)) ? bounded({ ...tree, states }) : tree);
   }
-  const newest = marked.pop();
-  return newest ? bounded(marked, newest) : [];
+  return marked;
 }
 
 /** Adds those of `paths` that overlap the snapshot to its uncaptured paths. */
@@ -159,7 +137,7 @@ export function newestState(trees: readonly CapturedTree[], path: string) {
  * The time of the files that a snapshot holds. One that was taken when a capture found losses, and before that stored
  * them, shows the tree as the previous capture saw it.
  */
-export function contentTimeOf({ path, timeMs, role }: Snapshot, captures: readonly CapturedTree[] | undefined): number {
+export function contentTimeOf({ path, timeMs, role }: Snapshot, captures: readonly CapturedTree[] = []): number {
   if (!role || role.is === "restore point") return timeMs;
-  return Math.min(timeMs, newestState(capturedUntil(captures, timeMs) ?? [], path)?.lastMs ?? timeMs);
+  return Math.min(timeMs, newestState(capturedUntil(captures, timeMs), path)?.lastMs ?? timeMs);
 }

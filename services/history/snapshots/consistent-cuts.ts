@@ -35,10 +35,14 @@ const SERIES_MS_MAX = 1_000;
 const GAP_MS = 200;
 
 export interface CutSteps {
+  /** Called when it is this cut's turn, before it is announced. */
+  onBegun?(): void;
   /** Packs all resolved records. */
   compact(): Promise<void>;
   /** Returns the manifest to commit, given one whose packs hold exactly the changes before the cut. */
-  use(manifest: Manifest, id: number): Manifest | Promise<Manifest>;
+  use(manifest: Manifest): Manifest | Promise<Manifest>;
+  /** Called when that manifest is durable, before the next cut's turn. */
+  onCommitted?(): void;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -81,11 +85,12 @@ export class ConsistentCuts {
   take(steps: CutSteps): Promise<void> {
     return this.dependencies.scheduler.run("instant", steps.signal, async () => {
       await this.leaveGap(steps.signal);
+      steps.onBegun?.();
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         steps.signal?.throwIfAborted();
         this.isTaking = true;
         try {
-          if (await this.attempt(steps, attempt)) return;
+          if (await this.attempt(steps, attempt)) return steps.onCommitted?.();
         } finally {
           this.isTaking = false;
           // A failure is harmless: `endAbandoned` also runs at each heartbeat.
@@ -142,7 +147,7 @@ export class ConsistentCuts {
     }
     return await tracedStage("snapshot.commit", () =>
       manifests.update(({ instant, ...now }) =>
-        instant?.id === id && !hasPassed(now, struck, ends) ? steps.use(now, id) : undefined,
+        instant?.id === id && !hasPassed(now, struck, ends) ? steps.use(now) : undefined,
       ),
     );
   }

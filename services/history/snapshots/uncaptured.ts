@@ -1,8 +1,8 @@
 import { isWithin, parentOf } from "../../model/paths/path.js";
 
 /**
- * The size limit of a list of uncaptured paths. It is small, because the manifest has such a list for each snapshot,
- * and is written whole at every update.
+ * The size limit of a list of uncaptured paths. It is small, because each snapshot and each captured state has such a
+ * list.
  */
 const BYTES_MAX = 2048;
 

@@ -1,3 +1,4 @@
+import { asHint } from "../../model/async/hint.js";
 import { BackupVersionError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
 import { Emitter } from "../../model/async/emitter.js";
@@ -171,7 +172,8 @@ export class Archive implements Packed, PackedContents {
       const { manifest, revision, search } = await this.withManifestRetry(async (manifest) => {
         const head = await this.tables.find(manifest, path);
         if (!head || manifest.generation <= generation) return { manifest, revision: head?.revision ?? 0 };
-        const search = new RevisionAt(this.packs, manifest, path, generation);
+        const timeOf = () => asHint(this.manifests.catalogOf(manifest).timeOf(path, generation));
+        const search = new RevisionAt(this.packs, manifest, path, generation, timeOf);
         return { manifest, revision: await search.from(head), search };
       });
       if (!search?.hasMetDamage) return revision;

@@ -38,6 +38,8 @@ export class RevisionAt {
     private readonly manifest: Manifest,
     private readonly path: FilePath,
     private readonly generation: number,
+    /** About when that generation was current; undefined if that is not known. */
+    private readonly timeOf: () => Promise<number | undefined>,
   ) {}
 
   /** 0 if the path had no revision then. */
@@ -68,7 +70,7 @@ export class RevisionAt {
 
   /** Revisions above `newest` are known to be too new. Reads packs in doubling batches until the answer is proven. */
   private async search(newest: number): Promise<number> {
-    const waiting = this.nearestFirst();
+    const waiting = this.nearestFirst((await this.timeOf()) ?? 0);
     const ranges: RangeOfPack[] = [];
     for (let count = PACKS_AT_FIRST; ; count *= 2) {
       for (const pack of waiting.splice(0, count))
@@ -82,9 +84,8 @@ export class RevisionAt {
   /**
    * The packs with changes from about the time of the snapshot come first. A wrong clock only makes the search longer.
    */
-  private nearestFirst(): ListedPack[] {
-    const { packs, snapshots } = this.manifest;
-    const timeMs = snapshots?.find(({ generation }) => generation === this.generation)?.timeMs ?? 0;
+  private nearestFirst(timeMs: number): ListedPack[] {
+    const { packs } = this.manifest;
     const distanceMs = ({ times }: ListedPack): number =>
       times ? Math.max(0, times.earliestMs - timeMs, timeMs - times.latestMs) : Number.MAX_SAFE_INTEGER;
     return this.packs.hints

@@ -371,7 +371,7 @@ export class NewPack implements AsyncDisposable {
    * Finishes the pack, and adds it to what `change` makes of the manifest, together with a table of
    * `heads` if there are any. Throws OvertakenError.
    */
-  async publish(change: (manifest: Manifest) => Manifest, heads: readonly HeadEntry[] = []): Promise<ListedPack> {
+  async publish(change: (manifest: Manifest) => Manifest | Promise<Manifest>, heads: readonly HeadEntry[] = []): Promise<ListedPack> {
     const { dependencies, generation } = this;
     const pack = await this.finish();
     const tables: ListedTable[] = [];
@@ -381,8 +381,8 @@ export class NewPack implements AsyncDisposable {
       await discard(dependencies, [pack]).catch(() => undefined);
       throw error;
     }
-    await commitPacks(dependencies, [pack, ...tables], (manifest) => {
-      const next = change(successorOf(manifest, generation));
+    await commitPacks(dependencies, [pack, ...tables], async (manifest) => {
+      const next = await change(successorOf(manifest, generation));
       return { ...next, packs: [...next.packs, pack], ...(next.heads && { heads: [...next.heads, ...tables] }) };
     });
     return pack;

@@ -54,15 +54,15 @@ export const mayHaveCommitted = (error: unknown): boolean => doubts.has(error as
 export async function commitPacks(
   dependencies: TableDependencies,
   files: readonly { name: string }[],
-  change: (manifest: Manifest) => Manifest,
+  change: (manifest: Manifest) => Manifest | Promise<Manifest>,
 ): Promise<void> {
   const { manifests } = dependencies.archive;
   let mayBeListed = false;
   try {
-    await manifests.update((manifest) => {
+    await manifests.update(async (manifest) => {
       // Already committed: an earlier attempt's rename succeeded, but its reply was lost.
       if (isListedIn(manifest, files)) return undefined;
-      const next = change(manifest);
+      const next = await change(manifest);
       mayBeListed = true;
       return next;
     });

@@ -3,6 +3,7 @@
  * repair does not delete the files that it rejects. It moves them to the quarantine directory `found/`.
  */
 
+import { CatalogRepair } from "./catalog-repair.js";
 import { keepObjects } from "../../history/compaction/quarantine.js";
 import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.js";
 import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/manifest/manifests.js";
@@ -68,12 +69,21 @@ export class ManifestRepair {
   }
 
   /**
+   * If the history of some paths may be lost, a path's absence from a snapshot or capture proves nothing. Their trees
+   * must then count as uncaptured, or a restore would delete the live files of those paths.
+   */
+  private get mayLackPaths(): boolean {
+    return this.isRebuilt && mayLackPaths(this.findings.manifests, this.findings.packs, this.isLost);
+  }
+
+  /**
    * Carries out the plan. `epochFloor`, the lower bound for future fencing tokens, is stored in a rebuilt manifest.
    */
   async run(manifests: Manifests, epochFloor: number, report: Report): Promise<void> {
     const { volume, manifest, findings } = this;
     if (!manifest) return;
-    this.reportLosses(report);
+    const catalogRepair = await CatalogRepair.plan(volume, manifests, manifest.catalog, this.mayLackPaths);
+    this.reportLosses(catalogRepair, report);
     for (const { name, file } of findings.packs.returning)
       await report.step(`bring the pack ${name} back from ${shownName(this.volume, file)}`, async () => {
         await makeDirectories(volume, [HISTORY, PACKS_DIRECTORY]);
@@ -81,8 +91,10 @@ export class ManifestRepair {
         await renameOnce(volume, volume.control(file), volume.control(`${PACKS_DIRECTORY}/${name}`));
         await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
       });
-    if (!this.isRebuilt)
-      return await this.repairCurrent(findings.manifests.current as SoundManifest, manifests, report);
+    if (!this.isRebuilt) {
+      await this.repairCurrent(findings.manifests.current as SoundManifest, manifests, report);
+      return await catalogRepair.run(false, report);
+    }
     const { spare, locked, forgotten } = findings.packs;
     // Quarantine the packs that the new manifest does not list. This must come first: once the manifest is installed,
     // garbage collection could delete them.
@@ -92,15 +104,18 @@ export class ManifestRepair {
       await report.step(`move ${shownName(this.volume, file)} to found/${why}`, () => keepFound(volume, file));
     }
     await this.keepLoose(manifest, report);
+    await catalogRepair.keepUnlisted(this.isLost, report);
     await report.step(`write a new manifest, with ${counted(manifest.packs.length, "pack")}`, async () => {
       await makeDirectories(volume, [HISTORY, MANIFESTS, PACKS_DIRECTORY]);
       const older = (await listed(volume, MANIFESTS)).map((name) => `${MANIFESTS}/${name}`);
       await manifests.install(findings.manifests.epoch, {
         ...manifest,
         epochFloor,
+        catalog: catalogRepair.catalog,
       });
       for (const file of [...findings.manifests.batons.map(batonOfManifest), ...older]) await keepFound(volume, file);
     });
+    await catalogRepair.run(true, report);
     for (const { file } of locked)
       await report.step(`move ${shownName(this.volume, file)} to found/`, () => keepFound(volume, file));
   }
@@ -133,7 +148,7 @@ export class ManifestRepair {
       await report.step("write the manifest again, one of whose copies is damaged or missing", () => manifests.check());
   }
 
-  private reportLosses(report: Report): void {
+  private reportLosses(catalogRepair: CatalogRepair, report: Report): void {
     const { manifests, packs } = this.findings;
     const locked = new Set(packs.locked.map(({ name }) => name));
     for (const name of locked) report.lose(`all revisions in the pack ${name}, whose key is given up`);
@@ -145,10 +160,11 @@ export class ManifestRepair {
         `the revisions that only ${shownName(this.volume, file)} has: it overlaps a pack that counts, and stays for a person. If a rewrite has replaced it, \`safefile verify\` takes them from there`,
       );
     for (const { name } of packs.unread) report.lose(`the revisions that only the damaged pack ${name} had, if any`);
-    const kept = this.isRebuilt && mayLackPaths(manifests, packs, this.isLost) ? (this.manifest?.snapshots ?? []) : [];
-    if (kept.length > 0)
+    catalogRepair.reportLosses(report);
+    const kept = this.mayLackPaths ? catalogRepair.catalog.totals.snapshots : 0;
+    if (kept > 0)
       report.lose(
-        `the proof that ${counted(kept.length, "snapshot")} lack no path. They stay, and their trees count as not captured`,
+        `the proof that ${counted(kept, "snapshot")} lack no path. They stay, and their trees count as not captured`,
       );
     if (!this.isLost) return;
     for (const operation of this.undecided)
@@ -194,12 +210,6 @@ async function rebuilt(volume: Volume, { manifests, packs, journals, tables }: F
     ...(!isLost && packs.locked.length === 0 && tables.isComplete && heads && { heads }),
     // Remember which packs hold deliberately erased paths, or the next repair would bring them back from `found/`.
     ...(forgotten.length > 0 && { forgottenPacks: [...new Set([...(older.forgottenPacks ?? []), ...forgotten])] }),
-    // If the history of some paths may be lost, a path's absence from a snapshot or capture proves nothing. So mark the
-    // trees as uncaptured. Otherwise a restore would delete the live files of those paths.
-    ...(mayLackPaths(manifests, packs, isLost) && {
-      snapshots: older.snapshots?.map((each) => ({ ...each, uncaptured: [each.path] })),
-      captures: undefined,
-    }),
     keptForRepair: [...new Set([...older.keptForRepair, ...(await allContentPacks(volume))])].filter(isUnreferenced),
     journals: marks,
     sharing: await sharingAmong(volume, unpacked),

@@ -1,3 +1,4 @@
+import { RUN_REPAIR } from "./finding.js";
 import { isPackDamage } from "../../history/packs/failures.js";
 import type { PackedPath } from "../../history/packs/pack.js";
 import { changeIn } from "../../history/packs/packed-change.js";
@@ -13,13 +14,33 @@ import type { VerifyScope } from "./scope.js";
 /** The maximum number of snapshots that the message of one finding names. */
 const NAMED_MAX = 5;
 
+/** None if their table is damaged, which `checkCatalog` reports. */
+const snapshotsOf = async ({ history: { manifests } }: VerifyScope, path: string): Promise<readonly Snapshot[]> =>
+  (await manifests.catalogOf(manifests.known.manifest).snapshotsAbove(path).catch(ignoreDamage)) ?? [];
+
+/** Checks both copies of each table of the catalog, and writes a bad one again from the other. */
+export async function* checkCatalog(scope: VerifyScope): AsyncGenerator<Finding> {
+  const { tables } = scope.history.manifests;
+  for (const table of (await scope.manifest()).catalog.tables) {
+    const bad = await tables.badCopiesOf(table);
+    await scope.read(2 * table.sizeBytes);
+    // An update may have replaced the table meanwhile.
+    if (bad.length === 0 || !(await scope.manifest()).catalog.tables.some(({ name }) => name === table.name)) continue;
+    const repaired = bad.length === 1 && !scope.dryRun;
+    if (repaired) await tables.renew(table, bad[0]!);
+    const next = repaired ? " It was written again." : bad.length > 1 ? ` So is its copy. ${RUN_REPAIR}` : "";
+    const message = `The table of snapshots ${bad[0]} is damaged or missing.${next}`;
+    yield { problem: "CORRUPT", storeName: bad[0]!, repaired, message };
+  }
+}
+
 /** Finds revisions that were removed although a snapshot needs them. The pack checks cover the retained revisions. */
 export async function* checkSnapshots(scope: VerifyScope): AsyncGenerator<Finding> {
-  const { packs, snapshots } = await scope.manifest();
+  const { packs, catalog } = await scope.manifest();
   // Ignore damage, which `checkPack` reports. A pack that is replaced during the scan may be skipped too: its
   // replacement lists the same removed revisions, for the next run to check.
   const scan = { throttle: scope.throttle, onDamage: () => undefined };
-  for (const pack of snapshots ? packs.filter(({ hasGaps }) => hasGaps) : [])
+  for (const pack of catalog.totals.snapshots > 0 ? packs.filter(({ hasGaps }) => hasGaps) : [])
     try {
       for await (const held of scope.history.packs.paths(pack, scan))
         if (isWithin(held.path, scope.tree)) yield* checkGaps(scope, held);
@@ -36,13 +57,14 @@ export async function* checkSnapshots(scope: VerifyScope): AsyncGenerator<Findin
  * revision after the gap, so do all later snapshots, because generations never decrease along a path's revisions (H12).
  */
 async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedPath): AsyncGenerator<Finding> {
-  const { snapshots = [] } = scope.history.manifests.known.manifest;
+  if (!ranges.some(({ isRemoved }) => isRemoved)) return;
+  const snapshots = await snapshotsOf(scope, path);
   const nextGenerations = new Map(changes.map((each) => [changeIn(each).baseRevision, each.generation ?? 0]));
   /** Caches the path's revision at each snapshot generation, since many gaps may lead to the same snapshot. */
   const named = new Map<number, number | undefined>();
   for (const { first, last, isRemoved, firstGeneration = 0 } of ranges)
     for (const snapshot of isRemoved ? snapshots : []) {
-      if (snapshot.generation < firstGeneration || !isWithin(path, snapshot.path)) continue;
+      if (snapshot.generation < firstGeneration) continue;
       const { generation } = snapshot;
       // Fast path: the revision after the gap is no newer than the snapshot, so the snapshot needs none in the gap.
       if ((nextGenerations.get(last) ?? Number.POSITIVE_INFINITY) <= generation) break;
@@ -79,8 +101,7 @@ export async function withSnapshots(scope: VerifyScope, finding: Finding): Promi
 
 /** Names the snapshots in which `path` has `revision`, as in "the snapshots a, b". Returns "" if there are none. */
 async function namesWith(scope: VerifyScope, path: FilePath, revision: number): Promise<string> {
-  const { snapshots = [] } = scope.history.manifests.known.manifest;
-  const own = snapshots.filter((each) => isWithin(path, each.path));
+  const own = await snapshotsOf(scope, path);
   const revisionIn = ({ generation }: Snapshot) => scope.journals.packed.revisionAt(path, generation);
   // Binary search: later snapshots never have earlier revisions.
   let low = 0;

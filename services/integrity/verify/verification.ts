@@ -1,3 +1,4 @@
+import { CATALOG_DIRECTORY } from "../../history/catalog/table-format.js";
 import { VolumeUnavailableError } from "../../errors/index.js";
 import { ManifestLostError } from "../../history/manifest/witness.js";
 import { fromPack } from "../../history/packs/failures.js";
@@ -28,7 +29,7 @@ import { regainRecords } from "./lost-records.js";
 import { checkPack } from "./pack-check.js";
 import type { VerifyDependencies, VerifyScope } from "./scope.js";
 import { SeenRevisions } from "./seen-revisions.js";
-import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
+import { checkCatalog, checkSnapshots, withSnapshots } from "./snapshot-check.js";
 import { SoundFiles } from "./sound-files.js";
 import { checkTable } from "./table-check.js";
 
@@ -115,6 +116,7 @@ export class Verification {
       // This is no step that a resumed run skips: a new bad block would fail each such run at the same place.
       for await (const finding of scope.blocks.search()) yield this.counted(finding);
       yield* this.step("history/manifests", this.checkManifest());
+      if (scope.tree === "") yield* this.step(CATALOG_DIRECTORY, checkCatalog(scope));
       if (scope.tree === "") this.expectedBytes = await this.storedBytes();
       for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
       yield* this.checkPacks();

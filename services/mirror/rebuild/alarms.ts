@@ -4,12 +4,12 @@
  * causing one.
  */
 
+import { type OpenAlarm } from "../../model/snapshot.js";
 import { detailsNameOf, differenceKeyOf, LossFiles, REBUILT } from "../../capture/engine/loss-files.js";
-import type { Manifest } from "../../history/manifest/manifest.js";
 import type { Archive } from "../../history/store/archive.js";
 import { Fingerprints } from "../../model/fingerprints.js";
 import { isWithin } from "../../model/paths/path.js";
-import { openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";
+import { restoreCommandOf } from "../../model/snapshot.js";
 import { ignoreDamagedPack } from "../../storage/journal/packed.js";
 import type { Volume } from "../../volume/volume.js";
 import type { MirrorState } from "../state.js";
@@ -44,8 +44,8 @@ export async function writeAlarmDetails(volume: Volume, { alarms = [] }: MirrorS
 }
 
 /** One line for each open alarm of the rebuilt state. */
-export const alarmLinesOf = ({ manifest, snapshot }: RebuildSelection & { readonly manifest: Manifest }): string[] =>
-  openAlarmsIn(manifest.snapshots ?? []).map(({ good, incident, finding }) => {
+export const alarmLinesOf = ({ alarms, snapshot }: RebuildSelection & { readonly alarms: readonly OpenAlarm[] }): string[] =>
+  alarms.map(({ good, incident, finding }) => {
     const isBefore = snapshot && snapshot.id <= good.id && isWithin(good.path, snapshot.path);
     const next = isBefore
       ? `The written snapshot is from before the damage. \`safefile close-incident ${incident}\` ends the alarm.`

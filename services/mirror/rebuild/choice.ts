@@ -1,5 +1,9 @@
 /** Chooses the state from which a volume is rebuilt. A state is a manifest that was uploaded to the mirror. */
 
+import { type Snapshot } from "../../model/snapshot.js";
+import { ignoreDamagedCatalog } from "../../history/catalog/flush.js";
+import { CatalogDamagedError } from "../../history/catalog/entries.js";
+import { MirroredCatalogs } from "../mirrored-catalog.js";
 import { allOf } from "../../model/async/each.js";
 import { MirrorDamagedError } from "../blocks.js";
 import { ContentLists } from "../content-lists.js";
@@ -30,6 +34,8 @@ export interface StateChoice {
   readonly newestFloor: number;
   /** Set if a newer state was skipped as unreadable or incomplete. It describes which changes are lost, and why. */
   readonly loss: string | undefined;
+  /** The snapshot that was asked for. */
+  readonly snapshot: Snapshot | undefined;
 }
 
 /** A state that matches the criteria, but some of whose files are missing. */
@@ -41,7 +47,7 @@ interface Incomplete {
 
 /**
  * Chooses the newest mirror state that matches `wanted` and has all its packs and objects. Throws RebuildRefusedError
- * if there is none. It also throws if a newer, incomplete state has more revisions left than the complete state. Both
+ * if there is none, or if it lacks the snapshot. It also throws if a newer, incomplete state has more revisions left than the complete state. Both
  * states then lose data, so the operator must choose.
  */
 export async function chooseState(reader: MirrorReader, wanted: Criteria, report: RebuildReport): Promise<StateChoice> {
@@ -54,7 +60,6 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
   // List the files after the states: files are uploaded first, so no file of a listed state is missed.
   const inventory = await reader.inventory();
   const lists = new ContentLists(reader, undefined);
-  const snapshots = new Set<string>();
   let passed: string | undefined;
   let incomplete: Incomplete | undefined;
   for await (const { name, state } of opened(reader, early)) {
@@ -65,9 +70,6 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
       passed ??= `${which} cannot be read (${state.message})`;
       continue;
     }
-    const own = (state.manifest.snapshots ?? []).map((each) => each.name);
-    for (const each of own.toReversed()) if (snapshots.size <= NAMED_MAX) snapshots.add(each);
-    if (snapshot !== undefined && !own.includes(snapshot)) continue;
     const missing = wanted.allowIncomplete
       ? []
       : [...filesOf(state), ...(await lists.of(state.manifest.packs)).files].filter((file) =>
@@ -80,26 +82,55 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
       passed ??= `${lack}. --allow-incomplete takes it without them`;
       continue;
     }
-    // `untilMs` is the `--as-of` time that the error below suggests: the last moment before the next newer state. This
-    // state's own timestamp would not select it in a versioned bucket, where a state counts only from its upload time.
-    const untilMs = Math.max(name.endMs, (early[early.indexOf(name) - 1]?.endMs ?? 0) - 1);
+    const untilMs = lastMsOf(name, early);
     if (incomplete && incomplete.revisions > revisions)
       throw new RebuildRefusedError(
         `In the mirror, ${incomplete.lack}. --allow-incomplete takes it with the ${many(incomplete.revisions, "revision")} that are left, and names each live file that is lost. The last whole state has ${many(revisions, "revision")}; --as-of ${timeText(untilMs)} takes that one.${otherWay}`,
       );
     const where = passed?.endsWith("without them") ? ", in another directory" : "";
     const loss = passed && `the changes after ${timeText(state.timeMs)}: ${passed}${where}`;
-    return { state, newestFloor: await newestFloorOf(reader, state, names), loss };
+    const found = snapshot === undefined ? undefined : await snapshotIn(reader, state, early, snapshot);
+    return { state, newestFloor: await newestFloorOf(reader, state, names), loss, snapshot: found };
   }
   if (passed) throw new RebuildRefusedError(`The mirror has no whole state that fits: ${passed}.${otherWay}`);
-  if (snapshot !== undefined) {
-    const some = [...snapshots].slice(0, NAMED_MAX).join(", ") + (snapshots.size > NAMED_MAX ? ", and more" : "");
-    throw new RebuildRefusedError(
-      `No state of the mirror has a snapshot ${JSON.stringify(snapshot)}. They have ${some || "none"}.`,
-    );
-  }
   throw new RebuildRefusedError(
     `The mirror has no state from before ${timeText(asOfMs)}; its oldest is of ${timeText(names.at(-1)!.endMs)}. The history reaches further: rebuild without --as-of, then use \`safefile restore --as-of\`.`,
+  );
+}
+
+/**
+ * The `--as-of` that selects a state: the last moment before the next newer one. The state's own timestamp would not
+ * select it in a versioned bucket, where a state counts only from its upload time.
+ */
+const lastMsOf = (name: StateName, names: readonly StateName[]): number =>
+  Math.max(name.endMs, (names[names.indexOf(name) - 1]?.endMs ?? 0) - 1);
+
+/**
+ * Throws if `chosen` lacks the snapshot. An older state that has it would take the whole volume back, and not only the
+ * snapshot's tree, so only the operator may choose that.
+ */
+async function snapshotIn(reader: MirrorReader, chosen: MirrorState, names: readonly StateName[], wanted: string) {
+  const catalogs = new MirroredCatalogs(reader);
+  const own = await catalogs
+    .of(chosen)
+    .named(wanted)
+    .catch((error: unknown) => {
+      if (!(error instanceof CatalogDamagedError)) throw error;
+      throw new RebuildRefusedError(`The state of ${timeText(chosen.timeMs)} is damaged: ${error.message}.`);
+    });
+  if (own) return own;
+  const older = names.filter(({ key }) => key < chosen.key);
+  for await (const { name, state } of opened(reader, older))
+    if (!(state instanceof Error) && (await catalogs.of(state).named(wanted).catch(ignoreDamagedCatalog)))
+      throw new RebuildRefusedError(
+        `The snapshot ${JSON.stringify(wanted)} was deleted or has expired before the state of ${timeText(chosen.timeMs)}. --as-of ${timeText(lastMsOf(name, names))} takes the last state that has it. That takes the whole volume back: all trees lose their later changes, and what was purged since comes back. To keep those, use it with --path in another directory.`,
+      );
+  const some: string[] = [];
+  for await (const { name } of catalogs.of(chosen).snapshotsAfter(Number.POSITIVE_INFINITY, true))
+    if (some.push(name) > NAMED_MAX) break;
+  const listed = some.slice(0, NAMED_MAX).join(", ") + (some.length > NAMED_MAX ? ", and more" : "");
+  throw new RebuildRefusedError(
+    `No state of the mirror has a snapshot ${JSON.stringify(wanted)}. The newest has ${listed || "none"}.`,
   );
 }
 

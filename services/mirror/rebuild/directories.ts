@@ -1,4 +1,4 @@
-import type { Manifest } from "../../history/manifest/manifest.js";
+import { type Manifests } from "../../history/manifest/manifests.js";
 import { type DirectoryRights, permissionsIn } from "../../model/attributes/acl.js";
 import { CLOSED_MODE } from "../../model/attributes/directory-access.js";
 import { ancestorsOf, type FilePath, parentOf } from "../../model/paths/path.js";
@@ -59,7 +59,7 @@ export class PlannedDirectories {
    * The steps that apply permissions. Children come first, since a parent's final mode may lock this user out. `root`
    * has the permissions of the volume's root.
    */
-  rightsSteps(root: DirectoryRights, manifest: Manifest): FillStep[] {
+  async rightsSteps(root: DirectoryRights, manifests: Manifests): Promise<FillStep[]> {
     const given = new Map<string, DirectoryRights>([["", root]]);
     const steps: FillStep[] = [];
     // Choose the owner of directories without recorded rights. If the superuser runs the rebuild, use the owner of the
@@ -69,7 +69,7 @@ export class PlannedDirectories {
     for (const path of this.paths) {
       const recorded = this.recorded.get(path);
       const known = recorded === "unread" ? undefined : recorded;
-      const last = lastAccessOf(manifest, path, known, this.seen.get(path));
+      const last = await lastAccessOf(manifests, path, known, this.seen.get(path));
       const made = madeIn(given.get(parentOf(path))!, last?.mode ?? CLOSED_MODE, maker);
       const rights = last?.rights ?? made.rights;
       given.set(path, rights);

@@ -40,9 +40,8 @@ export class EmptiedParents {
     const { archive } = this;
     // A capture (a scan of the live tree) gives each directory that it finds a revision. This directory has none, so if
     // a capture ran after the deletion, the directory no longer existed.
-    const { captures = [] } = archive.manifests.known.manifest;
-    if (captures.some((tree) => isWithin(parentOf(path), tree.path) && tree.states.at(-1)!.lastMs > timeMs))
-      return false;
+    const captures = await archive.manifests.catalogOf(archive.manifests.known.manifest).capturesAbove(parentOf(path));
+    if (captures.some(({ states }) => states.at(-1)!.lastMs > timeMs)) return false;
     for (const above of ancestorsOf(path)) {
       const head = await archive.headOf(above);
       if (head && head.type !== "directory" && head.timeMs >= timeMs) return false;

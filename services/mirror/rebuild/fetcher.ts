@@ -1,3 +1,4 @@
+import { isCatalogKey } from "../state.js";
 import { BlockKind } from "../../history/packs/block.js";
 import { CONTENTS_DIRECTORY } from "../../history/packs/content-pack.js";
 import { isPackDamage } from "../../history/packs/failures.js";
@@ -87,13 +88,16 @@ export class RebuildFetcher {
     return flaws;
   }
 
-  /** Reports the failures that lose no data, and returns a description of the loss for each of the others. */
+  /**
+   * Reports the failures that lose no data, and returns a description of the loss for each of the others.
+   * `completeCatalog` does that for the tables of the catalog.
+   */
   private async lossesOf(flaws: readonly FetchFailure[]): Promise<string[]> {
     const { volume } = this.workDir;
     const packs = new Packs(volume, { keys: this.reader.keys }, () => undefined);
     const tables = flaws.filter(({ file }) => isTable(file));
     const losses: string[] = [];
-    for (const { file, what } of flaws.filter(({ file }) => !isTable(file))) {
+    for (const { file, what } of flaws.filter(({ file }) => !isTable(file) && !isCatalogKey(file.key))) {
       if (file.isObject || !(await hasAllRevisions(packs, file)))
         losses.push(`revisions: ${what}. \`safefile verify\` names them`);
       else this.report.say(`${what}, but all its revisions read. Run \`safefile verify\`, which writes it anew`);

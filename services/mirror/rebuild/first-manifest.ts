@@ -1,3 +1,6 @@
+import { type RebuildReport } from "./report.js";
+import { salvagedCatalog } from "../../history/catalog/salvage.js";
+import assert from "node:assert/strict";
 import { ulid } from "ulid";
 import { treesFreed, withDue } from "../../history/manifest/due.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
@@ -37,19 +40,44 @@ export function firstManifest(shipped: Manifest, newestFloor: number): Manifest 
   return withDue(first, treesFreed(shipped, first));
 }
 
+/** Writes under an incarnation of its own, which counts as ended from the start. */
+async function ownManifests(volume: Volume): Promise<Manifests> {
+  const own = ulid() as IncarnationId;
+  await markClosed(volume, [own]);
+  let sequence = 0;
+  return new Manifests(volume, () => operationId(own, ++sequence));
+}
+
+/** Gives each fetched table of the catalog its second copy, and does without those that are lost. Returns the losses. */
+export async function completeCatalog(volume: Volume, report: RebuildReport): Promise<string[]> {
+  const reader = new Manifests(volume, () => assert.fail("reading changes no manifest"));
+  const { manifest } = await reader.current();
+  if (manifest.catalog.tables.length === 0) return [];
+  const manifests = await ownManifests(volume);
+  let isWhole = true;
+  for (const table of manifest.catalog.tables) {
+    const [bad, another] = await manifests.tables.badCopiesOf(table);
+    if (bad && !another) await manifests.tables.renew(table, bad);
+    isWhole &&= !another;
+  }
+  if (isWhole) return [];
+  const { catalog, losses } = await salvagedCatalog(manifest.catalog, manifests.tables);
+  await manifests.update((now) => ({ ...now, catalog }));
+  for (const loss of losses) report.lose(loss);
+  return losses;
+}
+
 /**
  * Makes `manifest` current, with an epoch above `epoch`. It replaces any manifest that an interrupted run has
  * installed.
  */
 export async function installManifest(volume: Volume, manifest: Manifest, epoch = 0): Promise<void> {
-  const own = ulid() as IncarnationId;
-  await markClosed(volume, [own, ...Object.keys(manifest.journals)]);
-  let sequence = 0;
-  const manifests = new Manifests(volume, () => operationId(own, ++sequence));
+  await markClosed(volume, Object.keys(manifest.journals));
+  const manifests = await ownManifests(volume);
   if ((await manifests.current()).name) await manifests.update(() => manifest);
   else await manifests.create(manifest);
   if (numberOf((await manifests.current()).name) <= epoch) await manifests.install(epoch, manifest);
-  const { name } = await new Manifests(volume, () => operationId(own, ++sequence)).current();
+  const { name } = await new Manifests(volume, () => assert.fail("reading changes no manifest")).current();
   for (const leaf of (await volume.list(volume.control(HISTORY))) ?? [])
     if (leaf.startsWith(BATON) && leaf !== BATON + name) await volume.unlink(volume.control(`${HISTORY}/${leaf}`));
 }

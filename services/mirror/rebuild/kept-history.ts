@@ -2,6 +2,8 @@
  * Rebuilds a volume from its history root, a directory on a second file system that holds the packs and the manifest.
  * The history root is kept. Only the `.safefile` directory in the served tree is recreated.
  */
+import { completeCatalog } from "./first-manifest.js";
+import { withoutLaterStates } from "../../history/manifest/catalog-changes.js";
 import assert from "node:assert/strict";
 import { decodeTime } from "ulid";
 import { assertCurrent } from "../../history/manifest/evidence.js";
@@ -15,7 +17,6 @@ import { isFromBeforeMove } from "../../history/pairing.js";
 import { Archive } from "../../history/store/archive.js";
 import { assertKeys } from "../../history/store/locked-packs.js";
 import { SCHEDULES } from "../../jobs/schedule-files.js";
-import { capturedUntil } from "../../model/captured-state.js";
 import { isIncarnationId, isOperationId } from "../../model/operation.js";
 import { Catalog } from "../../monitoring/audit/catalog.js";
 import { callsBefore } from "../../monitoring/audit/listing.js";
@@ -110,6 +111,7 @@ export async function continueHistory(
   volume: Volume,
   report: RebuildReport,
 ): Promise<{ timeMs: number; schedules: number }> {
+  await completeCatalog(volume, report);
   const { manifest } = (await new DamagedStore(volume).manifest()) ?? assert.fail("the manifest was read before");
   const timeMs = await wholeUntilMs(volume, manifest);
   await markClosed(volume, (await chainsOn(volume)).map(incarnationOfChain));
@@ -133,10 +135,11 @@ export async function continueHistory(
   for (const name of await list(volume, SCHEDULES))
     if (/\.\d+$/.test(name)) await removeTree(volume, `${SCHEDULES}/${name}`);
   const { keptForRepair, forgottenPacks } = manifest;
-  // `captures` lists the scans after which the history had a tree's complete state. Drop those after `timeMs`, because
-  // some of their revisions may have been only in the lost journals.
-  const captures = capturedUntil(manifest.captures, timeMs);
-  await installManifest(volume, { ...firstManifest(manifest, 0), keptForRepair, forgottenPacks, captures });
+  // A captured state says that the history had a tree whole. Drop those after `timeMs`, because some of their revisions
+  // may have been only in the lost journals.
+  const reader = new Manifests(volume, () => assert.fail("reading changes no manifest"));
+  const proven = await withoutLaterStates(reader, manifest, reader.catalogOf(manifest).capturesAround(""), timeMs);
+  await installManifest(volume, { ...firstManifest(proven, 0), keptForRepair, forgottenPacks });
   // These marks tell the next replica to keep using the volume's Redis key space, and to rebuild the index there.
   await new RebuildMark(volume).set();
   const mark = new RepairMark(volume);

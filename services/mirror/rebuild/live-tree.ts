@@ -101,7 +101,8 @@ export class LiveTree {
       parts.report.lose(`${what}${JSON.stringify(path)}: the record of revision ${revision} is damaged or missing`);
     }
     await this.readDeletions();
-    await this.inOrder(directories.rightsSteps((await parts.archive.packs.volume.rights(""))!, this.layouts.manifest));
+    const { packs, manifests } = parts.archive;
+    await this.inOrder(await directories.rightsSteps((await packs.volume.rights(""))!, manifests));
     const { unknown } = directories;
     for (const path of unknown) parts.report.say(`closed: ${JSON.stringify(path)} ${UNKNOWN_RIGHTS}`);
     return { ...this.counts, links: linked, directories: made, unrecorded: unknown.length };

@@ -2,6 +2,9 @@
  * Rebuilds a lost volume. The source is either a "state" (an uploaded manifest) in the mirror, or the history root (the
  * volume's history on a second file system). docs/internals/rebuild.md has the steps.
  */
+import { completeCatalog } from "./first-manifest.js";
+import { type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
+import { type SnapshotCatalog } from "../../history/catalog/catalog.js";
 import assert from "node:assert/strict";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { Manifests } from "../../history/manifest/manifests.js";
@@ -54,6 +57,7 @@ export interface RebuiltVolume extends WrittenTree, RebuildSelection, Pick<Rebui
   /** The rebuilt volume has all changes that were acknowledged before this time. */
   readonly timeMs: number;
   readonly manifest: Manifest;
+  readonly alarms: readonly OpenAlarm[];
   /** The number of restored capture schedules. Each makes the service scan a tree periodically for external changes. */
   readonly schedules: number;
   readonly inPlace: boolean;
@@ -130,12 +134,18 @@ class Rebuild {
     for (const loss of old?.losses ?? []) this.report.lose(loss);
   }
 
-  protected snapshotIn({ snapshots }: Manifest): Snapshot | undefined {
-    const snapshot = snapshots?.find(({ name }) => name === this.request.snapshot);
+  protected fitting(snapshot: Snapshot | undefined): Snapshot | undefined {
     if (!snapshot || isWithin(this.tree, snapshot.path) || isWithin(snapshot.path, this.tree)) return snapshot;
     throw new RebuildRefusedError(
       `The snapshot ${snapshot.name} is of ${JSON.stringify(snapshot.path)}, and has nothing of ${JSON.stringify(this.tree)}.`,
     );
+  }
+
+  private async snapshotIn(catalog: SnapshotCatalog): Promise<Snapshot | undefined> {
+    const { snapshot: name } = this.request;
+    const snapshot = name === undefined ? undefined : await catalog.named(name);
+    if (name === undefined || snapshot) return this.fitting(snapshot);
+    throw new RebuildRefusedError(`The record of the snapshot ${name} is lost. Empty the directory, and choose another.`);
   }
 
   protected async write(workDir: RebuildDirectory, note: RebuildCheckpoint): Promise<RebuiltVolume> {
@@ -145,9 +155,11 @@ class Rebuild {
     const archive = new Archive(manifests, new Packs(volume, { keys: settings.keys }));
     const { manifest } = await manifests.current();
     await assertKeys(archive.packs, manifest);
-    const selection = { tree, snapshot: this.snapshotIn(manifest) };
+    const catalog = manifests.catalogOf(manifest);
+    const selection = { tree, snapshot: await this.snapshotIn(catalog) };
+    const alarms = openAlarmsIn(await catalog.goodStates());
     const { timeMs, schedules, keepsFiles = false } = note;
-    const facts = { ...selection, timeMs, schedules, manifest, keepsFiles, inPlace: this.request.inPlace === true };
+    const facts = { ...selection, timeMs, schedules, manifest, alarms, keepsFiles, inPlace: this.request.inPlace === true };
     // Existing live files are left alone: only the operator can tell newer work from damage.
     if (keepsFiles)
       return { ...NOTHING_WRITTEN, ...facts, behindHeads: 0, rebuiltMs: await new RebuildMark(volume).timeMs() };
@@ -244,7 +256,7 @@ class FromMirror extends Rebuild {
     const { snapshot, allowIncomplete = false } = this.request;
     const wanted = { asOfMs: this.asOfMs, snapshot, allowIncomplete, otherWay: otherWayOf(this.request) };
     const choice = await chooseState(this.reader, wanted, this.report);
-    this.snapshotIn(choice.state.manifest);
+    this.fitting(choice.snapshot);
     return choice;
   }
 
@@ -280,7 +292,7 @@ class FromMirror extends Rebuild {
     const { generation, epochFloor = 0 } = (end?.newest ?? state).manifest;
     const first = firstManifest(state.manifest, Math.max(newestFloor, epochFloor));
     await installManifest(volume, { ...first, generation: Math.max(generation, first.generation) }, end?.last.epoch);
-    const losses = await fetching.state(state);
+    const losses = [...(await fetching.state(state)), ...(await completeCatalog(volume, report))];
     // With `--path`, restore no capture schedules. Only that one tree gets live files, so a scheduled scan of any other
     // tree would record all its files as deleted.
     await fetching.replace("captures", this.tree === "" ? state.schedules : []);

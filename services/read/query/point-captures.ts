@@ -1,3 +1,6 @@
+import { yieldIfDue } from "../../model/async/event-loop.js";
+import { treesAbove } from "../../model/paths/path.js";
+import { type CapturedTrees } from "../../model/captured-state.js";
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { CapturedState, CapturedTree } from "../../model/captured-state.js";
@@ -25,6 +28,24 @@ export interface LastCapture extends CapturedState, Omit<CapturedTree, "states">
   readonly isNewest: boolean;
 }
 
+/** Captures by their trees, so that a path finds its own among those of 10,000 trees. */
+class DecidingCaptures {
+  /** Newest first, as they are added. */
+  readonly all: LastCapture[] = [];
+  private readonly byTree = new Map<string, { last: LastCapture; globs: TreeGlobs; position: number }[]>();
+
+  add(last: LastCapture): void {
+    const entry = { last, globs: globsOf(last), position: this.all.push(last) };
+    this.byTree.set(last.path, [...(this.byTree.get(last.path) ?? []), entry]);
+  }
+
+  /** Those of `path` and of the trees above it, newest first. */
+  above(path: string) {
+    const found = [path, ...treesAbove(path)].flatMap((tree) => this.byTree.get(tree) ?? []);
+    return found.sort((left, right) => left.position - right.position);
+  }
+}
+
 /** The complete captures that decide what a tree held at a point in time (docs/internals/captured-states.md). */
 export class PointCaptures {
   private readonly remembered = new LRUCache<string, Promise<LastCapture | undefined>>(entriesAtMost(REMEMBERED_MAX));
@@ -32,44 +53,51 @@ export class PointCaptures {
   readonly all: readonly LastCapture[];
 
   private constructor(
-    private readonly trees: readonly CapturedTree[],
+    /** The paths of the captured trees at, above and below `tree`. */
+    private readonly paths: ReadonlySet<string>,
     private readonly tree: string,
     /**
      * The time of the point. A capture commits in several operations. If the caller named one of them as the point, and
      * that capture completed, this is the time of its last operation, so that the whole capture is included.
      */
     readonly timeMs: number,
-    private readonly globs: ReadonlyMap<LastCapture, TreeGlobs>,
+    private readonly deciding: DecidingCaptures,
   ) {
-    this.all = [...globs.keys()];
+    this.all = deciding.all;
   }
 
   static async at(
-    trees: readonly CapturedTree[],
+    source: CapturedTrees,
     tree: string,
     point: { readonly timeMs: number; readonly operation?: OperationRecord | undefined },
   ): Promise<PointCaptures> {
     const found = point.operation?.changes[0]?.captured ? point.operation : undefined;
-    const own = found && stateWith(trees, found);
+    const own = found && stateWith(await source.capturesAbove(found.changes[0]!.path), found);
     const timeMs = Math.max(point.timeMs, own?.timeMs ?? point.timeMs);
-    const lasts = trees
-      .filter(({ path }) => isWithin(path, tree) || isWithin(tree, path))
-      .flatMap((each) => lastOf(each, timeMs, found !== undefined) ?? [])
-      .sort((left, right) => right.foundMs - left.foundMs || right.timeMs - left.timeMs);
-    const deciding = new Map<LastCapture, TreeGlobs>();
+    const paths = new Set<string>();
+    const lasts: LastCapture[] = [];
+    for await (const each of source.capturesAround(tree)) {
+      if (!isWithin(each.path, tree) && !isWithin(tree, each.path)) continue;
+      paths.add(each.path);
+      const last = lastOf(each, timeMs, found !== undefined);
+      if (last) lasts.push(last);
+    }
+    lasts.sort((left, right) => right.foundMs - left.foundMs || right.timeMs - left.timeMs);
+    const deciding = new DecidingCaptures();
     for (const last of lasts) {
       const top = isWithin(last.path, tree) ? last.path : tree;
       let isOutdated = false;
       // `top` is the part of the requested tree that `last` covers. Drop `last` if a newer capture also covers `top`.
       // But keep it if it captured a subdirectory that the newer capture's patterns exclude.
-      for (const [{ path }, globs] of deciding)
-        if (isWithin(top, path)) isOutdated ||= !isBelow(last.path, path) || (await globs.selects(last.path));
+      for (const { last: newer, globs } of deciding.above(top))
+        isOutdated ||= !isBelow(last.path, newer.path) || (await globs.selects(last.path));
       // `found && !own` means that the point is an operation of a capture without a state of its own, such as an
       // interrupted one. Move the cutoff up to the point, to include what that capture had recorded by then.
       const foundMs = found && !own ? Math.max(last.foundMs, timeMs) : last.foundMs;
-      if (!isOutdated) deciding.set({ ...last, foundMs }, globsOf(last));
+      if (!isOutdated) deciding.add({ ...last, foundMs });
+      await yieldIfDue();
     }
-    return new PointCaptures(trees, tree, timeMs, deciding);
+    return new PointCaptures(paths, tree, timeMs, deciding);
   }
 
   /** The capture that determines the state of `path`; undefined if none included it. */
@@ -81,7 +109,7 @@ export class PointCaptures {
   }
 
   async excludes(path: string): Promise<boolean> {
-    return this.all.some((each) => isWithin(path, each.path)) && !(await this.of(path));
+    return this.deciding.above(path).length > 0 && !(await this.of(path));
   }
 
   /** Whether the captures cover the whole tree, with nothing excluded or skipped. */
@@ -90,24 +118,29 @@ export class PointCaptures {
     return this.all.every(lacksNothing) && this.all.some(({ path }) => isWithin(this.tree, path));
   }
 
+  /** Whether any part of the tree was captured at any time. */
+  get isAnyCaptured(): boolean {
+    return this.paths.size > 0;
+  }
+
   /** Whether `path` lies in a tree that was captured at any time. */
   isInCapturedTree(path: string): boolean {
-    return this.trees.some((each) => isWithin(path, each.path));
+    return [path, ...treesAbove(path)].some((each) => this.paths.has(each));
   }
 
   private async find(path: string): Promise<LastCapture | undefined> {
     let excluding: string | undefined;
-    for (const each of this.all) {
-      if (!isWithin(path, each.path) || (excluding !== undefined && !isBelow(each.path, excluding))) continue;
-      if (await this.globs.get(each)?.selects(path)) return each;
-      excluding = each.path;
+    for (const { last, globs } of this.deciding.above(path)) {
+      if (excluding !== undefined && !isBelow(last.path, excluding)) continue;
+      if (await globs.selects(path)) return last;
+      excluding = last.path;
     }
     return undefined;
   }
 }
 
 /**
- * Finds the state (the manifest's entry for a complete capture) during whose capture the operation committed. Undefined
+ * Finds the state (the catalog's entry for a complete capture) during whose capture the operation committed. Undefined
  * if that capture was interrupted, or if its entry has since been merged with others to save space.
  */
 function stateWith(trees: readonly CapturedTree[], { changes, timeMs }: OperationRecord): CapturedState | undefined {

@@ -41,7 +41,7 @@ function summaryOf(rebuilt: RebuiltVolume, root: string, losses: number, tookMs:
   const lines = [
     !rebuilt.keepsFiles &&
       `Wrote ${many(files, "file")} (${sizeText(sizeBytes)}), ${entries.join(" and ")} in ${(tookMs / 1000).toFixed(1)} s.`,
-    `The history has ${many(revisions, "revision")}, ${kept.join(", ")} and ${many(manifest.snapshots?.length ?? 0, "snapshot")}.`,
+    `The history has ${many(revisions, "revision")}, ${kept.join(", ")} and ${many(manifest.catalog.totals.snapshots, "snapshot")}.`,
     unrecorded > 0 &&
       `The rights of ${many(unrecorded, "directory", "directories")} are not known: see the lines "closed" above.`,
     unowned > 0 &&

@@ -6,8 +6,6 @@ import { isErased } from "../../model/erased-paths.js";
  * edit, so earlier purges can count, too. That only keeps files.
  */
 export async function erasedSince(archive: Archive, timeMs: number): Promise<(path: string) => boolean> {
-  const { snapshots = [] } = (await archive.manifests.current()).manifest;
-  const edits = snapshots.flatMap(({ erased }) => (erased && erased.timeMs >= timeMs ? erased.digests : []));
-  const erased = { timeMs, digests: [...new Set(edits)] };
+  const erased = { timeMs, digests: await (await archive.manifests.catalog()).erasedSince(timeMs) };
   return (path) => isErased(erased, path);
 }

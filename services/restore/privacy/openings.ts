@@ -1,3 +1,4 @@
+import { amongTrees } from "../../model/captured-state.js";
 import { hash } from "node:crypto";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import { asHint } from "../../model/async/hint.js";
@@ -155,15 +156,13 @@ export class Openings {
     this.planned ??= this.readPlan();
     const planned = await this.planned;
     const { closedMs, isClosingCaptured } = change;
+    const around = async () =>
+      amongTrees(await Array.fromAsync((await dependencies.history.catalog()).capturesAround(directory)));
     // The point of an undo is the moment before the change that has closed the directory.
     const point =
       closedMs === undefined
         ? await restorePointOf(dependencies, request, createTimeMs)
-        : await withCaptures(
-            { timeMs: closedMs - 1, askedMs: createTimeMs },
-            "",
-            await dependencies.history.captures(),
-          );
+        : await withCaptures({ timeMs: closedMs - 1, askedMs: createTimeMs }, "", await around());
     const isExact = closedMs !== undefined && !isClosingCaptured;
     const capture = await point.captures?.of(directory);
     const undone = async (path: FilePath) => {

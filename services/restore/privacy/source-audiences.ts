@@ -1,3 +1,4 @@
+import { amongTrees } from "../../model/captured-state.js";
 import { LRUCache } from "lru-cache";
 import { asHint } from "../../model/async/hint.js";
 import { type Audience, admitsNew, audienceOf } from "../../model/attributes/audience.js";
@@ -30,7 +31,7 @@ export class SourceAudiences {
   readonly live: LiveAudiences;
   private readonly recorded = new LRUCache<string, Map<FilePath, Audience>>(entriesAtMost(KEPT_MAX));
   private readonly before = new LRUCache<string, Promise<DirectoryAccess | undefined>>(entriesAtMost(KEPT_MAX));
-  private readonly pasts = new LRUCache<number, Promise<PastDirectories>>(entriesAtMost(POINTS_MAX));
+  private readonly pasts = new LRUCache<string, Promise<PastDirectories>>(entriesAtMost(POINTS_MAX));
   /** The last answer of `at` that needed nothing of its file. It holds for the other files of that directory. */
   private covering:
     | { readonly parent: string; readonly place: Place; readonly known: Audience[] | undefined }
@@ -150,15 +151,15 @@ export class SourceAudiences {
     const { parts } = this;
     const next = await asHint(parts.revisions.find(source.path, source.revision + 1));
     const timeMs = (next?.record.timeMs ?? this.startMs) - 1;
+    const { manifests } = parts.archive;
+    const trees = await manifests.catalogOf(manifests.known.manifest).capturesAbove(source.path);
     const open = async () => {
-      const point = await withCaptures(
-        { timeMs, askedMs: Date.now() },
-        "",
-        parts.archive.manifests.known.manifest.captures ?? [],
-      );
+      const point = await withCaptures({ timeMs, askedMs: Date.now() }, "", amongTrees(trees));
       return new PastDirectories(parts, new PastTree(parts, point, true), point, this.live);
     };
-    const past = this.pasts.get(timeMs) ?? this.pasts.set(timeMs, open()).get(timeMs)!;
+    // The deepest of the trees stands for those above it.
+    const key = `${timeMs} ${trees.at(-1)?.path}`;
+    const past = this.pasts.get(key) ?? this.pasts.set(key, open()).get(key)!;
     return await this.placeAt(source, await past, "", false);
   }
 }

@@ -1,7 +1,8 @@
+import { amongTrees, type CapturedTrees } from "../../model/captured-state.js";
 import { BackupError, ValidationError } from "../../errors/index.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { Items } from "../../model/async/sequences.js";
-import { type CapturedTree, capturedUntil } from "../../model/captured-state.js";
+import { capturedUntil } from "../../model/captured-state.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { ignoreUnknown } from "../../past/past-tree.js";
@@ -27,15 +28,15 @@ export type CaptureCause = Extract<Cause, { by: "capture" }>;
  * paths, and tells whether a path existed before the capture.
  */
 export class UndoCapture {
-  /** A one-entry cache for `wasAbsent`. It is effective because consecutive paths mostly have the same `foundMs`. */
-  private before: { readonly foundMs: number; readonly captures: Promise<PointCaptures> } | undefined;
+  /** A one-entry cache for `wasAbsent`. It is effective because consecutive paths mostly have the same key. */
+  private before: { readonly key: string; readonly captures: Promise<PointCaptures> } | undefined;
 
   private constructor(
     private readonly dependencies: RestoreDependencies,
     readonly cause: CaptureCause,
     /** The captured tree, or "" (the whole volume) if that is no longer known. */
     private readonly tree: string,
-    private readonly trees: readonly CapturedTree[],
+    private readonly trees: CapturedTrees,
   ) {}
 
   /** `record` is any operation of the capture. */
@@ -45,9 +46,10 @@ export class UndoCapture {
     const startMs = Number.parseInt(mark.slice(0, 12), 16);
     const isStart = timeMs - CAPTURE_MS_MAX < startMs && startMs < timeMs + CLOCKS_MS_MAX;
     const cause = { by: "capture", id, mark, sinceMs: isStart ? startMs - CLOCKS_MS_MAX : 0 } as const;
-    const trees = await dependencies.history.captures();
-    const tree = trees.find(({ states }) => states.some(({ operation }) => operation === id))?.path ?? "";
-    return new UndoCapture(dependencies, cause, tree, trees);
+    const trees = await dependencies.history.catalog();
+    for await (const { path, states } of trees.capturesAround(record.changes[0]?.path ?? ""))
+      if (states.some(({ operation }) => operation === id)) return new UndoCapture(dependencies, cause, path, trees);
+    return new UndoCapture(dependencies, cause, "", trees);
   }
 
   /** The paths in `asked` that have changed since the capture began. */
@@ -75,10 +77,12 @@ export class UndoCapture {
    * capture that covered the path. That capture must have ended before `foundMs`, since a later one includes the path.
    */
   async wasAbsent(path: FilePath, foundMs: number): Promise<boolean> {
-    if (this.before?.foundMs !== foundMs) {
+    const above = await this.trees.capturesAbove(path);
+    // The deepest of the trees stands for those above it.
+    const key = `${foundMs} ${above.at(-1)?.path}`;
+    if (this.before?.key !== key) {
       const timeMs = foundMs - 1;
-      const ended = capturedUntil(this.trees, timeMs) ?? [];
-      this.before = { foundMs, captures: PointCaptures.at(ended, this.tree, { timeMs }) };
+      this.before = { key, captures: PointCaptures.at(amongTrees(capturedUntil(above, timeMs)), this.tree, { timeMs }) };
     }
     const last = await (await this.before.captures).of(path);
     return last !== undefined && !last.uncaptured.some((tree) => isWithin(path, tree));

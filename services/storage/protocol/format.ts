@@ -16,7 +16,7 @@ const Format = z.strictObject({
 });
 export type Format = z.infer<typeof Format>;
 
-export const FORMAT_VERSION = 4;
+export const FORMAT_VERSION = 5;
 /** The history is stored in a separate directory, the history root, and not in `.safefile`. */
 export const HISTORY_ROOT = "history-root";
 /** A migration to the current format has begun. Earlier releases refuse the volume, and the next start completes it. */

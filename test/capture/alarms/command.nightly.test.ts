@@ -1,4 +1,5 @@
 /** A restore of an alarm's `restorePath` with `deleteExtra` undoes all that the alarm counts, and never half of a move. */
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
@@ -48,7 +49,7 @@ test("I4: an exact restore of an alarm's tree", async (t) => {
     const [{ snapshot, restorePath = tree } = assert.fail("no alarm")] = await alarmsOf(tree);
     assert.equal(restorePath, tree + below);
     await meanwhile?.();
-    const good = (await core.history.snapshots()).find(({ name }) => name === snapshot)!;
+    const good = (await allSnapshots(core.history)).find(({ name }) => name === snapshot)!;
     const done = await restore(good, { path: restorePath as FilePath, keepTimes: true, makeRoom: false });
     assert.equal(done.progress.state, "SUCCEEDED");
     return done.progress;

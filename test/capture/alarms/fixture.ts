@@ -1,4 +1,5 @@
 /** A core with alarms, whose clock a test can move forward. */
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import type { TestContext } from "node:test";
@@ -53,7 +54,7 @@ export async function alarmFixture(
       .reverse();
 
   async function contentIn(name: string, path: string): Promise<Buffer | undefined> {
-    const snapshot = (await core.history.snapshots()).find((each) => each.name === name)!;
+    const snapshot = (await allSnapshots(core.history)).find((each) => each.name === name)!;
     const revision = await core.revisions.numberIn(snapshot, path as FilePath);
     const content = revision > 0 && (await core.revisions.find(path as FilePath, revision)).content;
     return content ? Buffer.concat(await all(core.store.read(content))) : undefined;
@@ -61,7 +62,7 @@ export async function alarmFixture(
 
   /** Runs the command of the alarm whose good state has this name. */
   async function rescue(name: string, more: Partial<RestoreRequest> = {}) {
-    const good = (await core.history.snapshots()).find((each) => each.name === name)!;
+    const good = (await allSnapshots(core.history)).find((each) => each.name === name)!;
     const others = (await alarms.scopesAt(good.path)).filter((each) => each.good.id !== good.id);
     const plain = { deleteExtra: false, keepTimes: true, makeRoom: false };
     restore ??= restorerOf(core);

@@ -1,4 +1,5 @@
 /** Each loss counts once, towards one alarm, whose good state is from before the accident. */
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
@@ -16,7 +17,7 @@ test("alarms", async (t) => {
   const countsOf = async (tree: string) => (await alarmsOf(tree)).map((each) => [each.deleted, each.rewritten]);
   const goodText = async (tree: string, file: string) =>
     `${await contentIn((await alarmsOf(tree)).at(-1)!.snapshot, `${tree}/${file}`)}`.trim();
-  const snapshotsOf = async (tree: string) => (await core.history.snapshots()).filter(({ path }) => path === tree);
+  const snapshotsOf = async (tree: string) => (await allSnapshots(core.history)).filter(({ path }) => path === tree);
 
   await t.test("open before anything is stored, and once for damage that is not stored", async () => {
     await capture("first", FILL);

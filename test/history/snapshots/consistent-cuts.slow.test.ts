@@ -1,5 +1,6 @@
 /** The consistent cut of a snapshot, with replicas that act at chosen moments. */
 
+import { allSnapshots } from "../catalog/fixture.js";
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
@@ -57,13 +58,14 @@ test("H17: a snapshot has no change without one that another replica acknowledge
 
 test("another replica's compaction stops at the instant", async (t) => {
   const { core, other, making } = await struck(t);
-  const id = cutOf(core)?.id;
+  const cuts = new Set([cutOf(core)?.id]);
+  core.history.manifests.struck.subscribe((id) => void cuts.add(id));
   await core.write("data", "2");
   await core.checkpointer.run();
   await other.write("index", "2");
   await other.history.compact();
   const snapshot = await beside([other], making);
-  assert.equal(snapshot.id, id, "the first attempt has succeeded");
+  assert.equal(cuts.size, 1, "the first attempt has succeeded");
   await assertBoth(core, snapshot, "1");
 });
 
@@ -152,8 +154,7 @@ test("a cancelled call leaves no snapshot and no instant", async (t) => {
   const { core, making } = await struck(t, cancel.signal);
   cancel.abort();
   await assert.rejects(making, { name: "AbortError" });
-  const { instant, snapshots } = (await core.history.manifests.current()).manifest;
-  assert.deepEqual([instant, snapshots], [undefined, undefined]);
+  assert.deepEqual([await allSnapshots(core.history), cutOf(core)], [[], undefined]);
 });
 
 test("the instant of a dead replica is ended by the next snapshot", async (t) => {
@@ -179,7 +180,44 @@ test("replicas that make snapshots at once take turns, and one gets a name that 
     ends.flatMap((end) => (end.status === "rejected" ? end.reason.reason : [])),
     ["ALREADY_EXISTS"],
   );
-  const snapshots = await core.history.snapshots();
+  const snapshots = await allSnapshots(core.history);
   assert.deepEqual(snapshots.map(({ name }) => name).sort(), ["x", "y", "z"]);
   for (const snapshot of snapshots) assert.equal(await textIn(core, snapshot, "a"), "1");
+});
+
+test("H17: snapshots that wait share the next cut, and one that is refused fails no other", async (t) => {
+  const { core, other, making } = await struck(t);
+  await core.write("data", "2");
+  await other.write("index", "2");
+  const takes = t.mock.method(core.history.snapshotting.cuts, "take").mock;
+  const waiting = ["t", "u", "s", "v"].map((name) => snap(core, name, { requestId: "later" }));
+  const ending = Promise.allSettled(waiting);
+  await until(() => takes.callCount() === waiting.length);
+  const barrier = cutOf(core)?.struck ?? 0;
+  const ends = await beside([other], ending);
+  await assertBoth(core, await making, "1");
+  const made = ends.flatMap((end) => (end.status === "fulfilled" ? end.value : []));
+  assert.deepEqual(
+    made.map(({ name }) => name),
+    ["t", "u", "v"],
+  );
+  assert.equal(new Set(made.map(({ id }) => id)).size, 3);
+  for (const snapshot of made) await assertBoth(core, snapshot, "2");
+  assert.equal(core.history.manifests.known.manifest.barrier, barrier + 2, "one more cut has two barriers");
+});
+
+test("H17: a tree needs a cut only while a journal has an unpacked change in it or above it", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core(FAST);
+  const other = await world.core(FAST);
+  const epochOf = () => Number.parseInt(core.history.manifests.known.name, 10);
+  const take = (name: string) => beside([other], snap(core, name, { path: "w/1" as FilePath }));
+  await other.write("w/1/a", "1");
+  assert.equal(await textIn(core, await take("first"), "w/1/a"), "1");
+  await other.write("w/2/a", "1");
+  const before = epochOf();
+  assert.equal(await textIn(core, await take("idle"), "w/1/a"), "1");
+  assert.equal(epochOf(), before + 1);
+  await other.write("w/1/a", "2");
+  assert.equal(await textIn(core, await take("changed"), "w/1/a"), "2");
 });

@@ -1,4 +1,5 @@
 /** A purge that takes a tree out of snapshots is stopped at each of its steps. */
+import { allSnapshots } from "../catalog/fixture.js";
 import assert from "node:assert/strict";
 import { globsOf } from "../../../services/read/query/snapshot-scope.js";
 import type { Engine } from "../../../services/replica/wiring/engine.js";
@@ -41,7 +42,7 @@ const ERASING: Work = {
 
 /** Checks that each snapshot has all that it covers. Returns whether they lack the erased tree. */
 async function checkSnapshots(engine: Engine): Promise<boolean> {
-  const snapshots = await engine.history.snapshots();
+  const snapshots = await allSnapshots(engine.history);
   assert.deepEqual(
     snapshots.map(({ name }) => name),
     ["1", "2"],

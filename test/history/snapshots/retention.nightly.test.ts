@@ -1,5 +1,8 @@
 /** Snapshots beside retention, forgetting, purges and verification. */
 
+import { permitOf } from "../../../services/admission/shares.js";
+import { setSnapshots, snapshotOf } from "../catalog/fixture.js";
+import { allSnapshots } from "../catalog/fixture.js";
 import assert from "node:assert/strict";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { test } from "node:test";
@@ -115,7 +118,7 @@ test("the end of a snapshot makes its tree due, and a jump of the clock ends non
   t.mock.getter(core.time, "nowMs", () => laterMs);
   await core.history.runPeriodic();
   assert.deepEqual(
-    (await core.history.snapshots()).map(({ name }) => name),
+    (await allSnapshots(core.history)).map(({ name }) => name),
     ["s1"],
   );
   assert.deepEqual(await kept(), [1, 4, 5]);
@@ -193,8 +196,7 @@ test("H18: verification finds a snapshot whose revision was removed", async (t) 
   for (const revision of upTo(4, 2)) await put(core, "a", revision);
   const later = await snap(core, "new");
   await prune(core);
-  // As a repair does that finds only an older manifest.
-  await core.history.manifests.update((now) => ({ ...now, snapshots: [snapshot, later] }));
+  await setSnapshots(core.history.manifests, [snapshot, later]);
   assert.deepEqual(await findingsOf(core), [
     "One of the removed revisions 1 to 2 of a is still needed. It is part of the snapshot old.",
   ]);
@@ -212,14 +214,14 @@ for (const isMerged of [false, true])
       for (const revision of upTo(3 * round, 3 * round - 1)) await put(core, "a", revision);
       snapshots.push(await snap(core, `s${round}`));
     }
-    const all = await core.history.snapshots();
+    const all = await allSnapshots(core.history);
     await core.history.snapshotting.delete(snapshots[4]!);
     await prune(core);
     if (isMerged) await core.history.compact({ mergeAll: true });
     const searches = t.mock.method(core.journals.packed, "revisionAt").mock;
     assert.deepEqual(await findingsOf(core), []);
     assert.ok(searches.callCount() <= (isMerged ? 0 : snapshots.length), `${searches.callCount()} searches`);
-    await core.history.manifests.update((now) => ({ ...now, snapshots: [...all] }));
+    await setSnapshots(core.history.manifests, all);
     const [finding, ...more] = await findingsOf(core);
     assert.match(finding ?? "", /^One of the removed revisions 1[34] to 1[57] of a .* the snapshot s5\.$/);
     assert.deepEqual(more, []);
@@ -274,15 +276,20 @@ test("a snapshot whose pack is lost gives no older revision", async (t) => {
   assert.notDeepEqual(await findingsOf(other), []);
 });
 
-test("the count of snapshots is limited, and one that has expired frees its place and its name", async (t) => {
-  const core = await (await World.start(t)).core(FAST);
-  const first = await snap(core, "first");
-  const many = upTo(1_000).map((id) => ({ ...first, id: id + 100, name: `s${id}` }));
-  await core.history.manifests.update((now) => ({ ...now, snapshots: many }));
-  await assert.rejects(snap(core, "more"), { reason: "LIMIT_EXCEEDED" });
-  await core.history.manifests.update((now) => ({ ...now, snapshots: many.with(0, { ...many[0]!, expireMs: 1 }) }));
-  assert.equal((await snap(core, "s1")).expireMs, undefined);
-  assert.equal((await core.history.snapshots()).length, 1_000);
+test("the count of snapshots is limited, but not for other callers, and one that has expired frees its place", async (t) => {
+  const { history } = await (await World.start(t)).core(FAST);
+  const take = (name: string, identity: string) => {
+    const spec = { name, path: "" as const, exclude: [], identity, requestId: name, hasCapture: true };
+    const left = { uncaptured: [], leftOut: 0 };
+    return history.snapshotting.create({ ...spec, lifetimeMs: undefined }, permitOf({ identity }), left);
+  };
+  const many = upTo(100_000).map((id) => snapshotOf(id, `w/${id % 10_000}`, { identity: "amy", generation: 0 }));
+  await setSnapshots(history.manifests, many);
+  await assert.rejects(take("more", "amy"), /100000 snapshots on one volume\. You \(amy\) hold 100000/);
+  await history.snapshotting.delete(await take("theirs", "bob"));
+  await history.snapshotting.revise("w/1", (all) => all.with(0, { ...all[0]!, expireMs: 1 }));
+  assert.equal((await take("s1", "amy")).expireMs, undefined);
+  assert.equal((await history.catalog()).state.totals.snapshots, 100_000);
 });
 
 test("many paths that were left out are folded into directories, which still cover them", () => {
@@ -334,7 +341,7 @@ test("H17: a snapshot whose date is wrong has the same revisions", async (t) => 
   const snapshots = await snapEachRevision(core, 10);
   for (const timeMs of [1, Date.now() + 3_600_000]) {
     const misdated = snapshots.map((each) => ({ ...each, timeMs }));
-    await core.history.manifests.update((now) => ({ ...now, snapshots: misdated }));
+    await setSnapshots(core.history.manifests, misdated);
     assert.deepEqual(await Promise.all(misdated.map((each) => core.revisions.numberIn(each, at("a")))), upTo(10));
   }
 });

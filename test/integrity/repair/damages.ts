@@ -21,6 +21,8 @@ export const KINDS: Readonly<Record<string, { readonly names: string; readonly i
   witness: { names: "witness\\.[0-9]+" },
   pack: { names: `history/packs/[0-9]+\\.${OPERATION}` },
   "head table": { names: "history/packs/.*\\.heads" },
+  "table of snapshots": { names: `history/catalog/[0-9]+\\.${OPERATION}\\.[0-9]+` },
+  "both tables of snapshots": { names: "history/catalog/.*", isAll: true },
   "content pack": { names: `history/contents/[0-9]{2}/${OPERATION}\\.[0-9]+` },
   segment: { names: `journal/${ID}/[0-9]+\\.log` },
   checkpoint: { names: `checkpoints/${ID}` },

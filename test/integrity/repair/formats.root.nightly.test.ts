@@ -36,7 +36,7 @@ for (const [name, lost] of [
       [],
     );
     await using served = await site.serve();
-    assert.equal(JSON.parse(readFileSync(`${root}/.safefile/format`, "utf8")).version, 4);
+    assert.equal(JSON.parse(readFileSync(`${root}/.safefile/format`, "utf8")).version, 5);
     for (const [file, texts] of Object.entries(CONTENTS)) {
       const { file: after } = await served.client.write(file, Buffer.from("more"));
       assert.equal(after?.revision, BigInt(texts.length + 1), file);

@@ -13,7 +13,7 @@ import { until } from "../../support/eventually.js";
 import { unreadableIn } from "../bad-sectors.js";
 import { stored } from "../verify/store.js";
 import { storeOf } from "./site.js";
-import { PINNED, type Revision, type Template } from "./template.js";
+import { IN_SNAPSHOT, PINNED, type Revision, type Template } from "./template.js";
 
 const WAIT_MS = 20_000;
 const nameOf = ({ path, revision }: Revision): string => `revision ${revision} of ${path}`;
@@ -124,6 +124,8 @@ export class PostRepairCheck {
     assert.deepEqual(paths.sort(), ["", "thin"]);
     const pinned = await client.getRevision(PINNED.path, PINNED.revision).catch(() => undefined);
     assert(pinned?.pinned !== false, "the pin is gone, and the repair does not say so");
+    const snapshot = await client.snapshots.get(IN_SNAPSHOT.name).catch(() => undefined);
+    if (!snapshot) assert.match(losses.map(({ text }) => text).join(), /1 of the snapshots/);
   }
 
   private async replaceAll(client: SafefileClient): Promise<void> {

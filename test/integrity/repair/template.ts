@@ -1,5 +1,6 @@
 /** A volume with every kind of file, made once by real replicas. Each case of the matrix begins with a copy of it. */
 
+import { longExcludes } from "../../history/catalog/fixture.js";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -21,6 +22,7 @@ import { clientOf, SETTINGS, Site, storeOf } from "./site.js";
 
 const WAIT_MS = 60_000;
 export const PINNED = { path: "thin/pinned", revision: 1 };
+export const IN_SNAPSHOT = { path: "old/kept", name: "kept" };
 /** A cold path, and a hot one, whose newest fencing tokens no record holds. */
 export const LOCKED = ["cold/locked", "hot/locked"] as const;
 
@@ -138,6 +140,7 @@ export class Template {
     }
     this.note("cold/deleted", await client.remove("cold/deleted"), undefined);
     await this.lock(client, LOCKED[0]);
+    await client.snapshots.create(IN_SNAPSHOT.path, IN_SNAPSHOT.name, { skipCapture: true, exclude: longExcludes("x") });
     await client.applyRetention();
     // Retention has removed the second revision.
     this.revisions.splice(

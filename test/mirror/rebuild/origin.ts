@@ -61,8 +61,12 @@ export class Origin {
 
   /** Serves the mirrored volume, or a rebuilt one with the same Redis and no mirror. */
   serve(root = this.root, more: Partial<Config> = {}): Promise<Served> {
+    return this.site(root, more).serve();
+  }
+
+  site(root = this.root, more: Partial<Config> = {}): Site {
     const mirror = root === this.root && { mirrorUrl: this.url, mirrorMs: DAY_MS };
-    return new Site(root, this.redisUrl, { ...PATIENT, packKeyFile: this.packKeyFile, ...mirror, ...more }).serve();
+    return new Site(root, this.redisUrl, { ...PATIENT, packKeyFile: this.packKeyFile, ...mirror, ...more });
   }
 
   async rebuild(

@@ -1,5 +1,6 @@
 /** Rebuilds of one encrypted volume that has every kind of entry and change. */
 
+import { SnapshotCatalog } from "../../../services/history/catalog/catalog.js";
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
@@ -165,9 +166,10 @@ test("--as-of brings back a state from before a prune, with its policies and sna
   const { root, manifest, timeMs } = await origin.rebuild({ asOf: new Date(seen.earlyMs).toISOString() });
   assert.deepEqual(await liveTreeOf(root), seen.early);
   assert.ok(timeMs <= seen.earlyMs);
-  assert.deepEqual(manifest.captures?.map(({ path }) => path).sort(), ["", "site"]);
+  const catalog = new SnapshotCatalog(manifest.catalog, { read: () => assert.fail("so few records need no table") });
+  assert.deepEqual(await Array.fromAsync(catalog.capturesAround(""), ({ path }) => path), ["", "site"]);
   assert.deepEqual(
-    [manifest.policies.map(({ path }) => path), manifest.snapshots?.map(({ name }) => name)],
+    [manifest.policies.map(({ path }) => path), await Array.fromAsync(catalog.snapshotsAfter(0), ({ name }) => name)],
     [[""], ["v1", "deleted-later"]],
   );
   await using served = await origin.serve(root);
@@ -182,8 +184,13 @@ test("--snapshot gives its tree the snapshot's revisions, and all other paths th
   assert.deepEqual(onlyWhere(tree, ofSnapshot), onlyWhere(seen.atSnapshot, ofSnapshot));
   const others = /^(?!site)|^site\/cache/;
   assert.deepEqual(onlyWhere(tree, others), onlyWhere(seen.last, others));
+});
 
-  const deleted = await origin.rebuild({ snapshot: "deleted-later", path: "bulk" });
+test("a snapshot that was deleted takes an older state only with the --as-of that the refusal prints", async () => {
+  const wanted = { snapshot: "deleted-later", path: "bulk" };
+  const refusal = await origin.rebuild(wanted).then(() => "", String);
+  const [, asOf] = /was deleted or has expired .* --as-of (\S+) takes the last state/.exec(refusal) ?? assert.fail(refusal);
+  const deleted = await origin.rebuild({ ...wanted, asOf });
   assert.deepEqual(await liveTreeOf(deleted.root), onlyWhere(seen.early, /^bulk/));
 });
 
@@ -210,7 +217,7 @@ test("a rebuild that is refused names the cause, and leaves the directory as it 
     [{ from: `${origin.url}/audit` }, /holds no state/],
     [{ asOf: "2026-02-30T00:00:00Z" }, /There is no 30 February/],
     [{ asOf: "30d" }, /no state from before .*; its oldest is of /],
-    [{ snapshot: "v2" }, /a snapshot "v2"\. They have v1, deleted-later\./],
+    [{ snapshot: "v2" }, /a snapshot "v2"\. The newest has v1\./],
     [{ snapshot: "v1", path: "old" }, /is of "site", and has nothing of "old"/],
     [{ path: "a/../b" }, /--path "a\/..\/b" has a component "\.\."/],
   ] as const)

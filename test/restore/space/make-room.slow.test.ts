@@ -1,4 +1,5 @@
 /** What `--make-room` drops, and what it never does. The volume only reports little space, so no root is needed. */
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
@@ -148,7 +149,7 @@ test("stored damage goes, also at a path that is gone, and its restore point say
   assertBack();
   assert.deepEqual([await isKept("a", 1), await isKept("a", 2), await isKept("gone", 1)], [true, false, false]);
   assert.deepEqual(
-    (await core.history.snapshots()).map(({ leftOut }) => leftOut),
+    (await allSnapshots(core.history)).map(({ leftOut }) => leftOut),
     [0, 1],
   );
   await assertSoundStore(core);

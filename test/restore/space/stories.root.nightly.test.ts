@@ -1,4 +1,5 @@
 /** After any mix of work, damage and captures on a tight disk, a restore to the good state destroys and hides nothing. */
+import { allSnapshots } from "../../history/catalog/fixture.js";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
@@ -88,7 +89,7 @@ async function run(t: TestContext, seed: number): Promise<void> {
     assert(wrong.length === 0, `${what}: ${JSON.stringify(wrong.slice(0, 3))}\n${told.join("\n")}`);
   const alarms = await alarmsOf("share");
   check(alarms.length > 0 ? [] : [0], "no alarm opens");
-  const snapshots = await core.history.snapshots();
+  const snapshots = await allSnapshots(core.history);
   const snapshotOf = (name?: string) => snapshots.find((each) => each.name === name)!;
   const before = await contentsOf(core, root);
   const restore = restorerOf(core);
