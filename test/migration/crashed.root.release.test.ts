@@ -16,7 +16,7 @@ import { assertKept, Load } from "./load.js";
 const WRITES = 300;
 const LARGE = Buffer.from("large\n".repeat(20_000));
 
-for (const version of ["0.1.0", "0.2.0", "0.7.0"] as const)
+for (const version of ["0.1.0", "0.2.0", "0.7.0", "0.8.0"] as const)
   for (const losesPower of [false, true])
     test(`two replicas of ${version} ${losesPower ? "lose power" : "are killed"} under load, and the migration keeps each acknowledged write`, {
       timeout: 600_000,

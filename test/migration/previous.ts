@@ -8,7 +8,7 @@ export const WAITING = "waiting until the replicas of the earlier release have s
 
 /** The last release of an earlier format. `modules` of its repository are compiled with it. */
 export const previousRelease = async (cleanup: Cleanup, ...modules: string[]): Promise<string> =>
-  (await releasedVersion(cleanup, "0.7.0", modules)) ?? assert.fail("version 0.7.0 is built from the git history");
+  (await releasedVersion(cleanup, "0.8.0", modules)) ?? assert.fail("version 0.8.0 is built from the git history");
 
 /** Starts a replica of this version beside an old one, and resolves when its log says that it waits. */
 export async function startWaiting(options: ReplicaOptions) {

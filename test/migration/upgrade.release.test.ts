@@ -26,7 +26,7 @@ async function generateWith(main: string, volume: string): Promise<void> {
   await promisify(execFile)(process.execPath, ["--eval", `(async () => { ${script} })()`]);
 }
 
-test("three replicas of 0.7.0 are upgraded under load from its library, and no call fails", {
+test("three replicas of 0.8.0 are upgraded under load from its library, and no call fails", {
   timeout: 1_800_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);

@@ -30,7 +30,7 @@ async function oldSite(t: TestContext, settings: object = {}) {
   return { site, old, oldClient, format: () => readFileSync(`${volume}/.safefile/format`, "utf8") };
 }
 
-test("a new replica waits beside one of 0.7.0 and says why; then it migrates, and 0.7.0 refuses the volume", async (t) => {
+test("a new replica waits beside one of 0.8.0 and says why; then it migrates, and 0.8.0 refuses the volume", async (t) => {
   const { site, old, oldClient, format } = await oldSite(t);
   const formatBefore = format();
   const [address, probed] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
@@ -56,7 +56,7 @@ test("a new replica waits beside one of 0.7.0 and says why; then it migrates, an
   await assert.rejects(startReplica({ ...site, main }), /the volume has format 5.*start a newer version/);
 });
 
-test("a waiting replica ends at SIGTERM, and leaves the volume to 0.7.0", async (t) => {
+test("a waiting replica ends at SIGTERM, and leaves the volume to 0.8.0", async (t) => {
   const { site, old, format } = await oldSite(t);
   const formatBefore = format();
   const waiting = await startWaiting(site);
@@ -67,7 +67,7 @@ test("a waiting replica ends at SIGTERM, and leaves the volume to 0.7.0", async 
   assert.equal(format(), formatBefore);
 });
 
-test("I3: a frozen replica of 0.7.0 is taken for dead, and changes nothing when it wakes", async (t) => {
+test("I3: a frozen replica of 0.8.0 is taken for dead, and changes nothing when it wakes", async (t) => {
   const { site, old, oldClient } = await oldSite(t, { incarnationDeadMs: 3_000 });
   const waiting = await startWaiting(site);
   old.signal("SIGSTOP");
