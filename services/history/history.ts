@@ -210,7 +210,7 @@ export class History {
     if (countOf() < this.tinyPacksLeft + CROWD_MIN || !(await isOnDuty(this.dependencies))) return;
     // After a failure, too, the next attempt waits for further packs.
     this.tinyPacksLeft = countOf();
-    await this.maintain("packing and merging", signal, (run) =>
+    await this.maintain("merging of tiny packs", signal, (run) =>
       run.withRetries(() => run.shrink(undefined, false, (pack) => isTiny(pack) && isQuicklyMerged(pack))),
     );
     this.tinyPacksLeft = Math.min(this.tinyPacksLeft, countOf());

@@ -157,7 +157,7 @@ export const PERIODIC = {
     from: "serving",
     pace: "pause",
   },
-  "the merge of tiny packs": { does: "starts *packing and merging* on duty, after many captures or cuts", ...beat },
+  "the merge of tiny packs": { does: "starts *merging of tiny packs* on duty, after many captures or cuts", ...beat },
   "completion of the audit trail": { does: "adds the last changes of dead replicas", ...beat },
   "the check of Redis' settings": { does: "reports settings that can lose locks", ...beat, until: "close" },
   "the check of the clock": { does: "notices a jump, which holds back all expiry", ...beat },
@@ -229,10 +229,11 @@ export const PERIODIC = {
 const OF_THE_HISTORY = {
   packing: { does: "packs the journals for a snapshot, the mirror or a barrier", priority: "high" },
   "batch of a capture": { does: "adds one pack with the revisions of cold paths", priority: "high" },
+  "merging of tiny packs": { does: "shortens the manifest, which each of the two above writes", priority: "high" },
   prune: { does: "packs, then removes all that the policies do not keep", priority: "normal" },
   purge: { does: "removes revisions from every file of the store", priority: "normal" },
   "packing and merging": {
-    does: "frees space on a full volume, or merges the tables and tiny packs that many transactions or snapshots have added",
+    does: "frees space on a full volume, or merges the tables that many transactions have added",
     priority: "normal",
   },
   "repair of the store": { does: "writes a damaged pack or head table anew", priority: "normal" },
