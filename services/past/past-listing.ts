@@ -11,14 +11,14 @@ import { PackedHeads } from "./packed-heads.js";
 import { PastTree } from "./past-tree.js";
 import { hasEntries } from "./reader-walk.js";
 import { directoryState, isEntry, type PastState, pastStateOf, rootState } from "./state.js";
-import { type Child, positionIn, type TreeWalk } from "./tree-walk.js";
+import { positionIn, type TreeWalk } from "./tree-walk.js";
 
 /**
  * The smallest and the largest number of directory entries whose past states are looked up together. A normal listing
  * uses BATCH_MAX. A search for any one entry that existed in a directory, as proof that the directory existed, starts
  * with BATCH_MIN, because the first entry usually suffices.
  */
-const BATCH_MIN = 4;
+const BATCH_MIN = 1;
 const BATCH_MAX = 256;
 /**
  * Limits the search for proof that a directory existed. Once the search has met a path whose past state is unknown, it
@@ -102,53 +102,64 @@ export class PastListing {
     let isFound = isInDoubt || (from !== undefined && from.openDepth > 0);
     const top = await walk.nodeAt(walk.tree);
     const position = from && positionIn(walk.tree, Buffer.from(from.after, "latin1"));
-    const isRecursive = this.depthMax === Number.POSITIVE_INFINITY;
-    for await (const run of isRecursive
-      ? this.all(top, position)
-      : this.visit(top, await this.ownOf(top), 0, position)) {
+    for await (const run of this.visit(top, await this.ownOf(top), 0, position)) {
       isFound ||= run.some(({ states }) => states.some(({ path }) => path === walk.tree));
       yield run;
     }
     if (!isFound) throw new NothingThenError(walk.tree, captureNoteOn(this.point));
   }
 
-  /** Lists a whole tree. It need not decide where to descend, so its batches go across directories. */
-  private async *all(top: PathNode, position: readonly Buffer[] | undefined): AsyncGenerator<ListingStep[]> {
-    const run: ListingStep[] = [];
-    const way = position ? await this.walk.wayTo(top, position) : [top];
-    for (const [depth, node] of way.entries())
-      await this.arrive(run, node, await this.ownOf(node), depth, position !== undefined);
-    const topDepth = depthOf(top.path);
-    const below = hasEntries(top, this.reader) ? this.walk.below(top, position) : [];
-    for await (const batch of rebatched(below, BATCH_MAX)) {
-      const owns = await this.ownsOf(batch, false);
-      for (const [at, found] of batch.entries()) {
-        // An obstacle without bytes is a directory that cannot be listed, and stands for its entries.
-        const depth = depthOf(found.path) - topDepth + Number(isObstacle(found) && !found.bytes);
-        while ((this.open.at(-1)?.depth ?? -1) >= depth) run.push(await this.close());
-        if (isObstacle(found)) run.push(await this.obstacle(found, depth));
-        else if (this.open.length > 0 || isParent(found)) await this.arrive(run, found, owns[at], depth, false);
-        else run.push(this.stepAfter([], [], found.path, owns[at], depth, false));
-      }
-      yield run.splice(0);
-    }
-    while (this.open.length > 0) run.push(await this.close());
-    yield run;
-  }
-
+  /** Lists `node` and what lies below it. `position` has the components of a cursor below `node`. */
   private async *visit(
     node: PathNode,
     found: PastState | undefined,
     depth: number,
-    inside?: readonly Buffer[],
+    position?: readonly Buffer[],
   ): AsyncGenerator<ListingStep[]> {
     const run: ListingStep[] = [];
-    const next = await this.arrive(run, node, found, depth, inside !== undefined);
+    const next = await this.arrive(run, node, found, depth, position !== undefined);
     if (run.length > 0) yield run;
-    const isSearch = typeof next === "object" && depth === this.depthMax && inside === undefined;
+    const isSearch = typeof next === "object" && depth === this.depthMax && position === undefined;
     if (next && !(isSearch && (await this.heads.heldNothingBelow(node, this.point, this.reader.signal))))
-      yield* this.entries(node, depth + 1, inside);
+      yield* this.below(node, depth, position);
     if (this.open.at(-1) === next) yield [await this.close()];
+  }
+
+  /**
+   * Lists the descendants of `top`, which lies at `topDepth`, in batches that go across directories. It does not enter a
+   * directory at the depth limit: the state of that decides whether it needs a search, which is a walk of its own.
+   */
+  private async *below(
+    top: PathNode,
+    topDepth: number,
+    position: readonly Buffer[] = [],
+  ): AsyncGenerator<ListingStep[]> {
+    const { walk, open, depthMax } = this;
+    const isSearch = topDepth >= depthMax;
+    const isOver = () => isSearch && (open.length === 0 || open.at(-1)!.doubts! > DOUBTS_MAX);
+    const resumed = !isOver() && (await walk.resumedIn(top, position));
+    if (resumed) yield* this.visit(resumed, await this.ownOf(resumed), topDepth + 1, position.slice(1));
+    if (isOver()) return;
+    const offset = topDepth - depthOf(top.path);
+    const runs = walk.below(top, position.slice(0, 1), ({ path }) => depthOf(path) + offset !== depthMax);
+    const run: ListingStep[] = [];
+    for await (const batch of rebatched(runs, BATCH_MAX, isSearch ? BATCH_MIN : BATCH_MAX)) {
+      const owns = await this.ownsOf(batch, isSearch);
+      for (const [at, found] of batch.entries()) {
+        // An obstacle without bytes is a directory that cannot be listed, and stands for its entries.
+        const depth = depthOf(found.path) + offset + Number(isObstacle(found) && !found.bytes);
+        while ((open.at(-1)?.depth ?? -1) >= depth) run.push(await this.close());
+        if (isObstacle(found)) run.push(await this.obstacle(found, depth));
+        else if (depth === depthMax && isParent(found)) {
+          yield run.splice(0);
+          yield* this.visit(found, owns[at], depth);
+        } else if (open.length > 0 || isParent(found)) await this.arrive(run, found, owns[at], depth, false);
+        else run.push(this.stepAfter([], [], found.path, owns[at], depth, false));
+        if (isOver()) return yield run;
+      }
+      yield run.splice(0);
+    }
+    while ((open.at(-1)?.depth ?? -1) > topDepth) yield [await this.close()];
   }
 
   /** Adds the step of `node` to `run`, and says whether to enter it. Or it makes the node open, and returns that. */
@@ -183,36 +194,6 @@ export class PastListing {
     const { path, depth, own, doubts } = this.open.pop()!;
     const saysDoubt = doubts !== undefined && (depth === this.depthMax || depth === 0);
     return this.step(path, own ?? (saysDoubt ? { path, why: IN_DOUBT } : undefined), depth, false);
-  }
-
-  private async *entries(
-    directory: PathNode,
-    depth: number,
-    position?: readonly Buffer[],
-  ): AsyncGenerator<ListingStep[]> {
-    const isOver = () => depth > this.depthMax && (this.open.length === 0 || this.open.at(-1)!.doubts! > DOUBTS_MAX);
-    if (isOver()) return;
-    const children = this.walk.children(directory, position);
-    for (let count = depth > this.depthMax ? BATCH_MIN : BATCH_MAX; ; count = Math.min(BATCH_MAX, 2 * count)) {
-      const batch: Child[] = [];
-      let next = await children.next();
-      while (!next.done && batch.push(next.value) < count) next = await children.next();
-      const owns = await this.ownsOf(
-        batch.map(({ found }) => found),
-        depth > this.depthMax,
-      );
-      const run: ListingStep[] = [];
-      for (const [at, { found, inside }] of batch.entries()) {
-        if (isObstacle(found)) run.push(await this.obstacle(found, depth));
-        else if (inside || hasEntries(found, this.reader)) {
-          if (run.length > 0) yield run.splice(0);
-          yield* this.visit(found, owns[at], depth, inside);
-        } else run.push(await this.step(found.path, this.uncovered(owns[at]), depth, false));
-        if (isOver()) return yield run;
-      }
-      yield run;
-      if (next.done) return;
-    }
   }
 
   private async obstacle({ path, why, bytes }: WalkObstacle, depth: number): Promise<ListingStep> {

@@ -38,15 +38,6 @@ export interface WalkRequest {
 }
 
 /**
- * An entry of a directory. If a paged listing resumes somewhere below this entry, `inside` has the path components from
- * the entry down to the cursor.
- */
-export interface Child {
-  readonly found: PathNode | WalkObstacle;
-  readonly inside?: readonly Buffer[];
-}
-
-/**
  * Walks the union of the live tree and the paths that have revisions, in listing order. It holds only the ancestors of
  * its position in memory.
  *
@@ -84,9 +75,9 @@ export class TreeWalk {
   }
 
   /**
-   * The descendants of `directory` in pre-order, in batches. `position` is as in `children`. It descends only into the
-   * directories that both the filter and `enters` accept. A directory that cannot be listed comes as a node, and then
-   * as what the filter makes of it.
+   * The descendants of `directory` in pre-order, in batches. `position` has the path components of a cursor, relative to
+   * `directory`. It descends only into the directories that both the filter and `enters` accept. A directory that cannot
+   * be listed comes as a node, and then as what the filter makes of it.
    */
   async *below(
     directory: PathNode,
@@ -111,27 +102,8 @@ export class TreeWalk {
     }
   }
 
-  /**
-   * The entries of `directory` from a cursor on. `position` has the cursor's path components, relative to `directory`.
-   */
-  async *children(directory: PathNode, position: readonly Buffer[] = []): AsyncGenerator<Child> {
-    const resumed = await this.resumedIn(directory, position);
-    if (resumed) yield { found: resumed, inside: position.slice(1) };
-    for await (const entries of this.entriesIn(directory, position[0]))
-      for (const found of entries) if (isObstacle(found) || (await this.request.filter.shows(found))) yield { found };
-  }
-
-  /** `directory`, and the directories in it that contain the cursor, as far as the filter lets the walk enter them. */
-  async wayTo(directory: PathNode, position: readonly Buffer[]): Promise<PathNode[]> {
-    const resumed = (await this.request.filter.enters(directory, true)) && (await this.resumedIn(directory, position));
-    return [directory, ...(resumed ? await this.wayTo(resumed, position.slice(1)) : [])];
-  }
-
   /** The entry of `directory` that contains the cursor; undefined if the cursor does not lie below any entry. */
-  private async resumedIn(
-    directory: PathNode,
-    [name = NO_NAME, ...inside]: readonly Buffer[],
-  ): Promise<PathNode | undefined> {
+  async resumedIn(directory: PathNode, [name = NO_NAME, ...inside]: readonly Buffer[]): Promise<PathNode | undefined> {
     const path = `${prefixOf(directory.path)}${name}` as FilePath;
     if (inside.length === 0 || !isUtf8(name) || problemOfPath(path)) return undefined;
     return (await this.request.filter.shows(liveNode(path, "directory"))) ? await this.nodeAt(path) : undefined;

@@ -39,12 +39,17 @@ export async function collected<Item>(batches: AsyncIterable<readonly Item[]>): 
   return all;
 }
 
-/** Yields the items of `runs` in order, `count` at a time. Only the last batch may have fewer, and none is empty. */
-export async function* rebatched<Item>(runs: Items<readonly Item[]>, count: number): AsyncGenerator<Item[]> {
+/** Yields the items of `runs` in order, in batches that double from `countMin` to `countMax`. None is empty. */
+export async function* rebatched<Item>(
+  runs: Items<readonly Item[]>,
+  countMax: number,
+  countMin = countMax,
+): AsyncGenerator<Item[]> {
   const pending: Item[] = [];
+  let count = countMin;
   for await (const run of runs) {
     pending.push(...run);
-    while (pending.length >= count) yield pending.splice(0, count);
+    for (; pending.length >= count; count = Math.min(countMax, 2 * count)) yield pending.splice(0, count);
   }
   if (pending.length > 0) yield pending;
 }
