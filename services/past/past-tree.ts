@@ -31,7 +31,7 @@ import { NO_HISTORY, orThrow, revisionAt, revisionsAt } from "./revisions-at.js"
 import type { Skips } from "./scope-walk.js";
 import { type ScopeRequest, scopeWalk } from "./scope-walk.js";
 import { storedRights } from "./stored-rights.js";
-import { unchangedSince } from "./unchanged-paths.js";
+import { UnchangedPaths } from "./unchanged-paths.js";
 
 export const WRITTEN_LATER =
   "was written by another program later, so what it held and whether it existed then is not known";
@@ -106,13 +106,14 @@ export class PastTree {
     this.parents?.copy(scope.path);
     this.leftOut = await leftOutIn(scope.path, point);
     if (!scope.tree) return yield await this.of([scope.path as FilePath]);
-    const isCovered = isInPlace && point && (snapshot || point.captures);
-    const unchangedAmong = isCovered ? await unchangedSince(parts, point) : undefined;
+    // A caller with `skips` has proven what can be proven.
+    const isCovered = isInPlace && !skips && point && (snapshot || point.captures);
+    const proofs = isCovered ? await UnchangedPaths.since(parts, point) : undefined;
     const walk = scopeWalk(parts, this.directories, { scope, point, isInPlace, leftOut: this.leftOut, onPath, skips });
     yield* mapBatches(rebatched(walk, PATHS_MAX), async (batch) => {
       const nodes = batch.filter((each): each is PathNode => !isObstacle(each));
-      const wholes = unchangedAmong ? await this.wholesOf(nodes) : [];
-      const unchanged = await unchangedAmong?.(nodes.filter(({ path }, at) => this.hasSeen(wholes[at], path)));
+      const wholes = proofs ? await this.wholesOf(nodes) : [];
+      const unchanged = await proofs?.answersFor(nodes.filter(({ path }, at) => this.hasSeen(wholes[at], path)));
       const answers = (await this.ofWalked(nodes.filter((node) => !unchanged?.has(node)))).values();
       return batch.map((each) =>
         isObstacle(each) ? unknownAt(each) : (unchanged?.get(each) ?? answers.next().value!),

@@ -46,4 +46,12 @@ export const BULK_PLANTS: readonly Plant[] = [
     suite: "bulk reads",
     says: /deep-equal/,
   },
+  {
+    name: "a directory counts as unchanged by a ctime that follows the snapshot",
+    file: "services/past/unchanged-paths.js",
+    text: "return isOlder;",
+    planted: "return true;",
+    suite: "short plans",
+    says: /the new file stays/,
+  },
 ];

@@ -51,6 +51,7 @@ export const SUITES = {
   "torn groups": { file: "test/storage/recovery/groups.slow.test.js", env: {}, only: "3 of 3", isInProcess: true },
   "make room": { file: "test/restore/space/make-room.slow.test.js", env: {}, only: "never", isInProcess: true },
   "job logs": { file: "test/restore/recorder.test.js", env: {}, isInProcess: true },
+  "short plans": { file: "test/restore/short-plans.slow.test.js", env: {}, only: "a later capture", isInProcess: true },
   "recent past": { file: "test/past/recent-past.nightly.test.js", env: {}, isInProcess: true },
   checkpoints: { file: "test/storage/recovery/checkpoint-order.slow.test.js", env: {}, isInProcess: true },
   "cold races": { file: "test/history/cold/races.slow.test.js", env: {}, isInProcess: true },

@@ -105,6 +105,26 @@ test("I16: a file that was deleted before the snapshot, and is there again, is e
   assert(plan.some((step) => step.includes('"DELETED"') && step.includes('"t/a/b/1"')));
 });
 
+test("I16: a later capture that excludes a new file does not hide it from the restore", async (t) => {
+  const { root, core } = await site(t);
+  const directory = `${root}/t/a/b`;
+  // With the same mtime, a capture renews the directory's head and makes no revision.
+  const captureWith = async (exclude: string[]) => {
+    fs.utimesSync(directory, 1_000, 1_000);
+    await settle(root);
+    assert.deepEqual(await capture(core, "t", { exclude }), []);
+  };
+  await captureWith([]);
+  const snapshot = await snap(core, "later");
+  plant(directory, { "new.tmp": "new" });
+  await captureWith(["**/*.tmp"]);
+  const plan = await planOf(core, snapshot);
+  assert(
+    plan.some((step) => step.includes('"DELETED"') && step.includes('"t/a/b/new.tmp"')),
+    "the new file stays",
+  );
+});
+
 test("I13: the files of a missing directory that the caller may not make are planned the long way", async (t) => {
   const { root, core, snapshot } = await site(t);
   fs.rmSync(`${root}/t/a`, { recursive: true });

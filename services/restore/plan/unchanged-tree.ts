@@ -6,25 +6,23 @@ import type { Snapshot } from "../../model/snapshot.js";
 import { isWhole } from "../../model/snapshot.js";
 import type { PathNode } from "../../past/directory-merge.js";
 import { packedPager } from "../../past/known-pages.js";
-import { untouchedAmong } from "../../past/live-stats.js";
-import { PackedHeads } from "../../past/packed-heads.js";
 import type { Skips } from "../../past/scope-walk.js";
+import { UnchangedPaths } from "../../past/unchanged-paths.js";
 import { globsOf, omitsAny } from "../../read/query/snapshot-scope.js";
 import type { Point } from "../../read/query/timeline.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { etagOf } from "../../storage/protocol/heads.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import type { SpillMap } from "../../volume/spill/spill-map.js";
-import type { Stat } from "../../volume/volume.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { kindOf } from "../kinds.js";
 import type { RestoreRequest } from "../request.js";
 import type { RestoreStep } from "../step.js";
 
 /**
- * Proves the entries of a tree unchanged since a snapshot by their head rows and stats alone, so that a restore in place
- * plans only the others. A directory with the inode and ctime of its head has the same permissions and names. So the
- * restore reads neither its record nor, unless something in it has changed, its entries.
+ * Asks `UnchangedPaths` about a whole tree before the walk, so that a restore of a snapshot in place plans only the
+ * other entries. An unchanged directory has the same permissions and names. So the restore reads neither its record
+ * nor, unless something in it has changed, its entries.
  */
 export class UnchangedTree implements Skips, Disposable {
   /** The paths with a row that are not proven, and the proven directories above them. */
@@ -53,8 +51,7 @@ export class UnchangedTree implements Skips, Disposable {
   /** Yields the steps of the proven entries. Read them all before the walk begins. */
   async *steps(onPath: () => void): AsyncGenerator<RestoreStep[]> {
     const { dependencies, top, point } = this;
-    const heads = new PackedHeads(dependencies);
-    await heads.prepare([undefined]);
+    const proofs = await UnchangedPaths.since(dependencies, point);
     const globs = omitsAny(point.snapshot) ? globsOf(point.snapshot) : undefined;
     const pageAfter = await packedPager(dependencies.archive, top);
     for (let after: string = top, isLast = false; !isLast; ) {
@@ -66,15 +63,14 @@ export class UnchangedTree implements Skips, Disposable {
         hasBelow: false,
         isManaged: true,
       }));
-      const valid = await heads.validAt(nodes, [point, undefined]);
-      const stats = await untouchedAmong(dependencies.volume, valid, false);
+      const unchanged = await proofs.among(nodes, false);
       const steps: RestoreStep[] = [];
       for (const node of nodes) {
-        const [head, stat] = [valid.get(node), stats.get(node)];
+        const head = unchanged.get(node)?.head;
         const isOld = head !== undefined && head.timeMs <= point.snapshot.timeMs;
         // The walk shows it if it finds an entry there.
         if (isOld && head.type === "nothing") continue;
-        if (isOld && stat && this.isPlain(head, stat) && (!globs || (await globs.selects(node.path)))) {
+        if (isOld && (!globs || (await globs.selects(node.path)))) {
           onPath();
           steps.push(stepOf(head));
         } else await this.note(node.path);
@@ -96,15 +92,6 @@ export class UnchangedTree implements Skips, Disposable {
 
   [Symbol.dispose](): void {
     this.open[Symbol.dispose]();
-  }
-
-  /**
-   * Only the record tells the other names of a hard link. A later capture with other excludes may have renewed the
-   * ctime of a directory without seeing all its names.
-   */
-  private isPlain({ type, isLinked, isUnsteady, ctimeNs }: HeadEntry, { links }: Stat): boolean {
-    if (type === "directory") return Number(ctimeNs / 1_000_000n) < this.point.snapshot.timeMs;
-    return links === 1 && !isLinked && !isUnsteady;
   }
 
   private async note(path: FilePath): Promise<void> {
