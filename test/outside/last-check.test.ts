@@ -59,6 +59,31 @@ test("I4: a patch is refused for a file that never rests", async (t) => {
   assert.equal(fs.readFileSync(`${world.root}/${PATH}`, "utf8"), "old+++");
 });
 
+test("I4: a publisher that never finds the file to hold does not replace it", async (t) => {
+  const world = await World.start(t);
+  const file = `${world.root}/${PATH}`;
+  // The editor has moved its file away at each look, and has saved a new one before the next call.
+  const hold: Tamper["hold"] = async (real, name) => {
+    if (!name.at.endsWith(`/${PATH}`)) return await real.hold(name);
+    fs.rmSync(file);
+    const held = await real.hold(name);
+    fs.writeFileSync(file, "saved");
+    return held;
+  };
+  const tamper: Tamper = { hold };
+  const core = await world.core({ tamper });
+  const keptSince = watchKept(t, world.root, core);
+  fs.writeFileSync(file, "old");
+  await assert.rejects(submit(core, { intents: [], large: writing({ [PATH]: "new" }) }, ""), {
+    reason: "NOT_PUBLISHED",
+  });
+  assert.equal(fs.readFileSync(file, "utf8"), "saved");
+  delete tamper.hold;
+  await core.large.resolveAbandoned(() => undefined);
+  assert.notEqual(fs.readFileSync(file, "utf8"), "saved");
+  assert.deepEqual(keptSince(), ["saved"]);
+});
+
 test("I4: a save by rename is kept if it comes after a commit point, right before the job that publishes", async (t) => {
   const world = await World.start(t);
   const tamper: Tamper = {};

@@ -16,7 +16,7 @@ import { lastNameOf } from "../../storage/protocol/deleted-files.js";
 import { type DoubtError, keepFound, SetAsideError } from "../../storage/protocol/found.js";
 import { dateMoved } from "../../storage/protocol/moved-files.js";
 import { removeTree } from "../../storage/protocol/names.js";
-import { placeNew, replaceHeld } from "../../storage/protocol/replacement.js";
+import { busyError, placeNew, replaceHeld } from "../../storage/protocol/replacement.js";
 import { VolumeFiller } from "../../volume/fill/filler.js";
 import {
   codeOf,
@@ -305,7 +305,7 @@ export class TreePublication {
       await this.merge(staged, path, seen === "free" ? seen : "");
       if (!(await this.isStaged(source))) return;
     }
-    throw Object.assign(new Error("EBUSY: another program changes it again and again"), { code: "EBUSY" });
+    throw busyError();
   }
 
   /** Moves a file or link to `live`, where `there` was found. False if another program has taken a free path. */

@@ -11,10 +11,16 @@ import { digestOf } from "../objects/store.js";
 import { type Expected, isAsExpected } from "./expected.js";
 import { keepFound } from "./found.js";
 import { ignoreDamage } from "./heads.js";
-import { placeNew, type Replacement, replaceHeld, replaceUnknown, reportKept } from "./replacement.js";
+import {
+  ATTEMPTS_MAX,
+  busyError,
+  placeNew,
+  type Replacement,
+  replaceHeld,
+  replaceUnknown,
+  reportKept,
+} from "./replacement.js";
 
-/** How often another program may create and remove the file between two calls. */
-const ATTEMPTS_MAX = 16;
 const COMPARED_MAX = 1_000;
 
 /**
@@ -61,7 +67,7 @@ export class OutsideFiles {
       if (now && isUnwritten(before, now)) return await replaceHeld(replacement, staged, live, before);
       if (isOutside) return await replaceUnknown(replacement, staged, live, before);
     }
-    throw Object.assign(new Error("EBUSY: another program changes it again and again"), { code: "EBUSY" });
+    throw busyError();
   }
 
   /**

@@ -34,7 +34,11 @@ export interface Replacement {
 }
 
 /** How often another program may create and remove the file between two calls. */
-const VACANCIES_MAX = 16;
+export const ATTEMPTS_MAX = 16;
+
+/** Ends a publication after `ATTEMPTS_MAX`. The change stays committed and staged, and is published later. */
+export const busyError = (): Error =>
+  Object.assign(new Error("EBUSY: another program changes it again and again"), { code: "EBUSY" });
 
 /** A unique name: a failed attempt removes its own, and must not remove that of a concurrent one. */
 const keptName = (path: FilePath): string => `${FOUND}/${ulid()}.${pathHash(path)}`;
@@ -63,7 +67,8 @@ export async function replaceHeld(replacement: Replacement, staged: Name, live: 
   const { volume, operation } = replacement;
   let found = await hold(volume, live, operation);
   // Some editors move the old file away before they create the new one.
-  for (let left = VACANCIES_MAX; !found && volume.kind === "local" && left > 0; left--) {
+  for (let attempt = 0; !found && volume.kind === "local"; attempt++) {
+    if (attempt === ATTEMPTS_MAX) throw busyError();
     if (await placeNew(volume, staged, live)) return;
     found = await hold(volume, live, operation);
   }
