@@ -15,7 +15,7 @@ import type { TreeLease } from "../locks/leases/tree-lease.js";
 import { eachOf } from "../model/async/each.js";
 import { forEachInSlices, inSlices } from "../model/async/event-loop.js";
 import { SingleFlight } from "../model/async/serial.js";
-import { abandoning } from "../model/async/waiting.js";
+import { waitFor } from "../model/async/waiting.js";
 import { sameBytes } from "../model/content.js";
 import { type LargeChange, type Load, NAMED_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import { type OperationId, partsOf } from "../model/operation.js";
@@ -45,7 +45,7 @@ import { ContentSources } from "./sources.js";
 import { Staging } from "./staging.js";
 import { TreeSurvey } from "./survey.js";
 import { TargetDirectories } from "./target-directories.js";
-import { hasUnpackedBase } from "./unpacked-bases.js";
+import { hasUnpackedBase, namedBasesOf } from "./unpacked-bases.js";
 
 /**
  * The number of head tables (indexes of each path's newest revision) above which a transaction first waits for a
@@ -75,6 +75,21 @@ export class LargeTransactions {
    */
   async areCold(paths: readonly FilePath[]): Promise<boolean> {
     return (await hotAmong(this.dependencies.volume, paths)).size === 0;
+  }
+
+  /**
+   * Runs the compaction that a transaction with these delta `bases` needs first, if any. Returns false if that takes
+   * longer than `msMax`, as it may behind a prune. The compaction then goes on.
+   */
+  async compactFor(bases: Iterable<FilePath>, signal: AbortSignal, msMax = Infinity): Promise<boolean> {
+    const { history, archive } = this.dependencies;
+    const hasManyTables = (archive.manifests.known.manifest.heads?.length ?? 0) > TABLES_MAX;
+    if (!hasManyTables && !(await hasUnpackedBase(this.dependencies, bases, signal))) return true;
+    const warn = (error: unknown) => this.dependencies.warn("compaction failed; it is tried again", error);
+    const merged = this.merging.run(() => history.compact({ isQuick: true }).catch(warn));
+    const isDone = await waitFor(merged, msMax, signal);
+    signal.throwIfAborted();
+    return isDone;
   }
 
   /** Runs one attempt. With `isForced`, it replaces files that other programs change meanwhile. */
@@ -173,7 +188,7 @@ export class LargeTransactions {
 
   /** Runs the checks that need no lease. If the request has already committed, returns its original receipt. */
   private async validate(operation: Operation, change: LargeChange): Promise<Receipt | undefined> {
-    const { history, archive, batons, contents } = this.dependencies;
+    const { batons, contents } = this.dependencies;
     const { signal } = operation;
     if (operation.validateOnly) return undefined;
     await batons.cold.waiting();
@@ -189,12 +204,7 @@ export class LargeTransactions {
       // only later, when the file is staged.
       await contents?.rules.at(path)?.check({ sha256, sizeBytes, isStable: false, read }, operation);
     });
-    const hasManyTables = (archive.manifests.known.manifest.heads?.length ?? 0) > TABLES_MAX;
-    if (hasManyTables || (await hasUnpackedBase(this.dependencies, change.intents, signal))) {
-      const warn = (error: unknown) => this.dependencies.warn("compaction failed; it is tried again", error);
-      const merged = this.merging.run(() => history.compact({ isQuick: true }).catch(warn));
-      await abandoning(merged, signal);
-    }
+    await this.compactFor(namedBasesOf(change.intents), signal);
     return undefined;
   }
 

@@ -10,15 +10,15 @@ import type { TreeDependencies } from "./dependencies.js";
 const HASHED_MAX = 5_000;
 
 /**
- * Whether a path that the caller has named as a delta base has its newest revision only in a journal, as after a recent
- * upload. A large transaction writes packs, whose deltas can refer only to other packs.
+ * Whether one of these delta bases has its newest revision only in a journal, as after a recent upload. A large
+ * transaction writes packs, whose deltas can refer only to other packs.
  */
 export async function hasUnpackedBase(
   { volume, archive, revisions }: TreeDependencies,
-  intents: readonly TreeIntent[],
+  bases: Iterable<FilePath>,
   signal: AbortSignal,
 ): Promise<boolean> {
-  for await (const paths of batchesOf(namedBasesOf(intents), HASHED_MAX))
+  for await (const paths of batchesOf(bases, HASHED_MAX))
     for (const path of await hotAmong(volume, paths)) {
       signal.throwIfAborted();
       const head = await revisions.head(path).catch(ignoreDamage);
@@ -28,9 +28,8 @@ export async function hasUnpackedBase(
   return false;
 }
 
-function* namedBasesOf(intents: readonly TreeIntent[]): Generator<FilePath> {
-  for (const { deltaBasePath, source } of intents) {
-    const isLarge = source?.from === "copy" || (source?.from === "sent" && source.sizeBytes > WHOLE_BYTES_MAX);
-    if (deltaBasePath && isLarge) yield deltaBasePath;
-  }
+/** The delta bases that the caller has named for its uploads. */
+export function* namedBasesOf(intents: readonly TreeIntent[]): Generator<FilePath> {
+  for (const { deltaBasePath, source } of intents)
+    if (deltaBasePath && source?.from === "sent" && source.sizeBytes > WHOLE_BYTES_MAX) yield deltaBasePath;
 }

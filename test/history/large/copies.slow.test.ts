@@ -29,7 +29,8 @@ test("I4: the copy of a patched file is not stored whole, and outlasts the purge
   // A copy does not wait for a lock on its source.
   const other = connect(cleanup, replica).client;
   const lock = await other.locks.acquire({ path: "source" });
-  // The first copy finds the patch in a journal, and the second one in a pack.
+  // A copy waits only briefly for the compaction of its source. A prune packs it, too.
+  assert.equal((await safefile(["prune"], { address: replica.address })).code, 0);
   for (const target of ["copies/first", "second"]) {
     const requestId = target.replace("/", ".");
     const { file, revision } = await client.copy("source", target, { requestId });
