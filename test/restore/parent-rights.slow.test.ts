@@ -262,6 +262,11 @@ test("a migrated volume records the directories that exist, and others come back
   const { items } = await run(client, { path: "later", tree: true, point, targetPath: "open" });
   assert.deepEqual([modeOf(`${root}/open/tree`), modeOf(`${root}/open/tree/x`)], ["755", "600"]);
   assert(items.find(({ path }) => path === "open/tree/x")?.narrowed);
+  const again = async () => (await run(client, { path: "later", tree: true, point, targetPath: "open" })).lines;
+  assert(!(await again()).includes("RESTORED open/tree/x"), "the narrowed file is restored again");
+  fs.chmodSync(`${root}/open/tree`, 0o700);
+  assert((await again()).includes("RESTORED open/tree/x"));
+  assert.equal(modeOf(`${root}/open/tree/x`), "644");
   const { warnings } = await client.undelete("later/tree/x");
   assert.match(warnings.join(), /^later\/tree is closed to other users/);
   assert.equal(modeOf(`${root}/later/tree`), "700");

@@ -1,5 +1,6 @@
 import { allOf } from "../../model/async/each.js";
 import { asHint } from "../../model/async/hint.js";
+import { withMode } from "../../model/attributes/acl.js";
 import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import { isNoWider } from "../../model/attributes/directory-access.js";
 import {
@@ -19,6 +20,7 @@ import { hasContent, sameTarget } from "../../model/link.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { FoundDirectories } from "../../past/found-directories.js";
 import type { SourceRevision } from "../../past/past-content.js";
+import { LiveAudiences } from "../../read/query/live-audiences.js";
 import { digestOf } from "../../storage/objects/store.js";
 import { isGroupLost } from "../../volume/capabilities.js";
 import { volumeUser } from "../../volume/user.js";
@@ -29,6 +31,7 @@ import { hasRights } from "../directory.js";
 import type { RestoreIntents } from "../intents.js";
 import type { RestoreJob } from "../job.js";
 import { kindOf } from "../kinds.js";
+import { Arrivals } from "../privacy/arrivals.js";
 import { REOPENED, reopens } from "../reopening.js";
 import { failed, left, marked, type RestoreStep, type StepChange, seenOf, unowned } from "../step.js";
 import type { HardLinks } from "./hard-links.js";
@@ -39,6 +42,8 @@ const SINCE_START =
 
 /** Compares what a path should hold with what it holds, and applies the overwrite policy. Changes nothing. */
 export class RestoreComparison {
+  private readonly arrivals: Arrivals;
+
   constructor(
     private readonly dependencies: RestoreDependencies,
     private readonly job: RestoreJob,
@@ -48,7 +53,9 @@ export class RestoreComparison {
     private readonly stop: AbortSignal,
     /** Without it, the planner adds `sourceAudiences` later. */
     private readonly audiencesOf?: (source: SourceRevision) => Promise<RestoreStep["sourceAudiences"]>,
-  ) {}
+  ) {
+    this.arrivals = new Arrivals(new LiveAudiences(dependencies.volume), intents, kindOf(job.request));
+  }
 
   async stepsOf(batch: readonly SelectedPath[]): Promise<RestoreStep[]> {
     // If the batch fails, each path is examined separately, so that an error affects only its own path.
@@ -194,13 +201,12 @@ export class RestoreComparison {
   }
 
   private async toward(source: SourceRevision, live: FileInfo | undefined, idle: RestoreStep): Promise<RestoreStep> {
-    const action = live ? await this.byPolicy(source, live) : "RESTORED";
+    const action = live ? await this.byPolicy(source, live, idle) : "RESTORED";
     if (action === "unowned") return unowned(idle);
     if (action !== "RESTORED") return { ...idle, action };
     const stripped = source.isStripped && { isStripped: source.isStripped };
     // A copy shows nothing new if the file that it replaces has the same bytes, and is no more private.
-    const isShown =
-      live?.sha256 && source.sha256 && sameBytes(live.sha256, source.sha256) && isNoWider(source.mode, live.mode);
+    const isShown = live && hasSameDigest(source, live) && isNoWider(source.mode, live.mode);
     const sourceAudiences = isShown && !kindOf(this.job.request).isInPlace ? [[]] : await this.audiencesOf?.(source);
     const opened = source.type === "file" && live?.type === "file" && widensMode(live.mode, source.mode);
     const step = {
@@ -215,6 +221,7 @@ export class RestoreComparison {
   private async byPolicy(
     source: SourceRevision,
     live: FileInfo,
+    idle: RestoreStep,
   ): Promise<"RESTORED" | "UNCHANGED" | "unowned" | "KEPT"> {
     const { overwrite } = this.job.request;
     if (overwrite === "never") return "KEPT";
@@ -223,7 +230,7 @@ export class RestoreComparison {
     const mayRead = this.dependencies.rights.allows(this.job, "read", live.path);
     if (!mayRead && overwrite === "if-newer") this.dependencies.rights.demand(this.job, "read", live.path);
     if (!mayRead) return "RESTORED";
-    const isSame = await this.isSame(source, live);
+    const isSame = await this.isSame({ ...source, mode: await this.givenMode(source, live, idle) }, live);
     if (isSame) return isSame === true ? "UNCHANGED" : isSame;
     if (overwrite === "if-changed" && (await this.hasBytes(source, live))) return "KEPT";
     const mtimeNs = source.mtimeNs ?? BigInt(source.timeMs) * 1_000_000n;
@@ -233,22 +240,43 @@ export class RestoreComparison {
   }
 
   /**
+   * The mode that the step would give the file, as far as the comparison with `live` needs it: `Arrivals` may narrow it.
+   * A restore of a tree in place may first close the directories, so there the live ones do not tell.
+   */
+  private async givenMode(source: SourceRevision, live: FileInfo, idle: RestoreStep): Promise<number> {
+    const { request } = this.job;
+    const mayBeNarrowed = live.mode !== source.mode && isNoWider(live.mode, source.mode);
+    if (!mayBeNarrowed || !hasSameDigest(source, live) || (request.tree && kindOf(request).isInPlace))
+      return source.mode;
+    const sourceAudiences = await this.audiencesOf?.(source);
+    if (!sourceAudiences) return source.mode;
+    const { change } = await this.arrivals.guard({
+      ...idle,
+      sourceAudiences,
+      change: this.changeTo(source, idle.path),
+    });
+    return change?.narrowedMode === live.mode ? live.mode : source.mode;
+  }
+
+  /**
    * Whether the live file already has the content and attributes that the restore would give it. Returns "unowned" if
    * only the owner or group differs, and the service lacks the privilege to restore that.
    */
   private async isSame(source: SourceRevision, live: FileInfo): Promise<boolean | "unowned"> {
-    const { sha256, mtimeNs = live.mtimeNs } = source;
+    const { mode, mtimeNs = live.mtimeNs } = source;
     const { keepTimes, archive } = this.job.request;
-    if (!sha256 || !live.sha256 || !sameBytes(sha256, live.sha256)) return false;
-    const hasMode = source.mode === live.mode;
-    if (!hasMode && (archive || live.externallyChanged || modeWithoutGroup(source.mode) !== live.mode)) return false;
+    if (!hasSameDigest(source, live)) return false;
+    const hasMode = mode === live.mode;
+    if (!hasMode && (archive || live.externallyChanged || modeWithoutGroup(mode) !== live.mode)) return false;
     if (source.type !== live.type) return false;
     if (keepTimes && !sameTime(mtimeNs, live.mtimeNs)) return false;
     if (archive) return await this.hasEntryAttributes(source, live);
     if (source.path === live.path && source.revision === live.revision) return hasMode;
-    const { content: then } = await this.intents.revision(source.path, source.revision, source.operation);
+    const { content } = await this.intents.revision(source.path, source.revision, source.operation);
     const { content: now } = await this.intents.revision(live.path as FilePath, live.revision, live.operation);
-    if (!then || !now) return false;
+    if (!content || !now) return false;
+    const then =
+      content.mode === mode ? content : { ...content, mode, acl: content.acl && withMode(content.acl, mode) };
     const found = completedBy(now, NO_ATTRIBUTES);
     // Privileges such as setuid bits are restored only at the file's original path, and only for its original owner.
     const restored = source.path === live.path ? allowedForOwner(then, now.owner) : withoutPrivileges(then);
@@ -306,6 +334,9 @@ export class RestoreComparison {
     return { kind, mode, rights, mtimeNs, operation, at, stamp, from: path === target ? undefined : path };
   }
 }
+
+const hasSameDigest = ({ sha256 }: SourceRevision, live: FileInfo): boolean =>
+  sha256 !== undefined && live.sha256 !== undefined && sameBytes(sha256, live.sha256);
 
 /** Compares mtimes with a tolerance, because a restored file may have got its mtime only to the microsecond. */
 const sameTime = (oneNs: bigint, otherNs: bigint): boolean => Math.abs(Number(oneNs - otherNs)) < 2_000;
