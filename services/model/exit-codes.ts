@@ -1,4 +1,6 @@
 export const EXIT_FAILED = 1;
+/** The work is done, but for what the output names. The command has the same code for that. */
+export const EXIT_PARTIAL = 7;
 /** EX_SOFTWARE of sysexits(3): the replica stopped because it could not uphold a guarantee; start it again. */
 export const EXIT_LEFT = 70;
 /**

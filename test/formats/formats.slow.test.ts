@@ -38,7 +38,8 @@ test("a volume of 0.2.0 is not migrated under a rule with *, which that release 
 
 async function rebuild(...words: string[]): Promise<void> {
   const { code, said } = await server("rebuild", ...words);
-  assert.equal(code, 0, said);
+  // Older releases have not recorded the rights of all directories.
+  assert.equal(code, /^closed: /m.test(said) ? 7 : 0, said);
 }
 
 const packsOf = (volume: string) =>

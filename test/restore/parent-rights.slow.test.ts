@@ -271,7 +271,8 @@ test("a migrated volume records the directories that exist, and others come back
   assert.match(warnings.join(), /^later\/tree is closed to other users/);
   assert.equal(modeOf(`${root}/later/tree`), "700");
 
-  const { said } = await server("rebuild", `${top}/rebuilt`, "--from", `file://${top}/mirror`);
+  const { code, said } = await server("rebuild", `${top}/rebuilt`, "--from", `file://${top}/mirror`);
+  assert.equal(code, 7, said);
   assert.match(said, /closed: "mirrored\/tree" is closed to other users/);
   assert.deepEqual([modeOf(`${top}/rebuilt`), modeOf(`${top}/rebuilt/mirrored/tree`)], ["700", "700"]);
 });

@@ -7,7 +7,7 @@ import { type RebuiltVolume, rebuild } from "../../mirror/rebuild/rebuild.js";
 import { many, type RebuildProgress, RebuildReport, sizeText, timeText } from "../../mirror/rebuild/report.js";
 import { otherWayOf, RebuildRefusedError, type RebuildRequest } from "../../mirror/rebuild/request.js";
 import { MirrorFileUnreadableError } from "../../mirror/stores/store.js";
-import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../../model/exit-codes.js";
+import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT, EXIT_PARTIAL } from "../../model/exit-codes.js";
 import { restoreCommand } from "../../model/repair-advice.js";
 import { isWhole } from "../../model/snapshot.js";
 import { FormatError } from "../../storage/protocol/format.js";
@@ -124,7 +124,7 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
     const otherWay = report.losses > 0 && otherWayOf(request).trim();
     if (otherWay) await print(stdout, `${otherWay} That needs another directory.`);
     await print(stdout, summaryOf(rebuilt, directory, report.losses, performance.now() - startMs).join("\n"));
-    if (typeof given !== "string") return report.losses > 0 ? EXIT_FAILED : 0;
+    if (typeof given !== "string") return report.losses > 0 ? EXIT_FAILED : rebuilt.unrecorded > 0 ? EXIT_PARTIAL : 0;
     const advice = "Give it to the replicas' user with `chown -Rh` before they start; do not rebuild again";
     await print(stderr, `.safefile still belongs to root. ${advice}. The cause: ${given}`);
     return EXIT_FAILED;
