@@ -18,6 +18,16 @@ export async function unless<T>(codes: readonly string[], call: Promise<T>): Pro
   }
 }
 
+/** As `unless`, for a synchronous call. */
+export function unlessCode<T>(codes: readonly string[], call: () => T): T | undefined {
+  try {
+    return call();
+  } catch (error) {
+    if (codes.includes(codeOf(error) ?? "")) return undefined;
+    throw error;
+  }
+}
+
 /**
  * As `unless`, for calls whose value does not matter: true when the call succeeded, false when it failed with one of
  * `codes`. A call that may throw at once is given as a function.

@@ -4,7 +4,7 @@ import { NO_ACL } from "../model/attributes/acl.js";
 import { type LiveAttributes, NO_ATTRIBUTES } from "../model/attributes/file-metadata.js";
 import { isSystemXattr, isTrivialNfs4Acl, NFS4_ACL } from "../model/attributes/xattrs.js";
 import { listXattrs, listXattrsSync, readXattr, readXattrSync, type XattrHolder } from "./native.js";
-import { codeOf, USER, unless, XATTR_BYTES_MAX } from "./volume.js";
+import { USER, unless, unlessCode, XATTR_BYTES_MAX } from "./volume.js";
 
 export const ACCESS_ACL_XATTR = "system.posix_acl_access";
 export const DEFAULT_ACL_XATTR = "system.posix_acl_default";
@@ -43,13 +43,13 @@ export async function xattrsAt(path: string, withUser = true): Promise<FoundXatt
 
 /** As `xattrsAt`, on this thread. */
 export function xattrsOfSync(holder: XattrHolder): FoundXattrs {
-  const names = ignoring(ABSENT, () => listXattrsSync(holder));
+  const names = unlessCode(ABSENT, () => listXattrsSync(holder));
   if (!names?.length) return NONE_FOUND;
   const found = new Collected();
   for (const name of names.filter(isStored))
     found.add(
       name,
-      ignoring(ignoredFor(name), () => readXattrSync(holder, name)),
+      unlessCode(ignoredFor(name), () => readXattrSync(holder, name)),
     );
   return found.all();
 }
@@ -66,15 +66,6 @@ export function tryXattrsOfSync(holder: XattrHolder): FoundXattrs | undefined {
 /** Whether new files get system attributes automatically, inferred from a directory that the service has made. */
 export const assignsXattrsIn = async (directory: number): Promise<boolean> =>
   (await listXattrs(`/proc/self/fd/${directory}/`).catch(() => [])).some(isSystemXattr);
-
-function ignoring<T>(codes: readonly string[], call: () => T): T | undefined {
-  try {
-    return call();
-  } catch (error) {
-    if (codes.includes(codeOf(error) ?? "")) return undefined;
-    throw error;
-  }
-}
 
 class Collected {
   private readonly user = { entries: [] as [string, Uint8Array][], leftBytes: XATTR_BYTES_MAX };

@@ -12,16 +12,9 @@ import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync, setXattrSync, type XattrHo
 import { NOT_GIVEN } from "../pool.js";
 import { CONTROL } from "../root.js";
 import { packStat } from "../stat.js";
-import {
-  durably,
-  readScratchSync,
-  releaseSync,
-  statOfSync,
-  unlessCode,
-  writeContentSync,
-} from "../thread/sync-calls.js";
+import { durably, readScratchSync, releaseSync, statOfSync, writeContentSync } from "../thread/sync-calls.js";
 import { timesOf } from "../times.js";
-import { type Attributes, codeOf, DurabilityError, type FileOwner, type Stat } from "../volume.js";
+import { type Attributes, codeOf, DurabilityError, type FileOwner, type Stat, unlessCode } from "../volume.js";
 import { earlyWritesOf, lateWritesOf, modeAfter, NOT_ALLOWED, type XattrWrite } from "../xattr-writes.js";
 import { ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR, tryXattrsOfSync } from "../xattrs.js";
 import { call, tryCall } from "./at-calls.js";

@@ -10,18 +10,8 @@ import { ABSENT_CODES, NOT_GIVEN, some } from "../pool.js";
 import { toAccess } from "../rights.js";
 import { toStat } from "../stat.js";
 import { setTimeSync } from "../times.js";
-import { codeOf, DurabilityError, type Inspected, type Stat } from "../volume.js";
+import { DurabilityError, type Inspected, type Stat, unlessCode } from "../volume.js";
 import { tryXattrsOfSync } from "../xattrs.js";
-
-/** Runs `call`; undefined if it fails with one of `codes`. */
-export function unlessCode<T>(codes: readonly string[], call: () => T): T | undefined {
-  try {
-    return call();
-  } catch (error) {
-    if (codes.includes(codeOf(error) ?? "")) return undefined;
-    throw error;
-  }
-}
 
 /** Runs a call whose failure may mean that written bytes are lost. Any error is rethrown as a DurabilityError. */
 export function durably(call: (fd: number) => void, fd: number): void {

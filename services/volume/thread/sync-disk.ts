@@ -16,7 +16,7 @@ import {
 import { onDisk, spelledNamesSync } from "../on-disk.js";
 import { type PackedAccess, packAccess } from "../packed-access.js";
 import { isUnchanged } from "../unchanged.js";
-import type { Direction, Inspected, Name, Stat, Writers } from "../volume.js";
+import { type Direction, type Inspected, type Name, type Stat, unlessCode, type Writers } from "../volume.js";
 import { holdSync, renameHeldSync } from "./held-rename.js";
 import { writersAtSync } from "./open-writers.js";
 import { isComplete, statAt } from "./survey.js";
@@ -28,7 +28,6 @@ import {
   releaseSync,
   statIfExistsSync,
   statOfSync,
-  unlessCode,
   withDirectorySync,
   writeContentSync,
 } from "./sync-calls.js";
