@@ -4,6 +4,7 @@ import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { storedHardLinkId } from "../model/hard-link.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
+import { DIRECTORY_INFO } from "../read/query/files.js";
 import { etagOfRevision } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
 import type { Volume } from "../volume/volume.js";
@@ -43,20 +44,11 @@ export const isEntry = (state: PastState | undefined): state is PastEntry => sta
 
 export const DENIED = "may not be read by the service";
 
-const PLAIN = {
-  sizeBytes: 0,
-  etag: "",
-  revision: 0,
-  operation: undefined,
-  sha256: undefined,
-  externallyChanged: false,
-};
-
 export function directoryState(path: FilePath | "", directory: SourceRevision | undefined): PastState {
   const { mode = CLOSED_MODE, mtimeNs, rights, timeMs = 0 } = directory ?? {};
   const known = rightsOf(rights);
   const owner = known?.owner;
-  const file = { ...PLAIN, path, type: "directory" as const, mode, mtimeNs: mtimeNs ?? 0n, owner };
+  const file = { ...DIRECTORY_INFO, path, mode, mtimeNs: mtimeNs ?? 0n, owner };
   return { path, file: { ...file, ...shownRightsOf(mode, known) }, timeMs, isDated: mtimeNs !== undefined, directory };
 }
 
