@@ -13,7 +13,7 @@ import type { PathNode } from "./directory-merge.js";
 const TRIP_PATHS = 256;
 
 /** The stat of `path`; undefined if it does not exist, or an ancestor is a link or a file. */
-export const statOf = (volume: Volume, path: FilePath): Promise<Stat | undefined> =>
+export const statOf = (volume: Pick<Volume, "peek">, path: FilePath): Promise<Stat | undefined> =>
   unless(["ENOENT", "ENOTDIR"], volume.peek(path)).catch(ignoreNotPlain);
 
 /**

@@ -1,9 +1,10 @@
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../model/cache-limit.js";
 import { type FilePath, parentOf } from "../model/paths/path.js";
-import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";
+import type { Stat, Volume } from "../volume/volume.js";
 import { TICK_MS } from "./directory-then.js";
 import { DIRECTORIES_MAX } from "./found-directories.js";
+import { statOf } from "./live-stats.js";
 
 const TICK_NS = BigInt(TICK_MS) * 1_000_000n;
 
@@ -33,9 +34,7 @@ export class MovedDirectories {
   }
 
   private statOf(path: string): Promise<Stat | undefined> {
-    const stat =
-      this.stats.get(path) ??
-      unless(["ENOENT", "ENOTDIR"], this.volume.peek((path || ".") as FilePath)).catch(ignoreNotPlain);
+    const stat = this.stats.get(path) ?? statOf(this.volume, (path || ".") as FilePath);
     this.stats.set(path, stat);
     return stat;
   }
