@@ -50,7 +50,6 @@ export const BAD_RESTORES: BadCase[] = [
   start("the path itself as target", restore({ ...tree, targetPath: "dir" }), "target_path"),
   start("a target below the whole volume", restore({ path: "", tree: true, targetPath: "copy" }), "target_path"),
   start("delete_extra for one file", restore({ deleteExtra: true }), "delete_extra"),
-  start("delete_extra with a target", restore({ ...tree, targetPath: "copy", deleteExtra: true }), "delete_extra"),
   start(
     "delete_extra with NEVER",
     restore({ ...tree, deleteExtra: true, overwritePolicy: OverwritePolicy.NEVER }),

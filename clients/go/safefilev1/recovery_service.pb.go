@@ -1563,7 +1563,9 @@ type StartRestoreRequest struct {
 	Exclude []string `protobuf:"bytes,8,rep,name=exclude,proto3" json:"exclude,omitempty"`
 	// Also deletes selected files and links that did not exist at the point, and at a snapshot such directories, too.
 	// Their contents stay as revisions. A file that another program created, and changed since the point, may have
-	// existed: it is left alone and reported as LEFT. Only with `tree`, and not with target_path or NEVER.
+	// existed: it is left alone and reported as LEFT. Only with `tree`, and not with NEVER.
+	// With target_path, it deletes below that path what `path` did not have at the point, whoever wrote it. That needs the
+	// rights `read` and `delete` there. It deletes nothing there unless `path` was a directory.
 	DeleteExtra bool `protobuf:"varint,9,opt,name=delete_extra,json=deleteExtra,proto3" json:"delete_extra,omitempty"`
 	// Restores to another place, and leaves `path` alone: the path for the file, or with `tree` for the directory.
 	// Missing parents are created. It must not lie below `path`, nor above it. Empty restores in place.

@@ -142,9 +142,14 @@ export function restore({ path, targetPath, tree, deleteExtra, makeRoom, point }
   }
   const target =
     targetPath === "" ? need("restore", path, "path", extent) : need("write", targetPath, "target_path", extent);
-  // With `deleteExtra`, require `delete` only on `path` itself. The job authorizes each deletion below it separately.
-  // Requiring it for the whole subtree would let a rule that protects one file block the whole restore.
-  const needs = [need("read", path, "path", extent), target, ...(deleteExtra ? [need("delete", path, "path")] : [])];
+  // With `deleteExtra`, require `delete` only on the top itself. The job authorizes each deletion below it separately.
+  // Requiring it for the whole subtree would let a rule that protects one file block the whole restore. The job names
+  // the extra entries of a target, so the caller must be allowed to read that.
+  const deletes =
+    targetPath === ""
+      ? [need("delete", path, "path")]
+      : [need("delete", targetPath, "target_path"), need("read", targetPath, "target_path", extent)];
+  const needs = [need("read", path, "path", extent), target, ...(deleteExtra ? deletes : [])];
   return makeRoom ? [need("administer", "", "make_room"), ...needs] : needs;
 }
 

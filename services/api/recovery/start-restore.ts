@@ -213,8 +213,8 @@ async function readRestore(
   const overwrite = readOverwrite(request.overwritePolicy);
   if (!tree && request.include.length > 0) refuse("include", "is allowed only with tree");
   if (!tree && request.exclude.length > 0) refuse("exclude", "is allowed only with tree");
-  if (request.deleteExtra && (!tree || target || overwrite === "never"))
-    refuse("delete_extra", "is allowed only with tree, and not with target_path or NEVER");
+  if (request.deleteExtra && (!tree || overwrite === "never"))
+    refuse("delete_extra", "is allowed only with tree, and not with NEVER");
   if (request.makeRoom && (target || request.point.case === "undo"))
     refuse("make_room", "is not allowed with target_path or undo");
   if (request.unsavedPaths.length > 0) refuse("unsaved_paths", "is allowed only with plan_id");

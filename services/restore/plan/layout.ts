@@ -15,7 +15,7 @@ import { waveOf } from "../run/waves.js";
 import { blank, failed, isFileState, left, type RestoreStep, type StepChange } from "../step.js";
 
 export const NOT_EMPTY = "it holds entries that stay";
-const OTHER_TYPE = "move it away, or restore in place with --delete-extra, which replaces an entry of another type";
+const OTHER_TYPE = "move it away, or restore with --delete-extra, which replaces an entry of another type";
 /** The parents of this many steps are prefetched together. */
 const LOOK_AHEAD = 1_000;
 

@@ -22,8 +22,8 @@ export async function leavingMovedIn(
   steps: Items<RestoreStep>,
   stop: AbortSignal,
 ): Promise<Items<RestoreStep>> {
-  const { snapshot, path: tree, deleteExtra } = job.request;
-  if (!deleteExtra || snapshot?.role?.is !== "good state" || !isBelow(tree, snapshot.path)) return steps;
+  const { snapshot, path: tree, deleteExtra, target } = job.request;
+  if (!deleteExtra || target || snapshot?.role?.is !== "good state" || !isBelow(tree, snapshot.path)) return steps;
   const replaced = inBatches(steps, async ({ path, change, seen }) => {
     stop.throwIfAborted();
     const live = change && isFileState(seen) && (await liveFileAt(dependencies.volume, path));

@@ -45,6 +45,7 @@ import { leavingMovedIn } from "./moved-in.js";
 import { Parents } from "./parents.js";
 import type { SelectedPath } from "./selection.js";
 import { Selection } from "./selection.js";
+import { TargetExtras } from "./target-extras.js";
 import { UnchangedTree } from "./unchanged-tree.js";
 
 interface Outline extends Omit<RestorePlan, "before"> {
@@ -137,8 +138,9 @@ export class Planner {
    * The undo of a specific job or operation checks each path instead.
    */
   private demandRead(): void {
-    const { path, tree, undo } = this.job.request;
+    const { path, tree, undo, target, deleteExtra } = this.job.request;
     if (!undo || undo.by === "labels") this.dependencies.rights.demand(this.job, "read", path, tree);
+    if (target && deleteExtra) this.dependencies.rights.demand(this.job, "read", target, tree);
   }
 
   /**
@@ -216,7 +218,11 @@ export class Planner {
     const onVanished = (path: FilePath) => this.stepless.push(path);
     const onExtra = (path: FilePath) => logs.noteExtra(path);
     const isErased = request.snapshot ? undefined : await erasedSince(dependencies.archive, point.timeMs);
-    const selecting = { ...request, deleteExtra: request.deleteExtra || deletesExtra };
+    const selecting = { ...request, deleteExtra: isInPlace && (request.deleteExtra || deletesExtra) };
+    using extras =
+      request.target && request.deleteExtra
+        ? new TargetExtras(dependencies, request, request.target, { past, point, isErased }, spill)
+        : undefined;
     const selection = new Selection(past, selecting, onVanished, onExtra, isErased);
     const sources = new SourceAudiences(dependencies);
     const directoriesThen = new PastDirectories(dependencies, past, point, sources.live);
@@ -232,12 +238,14 @@ export class Planner {
     for await (const batch of proven?.steps(this.onPath) ?? [])
       for (const step of batch) if (this.isListed(step)) await into.push(step);
     using missing = new MissingTree(this.directories, comparison, spill);
-    const paths = mapped(selection.run(this.onPath, proven), (batch) => {
+    const paths = mapped(selection.run(this.onPath, proven), async (batch) => {
+      await extras?.note(batch);
       for (const { source } of batch) if (source?.type === "directory") directoriesThen.note(source);
       return batch;
     });
     const compared = this.compare(plansMissing ? missing.rest(paths) : paths, comparison);
     await this.collect(selected, withoutNeeded(withoutCovered(spill, compared)));
+    if (extras) await this.collect(selected, this.compare(extras.run(this.directories, this.onPath), comparison));
     const wanted = await logs.addTo(selected, selection, comparison);
     const mayRead = (path: string): boolean => dependencies.rights.allows(job, "read", path);
     this.remarks = {
@@ -254,7 +262,8 @@ export class Planner {
       globs
         ? !(await globs.selects(directory))
         : isErased?.(directory) || ((await point.captures?.excludes(directory)) ?? false);
-    const mustStay = async (directory: FilePath) => isInPlace && (await isExcluded(directory));
+    const mustStay = async (directory: FilePath) =>
+      extras ? await isExcluded(extras.sourceOf(directory)) : isInPlace && (await isExcluded(directory));
     const allowed = await leavingMovedIn(dependencies, job, spill, wanted, this.stop);
     const steps = await this.arrange(allowed, { mayReplace: request.deleteExtra, parentOf, mustStay });
     if (!(await missing.isHeldBy(steps))) {

@@ -35,7 +35,7 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .addOption(include())
     .addOption(exclude())
     .addOption(excludeFrom())
-    .option("--delete-extra", "also delete files that did not exist then")
+    .option("--delete-extra", "also delete files that did not exist then; with --to, at that path")
     .addOption(
       new Option(
         "--rescue",

@@ -56,11 +56,8 @@ const PLANS_MAX = 3;
 /** `restore PATH` to a point in the past. */
 export async function restoreAt(context: CommandContext, typed: string, flags: RestoreFlags): Promise<void> {
   const { client, signal } = context;
-  if (flags.deleteExtra && (flags.to !== undefined || flags.overwrite === "never"))
-    throw new CliError(
-      "--delete-extra goes neither with --to nor with --overwrite never. Nothing was done.",
-      EXIT.usage,
-    );
+  if (flags.deleteExtra && flags.overwrite === "never")
+    throw new CliError("--delete-extra does not go with --overwrite never. Nothing was done.", EXIT.usage);
   const targetPath = flags.to === undefined ? "" : volumePath(flags.to);
   // Reject the root as a target, because the service would read its empty path as "restore in place".
   if (flags.to !== undefined && targetPath === "")

@@ -813,7 +813,9 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
   /**
    * Also deletes selected files and links that did not exist at the point, and at a snapshot such directories, too.
    * Their contents stay as revisions. A file that another program created, and changed since the point, may have
-   * existed: it is left alone and reported as LEFT. Only with `tree`, and not with target_path or NEVER.
+   * existed: it is left alone and reported as LEFT. Only with `tree`, and not with NEVER.
+   * With target_path, it deletes below that path what `path` did not have at the point, whoever wrote it. That needs the
+   * rights `read` and `delete` there. It deletes nothing there unless `path` was a directory.
    *
    * @generated from field: bool delete_extra = 9;
    */
