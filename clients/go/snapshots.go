@@ -3,6 +3,7 @@ package safefile
 import (
 	"cmp"
 	"context"
+	"iter"
 
 	"google.golang.org/grpc"
 
@@ -11,6 +12,9 @@ import (
 
 // How often the making of a snapshot goes on after a failure. Progress alone does not show that it can succeed.
 const snapshotBreaksMax = 8
+
+// The most snapshots that the service puts into a page.
+const snapshotPageSize = 1000
 
 // Snapshots are named states of trees. The path "" is the whole volume.
 type Snapshots struct {
@@ -55,11 +59,30 @@ func (s *Snapshots) Get(ctx context.Context, name string, options ...CallOption)
 	return answer.GetSnapshot(), err
 }
 
-// List returns the snapshots whose trees have the path or lie below it, oldest first.
+// List returns all snapshots whose trees have the path or lie below it, oldest first.
 func (s *Snapshots) List(ctx context.Context, path string, options ...CallOption) ([]*safefilev1.Snapshot, error) {
 	request := &safefilev1.ListSnapshotsRequest{Volume: settingsOf(s.client, options).volume, Path: path}
-	answer, err := s.stub.ListSnapshots(ctx, request)
-	return answer.GetSnapshots(), err
+	var all []*safefilev1.Snapshot
+	for snapshot, err := range s.Find(ctx, request) {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, snapshot)
+	}
+	return all, nil
+}
+
+// Find yields the snapshots that the request selects, as by Labels. It fetches each page when the one before is used
+// up, so you can stop early. The request may be nil.
+func (s *Snapshots) Find(
+	ctx context.Context, request *safefilev1.ListSnapshotsRequest,
+) iter.Seq2[*safefilev1.Snapshot, error] {
+	return pages(func(token string) ([]*safefilev1.Snapshot, string, error) {
+		page := inVolume(s.client, request)
+		page.PageSize, page.PageToken = cmp.Or(page.PageSize, snapshotPageSize), token
+		answer, err := s.stub.ListSnapshots(ctx, page)
+		return answer.GetSnapshots(), answer.GetNextPageToken(), err
+	})
 }
 
 // Delete deletes a snapshot and returns it. It fails with BACKUP_VERSION when there is none of that name.

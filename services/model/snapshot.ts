@@ -33,6 +33,8 @@ export interface Snapshot {
   /** Who made it; empty for a caller without a name. */
   readonly identity: string;
   readonly requestId: string;
+  /** What its creator finds it by. Never empty. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The number of files that changed while the capture read them. */
   readonly unsteady?: number | undefined;
   /**

@@ -6,7 +6,8 @@ import type { FilePath } from "../model/paths/path.js";
 import type { Point } from "../read/query/timeline.js";
 import { isDenied } from "../volume/denied.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, type PathNode, pathOf, type WalkObstacle } from "./directory-merge.js";
+import { DiffScope } from "./diff-scope.js";
+import { isObstacle, isParent, type PathNode, pathOf, type WalkObstacle } from "./directory-merge.js";
 import { OvertakenReadError } from "./errors.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
 import { untouchedAmong } from "./live-stats.js";
@@ -60,6 +61,7 @@ export class TreeDiff {
     tree: FilePath | "",
     private readonly points: readonly [base: Point | undefined, target: Point | undefined],
     private readonly reader: Reader,
+    private readonly scope = new DiffScope({ path: tree, include: [], exclude: [] }, tree),
   ) {
     this.walk = readerWalk(parts, tree, points, reader);
     this.heads = new PackedHeads(parts);
@@ -75,7 +77,8 @@ export class TreeDiff {
       throw new PathNotFoundError({ path });
     for (const point of this.points)
       for (const each of await leftOutIn(walk.tree, point))
-        if (this.reader.rights.mayRead(each)) this.leftOut.set(each, uncapturedAt(point));
+        if (this.reader.rights.mayRead(each) && (await this.scope.reaches(each)))
+          this.leftOut.set(each, uncapturedAt(point));
     if (top.path !== "") yield (await this.compareAll([top])).filter((each) => each !== undefined);
     if (hasEntries(top, this.reader)) yield* mapBatches(this.candidates(top), (batch) => this.compareAll(batch));
     // The remaining uncaptured paths were not walked: they have no history, and no longer exist.
@@ -92,7 +95,7 @@ export class TreeDiff {
     const top = await walk.nodeAt(walk.tree);
     yield* (await this.statesOf(this.readable([top]), point)).filter((each) => each !== undefined);
     if (!hasEntries(top, this.reader)) return;
-    for await (const batch of rebatched(walk.below(top), BATCH)) {
+    for await (const batch of rebatched(this.below(top), BATCH)) {
       const nodes = this.readable(batch);
       const states = await this.statesOf(nodes, point);
       yield* batch.flatMap((each) => (isObstacle(each) ? (each as PastState) : (states[nodes.indexOf(each)] ?? [])));
@@ -104,11 +107,31 @@ export class TreeDiff {
    * and would otherwise hold back finished results during a long series of unchanged paths.
    */
   private async *candidates(top: PathNode): AsyncGenerator<(PathNode | WalkObstacle)[]> {
-    for await (const walked of rebatched(this.walk.below(top), WALKED_MAX)) {
+    for await (const walked of rebatched(this.below(top), WALKED_MAX)) {
       const same = await this.sameAmong(this.readable(walked));
       const open = walked.filter((each) => isObstacle(each) || !same.has(each) || this.leftOut.has(each.path));
       do yield open.splice(0, BATCH);
       while (open.length > 0);
+    }
+  }
+
+  /**
+   * The walk, narrowed to the scope. `walk` itself must stay whole: a directory without a revision existed if it had any
+   * entry, also an excluded one.
+   */
+  private async *below(top: PathNode): AsyncGenerator<(PathNode | WalkObstacle)[]> {
+    const { walk, scope, reader } = this;
+    if (scope.hasAll) return yield* walk.below(top);
+    const isSelected = (found: PathNode | WalkObstacle) =>
+      isObstacle(found)
+        ? scope.reaches(found.path)
+        : reader.rights.mayRead(found.path) && scope.selects(found.path, isParent(found));
+    for await (const run of walk.below(top, [], ({ path }) => scope.enters(path))) {
+      const selected: (PathNode | WalkObstacle)[] = [];
+      for (const found of run)
+        if (await isSelected(found)) selected.push(found);
+        else if (!isObstacle(found) && !isParent(found)) this.leftOut.delete(found.path);
+      yield selected;
     }
   }
 
@@ -172,6 +195,8 @@ export class TreeDiff {
     target: PastState | undefined,
   ): Promise<TreeDifference | undefined> {
     const sides = { path, base: isEntry(base) ? base : undefined, target: isEntry(target) ? target : undefined };
+    const isDirectory = [base, target].every((each) => !each || (isEntry(each) && each.file.type === "directory"));
+    if (isDirectory && !(await this.scope.showsDirectory(path))) return undefined;
     const unknown = [base, target].find((each) => each && !isEntry(each));
     if (unknown && !isEntry(unknown)) return { ...sides, kind: "UNKNOWN", why: unknown.why };
     if (!sides.base || !sides.target)

@@ -91,11 +91,11 @@ export class TreeWalk {
   async *below(
     directory: PathNode,
     position: readonly Buffer[] = [],
-    enters: (directory: PathNode) => boolean = () => true,
+    enters: (directory: PathNode) => boolean | Promise<boolean> = () => true,
   ): AsyncGenerator<(PathNode | WalkObstacle)[]> {
     const { filter } = this.request;
     const resumed = await this.resumedIn(directory, position);
-    if (resumed && isParent(resumed) && enters(resumed) && (await filter.enters(resumed, true)))
+    if (resumed && isParent(resumed) && (await enters(resumed)) && (await filter.enters(resumed, true)))
       yield* this.below(resumed, position.slice(1), enters);
     for await (const entries of this.entriesIn(directory, position[0])) {
       const run: (PathNode | WalkObstacle)[] = [];
@@ -103,7 +103,8 @@ export class TreeWalk {
         const answer = isObstacle(found) || filter.shows(found);
         const isShown = answer === true || (await answer);
         if (isShown) run.push(found);
-        if (isObstacle(found) || !isParent(found) || !enters(found) || !(await filter.enters(found, isShown))) continue;
+        if (isObstacle(found) || !isParent(found)) continue;
+        if (!(await enters(found)) || !(await filter.enters(found, isShown))) continue;
         yield run.splice(0);
         yield* this.below(found, [], enters);
       }

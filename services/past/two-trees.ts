@@ -3,7 +3,9 @@ import { BATCH } from "../model/async/batches.js";
 import type { FilePath } from "../model/paths/path.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import type { Point } from "../read/query/timeline.js";
+import type { PathScope } from "../read/query/tree-globs.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
+import { DiffScope } from "./diff-scope.js";
 import { byComponents } from "./directory-merge.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
 import { isEntry } from "./state.js";
@@ -15,18 +17,21 @@ export interface TreeAt {
   readonly point: Point | undefined;
 }
 
-/** Compares two trees, such as two releases, by merging their listings. The differences have paths below `shown`. */
+/** Compares two trees, such as two releases, by merging their listings. The differences have paths below `asked`. */
 export async function* differencesBetween(
   parts: PastDependencies,
-  shown: string,
+  asked: Omit<PathScope, "tree">,
   sides: readonly [base: TreeAt, target: TreeAt],
   reader: Reader,
 ): AsyncGenerator<TreeDifference[]> {
+  const shown = asked.path;
   const leftOut = new Map<string, string>();
   const open = async ({ tree, point }: TreeAt) => {
+    const scope = new DiffScope(asked, tree);
     for (const each of await leftOutIn(tree, point))
-      if (reader.rights.mayRead(each)) leftOut.set(each.slice(tree.length), uncapturedAt(point));
-    const diff = new TreeDiff(parts, tree, [point, point], reader);
+      if (reader.rights.mayRead(each) && (await scope.reaches(each)))
+        leftOut.set(each.slice(tree.length), uncapturedAt(point));
+    const diff = new TreeDiff(parts, tree, [point, point], reader, scope);
     const states = diff.states();
     const globs = point?.snapshot && globsOf(point.snapshot);
     return {
@@ -53,11 +58,11 @@ export async function* differencesBetween(
     const isDirectory = isEntry(state) && state.file.type === "directory";
     if (!leftOut.has(rest) && (order === 0 || (await (order < 0 ? targets : bases).covers(rest, isDirectory)))) {
       const difference = await bases.diff.compare(
-        shown + rest,
+        sides[0].tree + rest,
         order <= 0 ? state : undefined,
         order >= 0 ? target?.state : undefined,
       );
-      if (difference) found.push(difference);
+      if (difference) found.push({ ...difference, path: shown + rest });
     }
     if (order <= 0) base = await bases.next();
     if (order >= 0) target = await targets.next();

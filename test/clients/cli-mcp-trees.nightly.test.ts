@@ -245,6 +245,9 @@ test("agents search and change trees", { timeout: 600_000 }, async (t) => {
       assert.ok(Math.abs(Date.parse(expireTime) - Date.now() - 24 * 3_600_000) < 600_000);
       assert.match(await one.refusal("snapshot", { path: "w", name: "start" }), /exists already/);
       assert.equal((await two.call("snapshots", { path: "w" })).snapshots[0].snapshot, snapshot);
+      const { labels } = (await two.call("snapshots", { path: "w" })).snapshots[0];
+      const withLabel = async (label: string) => (await two.call("snapshots", { path: "w", label })).snapshots.length;
+      assert.deepEqual([await withLabel(`agent=${labels.agent}`), await withLabel("agent=nobody")], [1, 0]);
       await one.call("transaction", { patch: [replace("w/a", "a", "A")], write: [{ path: "w/new/n", text: "n" }] });
       await one.call("move", { path: "w/d", to: "w/moved" });
       const own = await filesOf("w");

@@ -34,6 +34,7 @@ exceptions:
       - GetStatusRequest
       - SetCaptureScheduleRequest
       - CreateSnapshotRequest
+      - ListSnapshotsRequest
       - DiffTreeRequest
       - GetUsageRequest
   - why: The caller fills in the generated message.
@@ -74,6 +75,9 @@ exceptions:
   - why: These clients have no function for the two questions. Programs ask them through the generated stubs.
     clients: [go, python, java, rust]
     fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
+  - why: Only the console and the mount list the states of captures. Programs list the jobs.
+    clients: [typescript, python]
+    fields: [ListSnapshotsRequest.only_captures, ListSnapshotsRequest.capture_time]
   - why: Only the console asks for a verdict without a comparison. Programs get theirs from `status`.
     fields: [ListCaptureSchedulesRequest.include_verdict, ListCaptureSchedulesRequest.comparison_tokens]
   - why: The steps of a small transaction take bytes in these clients, so they have no source with a mode.
@@ -119,6 +123,7 @@ exceptions:
       - ListPastRequest.page_token
       - ListDeletedRequest.page_token
       - ListOperationsRequest.page_token
+      - ListSnapshotsRequest.page_token
   - why: "`SafefileClient.#change` sets it for every change."
     clients: [typescript]
     fields:

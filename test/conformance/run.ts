@@ -36,7 +36,7 @@ const POLL_MS = 20;
 const WRITE = 'mkdir -p "$(dirname "$1")" && printf %s "$2" >"$1"';
 /** The arguments that hold a path, and those that hold a name that is valid for the whole volume. */
 const PATHS = ["path", "paths", "target", "targetPath", "basePath", "removePaths", "textOf"];
-const IDS = ["requestId", "uploadId", "handle", "name", "snapshot", "asOfSnapshot"];
+const IDS = ["requestId", "uploadId", "handle", "name", "namePrefix", "snapshot", "asOfSnapshot"];
 
 export class Failed extends Error {}
 

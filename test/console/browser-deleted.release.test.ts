@@ -111,6 +111,16 @@ test("on the way back, a person", { skip: whyNoBrowser, timeout: 300_000 }, asyn
     await tab.sees(/capture.*Today, \d\d:/, page.getByRole("status"));
   });
 
+  await step("finds a snapshot by its label", async () => {
+    await ops.snapshots.create("co", "step-7", { labels: { run: "42" } });
+    await tab.visit("files?path=co&view=past");
+    await page.getByRole("option", { name: "monday" }).waitFor({ state: "attached" });
+    await page.getByLabel("Only snapshots with the label").fill("run=42");
+    await page.getByLabel("Only snapshots with the label").press("Enter");
+    await page.getByRole("option", { name: "monday" }).waitFor({ state: "detached" });
+    await page.getByRole("option", { name: "step-7 · run=42" }).waitFor({ state: "attached" });
+  });
+
   await step("sees no change of mode in a deletion", async () => {
     await ops.remove("co/stays/d");
     await tab.visit("files?path=co/stays&view=operations");

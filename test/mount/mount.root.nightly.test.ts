@@ -32,7 +32,7 @@ test("the past as a directory", { skip: whyNoMount("rsync", "setfattr"), timeout
   chownSync(`${volume}/teams/web/first`, 12, 34);
   const source = await host.describe(`${volume}/teams/web`);
   await client.snapshots.create("", "whole");
-  await client.snapshots.create("teams/web", "web");
+  await client.snapshots.create("teams/web", "web", { labels: { branch: "fix/a", run: "7" } });
   const then = new Date();
   await host.run(`cp -a ${volume}/teams/web source`);
   await client.write("teams/web/index.html", "two\n");
@@ -58,6 +58,15 @@ test("the past as a directory", { skip: whyNoMount("rsync", "setfattr"), timeout
 
   await t.test("a file and a directory can be flushed", async () => {
     await host.run(`sync ${web}/index.html ${web}`);
+  });
+
+  await t.test("a directory that is named after a label has the snapshots with that label", async () => {
+    assert.equal(
+      await host.run("cd past/snapshots; echo run=7/* run=7/branch=fix%2Fa/*; ls run=8"),
+      "run=7/web run=7/branch=fix%2Fa/web\n",
+    );
+    assert.equal(await host.run(`cat past/snapshots/run=7/web/teams/web/index.html ${web}/index.html`), "one\none\n");
+    assert.match(await host.fails("ls past/snapshots/run=7/whole"), /No such file/);
   });
 
   await t.test("snapshots, captures and times have the tree as it was", async () => {

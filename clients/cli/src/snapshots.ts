@@ -3,7 +3,7 @@ import { sizeText } from "#services/model/size-text.js";
 import { noteAlarms, notingAlarms, openAlarms } from "./capture/open-alarms.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
-import { shownName } from "./names.js";
+import { shellWord, shownName } from "./names.js";
 import { Progress } from "./progress.js";
 import { nameOf, timeText } from "./shown.js";
 import { excludeText, noteStored, treeExcludes, withoutRepeats } from "./tree-excludes.js";
@@ -16,11 +16,22 @@ const ROLES: Readonly<Partial<Record<SnapshotRole, string>>> = {
   [SnapshotRole.FORMER_GOOD_STATE]: "the good state of a closed alarm",
 };
 
+/** How many snapshots are fetched and printed at a time. */
+const PAGE_SIZE = 1_000;
+
+type Labels = Readonly<Record<string, string>>;
+
+interface ListFlags {
+  readonly label?: Labels;
+  readonly limit?: number;
+}
+
 interface CreateFlags {
   /** In seconds. */
   readonly expires?: number;
   readonly exclude?: readonly string[];
   readonly excludeFrom?: readonly string[];
+  readonly label?: Labels;
   readonly capture: boolean;
   readonly requestId?: string;
   readonly lockId?: string;
@@ -47,7 +58,7 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
   };
   const options = { lifetimeMs: expires && expires * 1_000, exclude, skipCapture: !capture, requestId, lockId };
   const { snapshot, progress, leftOut, replayed, unsteadyPaths, warnings } = await client.snapshots
-    .create(volumePath(typed), name, { ...options, onProgress, signal })
+    .create(volumePath(typed), name, { ...options, labels: flags.label, onProgress, signal })
     .finally(() => bar?.stop())
     .catch(notingAlarms(context, volumePath(typed)));
   noteStored(context, snapshot.exclude, exclude);
@@ -82,13 +93,29 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
 }
 
 /** `snapshot list [PATH]` */
-export async function listSnapshots(context: CommandContext, typed: string | undefined) {
-  const { client, output, signal } = context;
-  const snapshots = await client.snapshots.list(volumePath(typed ?? ""), { signal });
-  const hasAlarm = !output.json && snapshots.some(({ role }) => role === SnapshotRole.GOOD_STATE);
-  const alarms = hasAlarm ? await openAlarms(context, "") : [];
-  const width = Math.max(0, ...snapshots.map(({ name }) => name.length));
-  await output.items(snapshots, documentOf, (each) => lineOf(each, width, alarmNote(each, alarms)));
+export async function listSnapshots(context: CommandContext, typed: string | undefined, flags: ListFlags) {
+  const { output } = context;
+  let alarms: readonly Incident[] | undefined;
+  let width = 0;
+  output.onlyPrints();
+  for await (const snapshots of batchesOf(context, volumePath(typed ?? ""), flags)) {
+    if (!output.json && snapshots.some(({ role }) => role === SnapshotRole.GOOD_STATE))
+      alarms ??= await openAlarms(context, "");
+    for (const { name } of snapshots) width = Math.max(width, name.length);
+    await output.items(snapshots, documentOf, (each) => lineOf(each, width, alarmNote(each, alarms ?? [])));
+  }
+}
+
+/** Yields the snapshots to list, oldest first. Those of a limit are fetched newest first, so they come as one batch. */
+async function* batchesOf({ client, signal }: CommandContext, path: string, { label: labels, limit }: ListFlags) {
+  const pageSize = Math.min(limit ?? PAGE_SIZE, PAGE_SIZE);
+  const batch: Snapshot[] = [];
+  for await (const each of client.snapshots.find(path, { labels, pageSize, newestFirst: Boolean(limit), signal })) {
+    batch.push(each);
+    if (batch.length === limit) break;
+    if (!limit && batch.length === PAGE_SIZE) yield batch.splice(0);
+  }
+  yield limit ? batch.reverse() : batch;
 }
 
 /** `snapshot delete NAME...` */
@@ -122,6 +149,7 @@ function documentOf(snapshot: Snapshot) {
     ...times,
     ...(snapshot.editTime && { editTime: timeText(snapshot.editTime) }),
     identity,
+    labels: snapshot.labels,
     exclude,
     captured,
     leftOutCount,
@@ -144,11 +172,13 @@ function alarmNote(snapshot: Snapshot, alarms: readonly Incident[]): string | un
 
 function lineOf(snapshot: Snapshot, width: number, ofAlarm: string | undefined): string {
   const { name, createTime, expireTime, identity, exclude, captured, leftOutCount, uncapturedPaths } = snapshot;
+  const labels = Object.entries(snapshot.labels).map(([key, value]) => `${shellWord(key)}=${shellWord(value)}`);
   const notes = [
     ROLES[snapshot.role],
     ofAlarm,
     expireTime && `expires ${timeText(expireTime)}`,
     identity && `by ${shownName(identity)}`,
+    labels.join(" "),
     exclude.length > 0 && `excludes ${exclude.map(excludeText).join(" ")}`,
     snapshot.editTime && `edited by a purge at ${timeText(snapshot.editTime)}`,
     !captured && "without a capture",

@@ -1201,7 +1201,12 @@ type DiffTreeRequest struct {
 	// Also sends a patch for `git apply`, with paths relative to `path`.
 	Patch bool `protobuf:"varint,5,opt,name=patch,proto3" json:"patch,omitempty"`
 	// Lines around each difference in the patch. Unset means 3; more than 100 means 100.
-	ContextLines  *int32 `protobuf:"varint,6,opt,name=context_lines,json=contextLines,proto3,oneof" json:"context_lines,omitempty"`
+	ContextLines *int32 `protobuf:"varint,6,opt,name=context_lines,json=contextLines,proto3,oneof" json:"context_lines,omitempty"`
+	// Compares only the paths below `path` that match one of these globs, as in StartRestoreRequest. Empty means all. A
+	// directory whose entries are not known is reported even if it does not match, since they might.
+	Include []string `protobuf:"bytes,7,rep,name=include,proto3" json:"include,omitempty"`
+	// Leaves out the paths that match one of these globs, as in StartRestoreRequest. An excluded directory is not read.
+	Exclude       []string `protobuf:"bytes,8,rep,name=exclude,proto3" json:"exclude,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1276,6 +1281,20 @@ func (x *DiffTreeRequest) GetContextLines() int32 {
 		return *x.ContextLines
 	}
 	return 0
+}
+
+func (x *DiffTreeRequest) GetInclude() []string {
+	if x != nil {
+		return x.Include
+	}
+	return nil
+}
+
+func (x *DiffTreeRequest) GetExclude() []string {
+	if x != nil {
+		return x.Exclude
+	}
+	return nil
 }
 
 // A path that differs.
@@ -1882,14 +1901,16 @@ const file_safefile_v1_history_service_proto_rawDesc = "" +
 	"operations\x18\x01 \x03(\v2\x1c.safefile.v1.LoggedOperationR\n" +
 	"operations\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning\"\xe3\x01\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\"\x97\x02\n" +
 	"\x0fDiffTreeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12&\n" +
 	"\x04base\x18\x03 \x01(\v2\x12.safefile.v1.PointR\x04base\x12*\n" +
 	"\x06target\x18\x04 \x01(\v2\x12.safefile.v1.PointR\x06target\x12\x14\n" +
 	"\x05patch\x18\x05 \x01(\bR\x05patch\x12(\n" +
-	"\rcontext_lines\x18\x06 \x01(\x05H\x00R\fcontextLines\x88\x01\x01B\x10\n" +
+	"\rcontext_lines\x18\x06 \x01(\x05H\x00R\fcontextLines\x88\x01\x01\x12\x18\n" +
+	"\ainclude\x18\a \x03(\tR\ainclude\x12\x18\n" +
+	"\aexclude\x18\b \x03(\tR\aexcludeB\x10\n" +
 	"\x0e_context_lines\"\xd2\x01\n" +
 	"\tDiffEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12)\n" +

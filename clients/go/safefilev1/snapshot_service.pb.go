@@ -130,8 +130,10 @@ type Snapshot struct {
 	// Where they did, with all below. Empty is the root of the volume, and a snapshot of one file names that file. Many
 	// directories are folded into their parents. Only paths that the caller may read.
 	UnsteadyDirectories []string `protobuf:"bytes,43,rep,name=unsteady_directories,json=unsteadyDirectories,proto3" json:"unsteady_directories,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// What it was made with. Every caller that sees its name sees these, too.
+	Labels        map[string]string `protobuf:"bytes,50,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
@@ -290,6 +292,13 @@ func (x *Snapshot) GetUnsteadyDirectories() []string {
 	return nil
 }
 
+func (x *Snapshot) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
 // What to make a snapshot of.
 type CreateSnapshotRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -310,7 +319,11 @@ type CreateSnapshotRequest struct {
 	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// A lock of the caller that must be held when the call begins. LOCK_LOST when it has ended. No client's lock keeps a
 	// file out of the capture.
-	LockId        string `protobuf:"bytes,8,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
+	LockId string `protobuf:"bytes,8,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
+	// Stored with the snapshot, to find it by. At most 16, with keys of 1 to 64 characters and values of up to 256. No
+	// secrets. They never change: a second call with the same request id and other labels is ALREADY_EXISTS. Policies see
+	// them as they see those of a change. The revisions that the capture makes do not get them.
+	Labels        map[string]string `protobuf:"bytes,9,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -399,6 +412,13 @@ func (x *CreateSnapshotRequest) GetLockId() string {
 		return x.LockId
 	}
 	return ""
+}
+
+func (x *CreateSnapshotRequest) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
 }
 
 // How far the call has come.
@@ -737,7 +757,23 @@ type ListSnapshotsRequest struct {
 	// The volume. Empty means the replica's only volume.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// Only the snapshots whose trees have this path, or lie below it. Empty means all.
-	Path          string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// The most entries in the answer; more than 1,000 means 1,000. A page may have fewer. Zero means 100 with a
+	// `page_token`, and without one asks for no page.
+	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the page before. Leave the other fields as they were, except for `page_size`. A snapshot
+	// that exists during the whole listing comes exactly once.
+	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Only the snapshots that have all these labels, with these values. The limits are those of CreateSnapshotRequest.
+	Labels map[string]string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Only the snapshots whose names begin with this, of up to 128 characters. GetSnapshot finds a whole name faster.
+	NamePrefix string `protobuf:"bytes,6,opt,name=name_prefix,json=namePrefix,proto3" json:"name_prefix,omitempty"`
+	// Reverses the order.
+	NewestFirst bool `protobuf:"varint,7,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
+	// Lists `captures`, and no snapshots. Not with `labels` or `name_prefix`.
+	OnlyCaptures bool `protobuf:"varint,8,opt,name=only_captures,json=onlyCaptures,proto3" json:"only_captures,omitempty"`
+	// With `only_captures`: only those with this `create_time`. Unset means all.
+	CaptureTime   *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=capture_time,json=captureTime,proto3" json:"capture_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -784,6 +820,55 @@ func (x *ListSnapshotsRequest) GetPath() string {
 		return x.Path
 	}
 	return ""
+}
+
+func (x *ListSnapshotsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListSnapshotsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListSnapshotsRequest) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *ListSnapshotsRequest) GetNamePrefix() string {
+	if x != nil {
+		return x.NamePrefix
+	}
+	return ""
+}
+
+func (x *ListSnapshotsRequest) GetNewestFirst() bool {
+	if x != nil {
+		return x.NewestFirst
+	}
+	return false
+}
+
+func (x *ListSnapshotsRequest) GetOnlyCaptures() bool {
+	if x != nil {
+		return x.OnlyCaptures
+	}
+	return false
+}
+
+func (x *ListSnapshotsRequest) GetCaptureTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CaptureTime
+	}
+	return nil
 }
 
 // The state of a tree that a complete capture saw. Unlike a snapshot, it keeps no revision from retention.
@@ -904,13 +989,16 @@ func (x *CapturedState) GetUncapturedPaths() []string {
 	return nil
 }
 
-// All snapshots that were asked for.
+// The snapshots that were asked for, or a page of them.
 type ListSnapshotsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Oldest first.
+	// Oldest first, unless `newest_first` is set.
 	Snapshots []*Snapshot `protobuf:"bytes,1,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
-	// The recent complete captures of the same trees, oldest first. Only for trees that the caller may read wholly.
-	Captures      []*CapturedState `protobuf:"bytes,2,rep,name=captures,proto3" json:"captures,omitempty"`
+	// The recent complete captures of the same trees, in the same order. Only for trees that the caller may read wholly.
+	// A call with a page, `labels` or `name_prefix` gets none, unless it sets `only_captures`.
+	Captures []*CapturedState `protobuf:"bytes,2,rep,name=captures,proto3" json:"captures,omitempty"`
+	// Asks for the next page. Empty on the last one, and for a call that has asked for no page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -957,6 +1045,13 @@ func (x *ListSnapshotsResponse) GetCaptures() []*CapturedState {
 		return x.Captures
 	}
 	return nil
+}
+
+func (x *ListSnapshotsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // Which snapshot to delete.
@@ -1073,7 +1168,7 @@ var File_safefile_v1_snapshot_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\n" +
-	"\"safefile/v1/snapshot_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc8\x05\n" +
+	"\"safefile/v1/snapshot_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbe\x06\n" +
 	"\bSnapshot\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vsnapshot_id\x18\x02 \x01(\tR\n" +
@@ -1097,7 +1192,11 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\fcontent_time\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampR\vcontentTime\x127\n" +
 	"\tedit_time\x18) \x01(\v2\x1a.google.protobuf.TimestampR\beditTime\x12\x1a\n" +
 	"\bunsteady\x18* \x01(\bR\bunsteady\x121\n" +
-	"\x14unsteady_directories\x18+ \x03(\tR\x13unsteadyDirectories\"\x83\x02\n" +
+	"\x14unsteady_directories\x18+ \x03(\tR\x13unsteadyDirectories\x129\n" +
+	"\x06labels\x182 \x03(\v2!.safefile.v1.Snapshot.LabelsEntryR\x06labels\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x03\n" +
 	"\x15CreateSnapshotRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -1107,7 +1206,11 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\fskip_capture\x18\x06 \x01(\bR\vskipCapture\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12\x17\n" +
-	"\alock_id\x18\b \x01(\tR\x06lockId\"\xd4\x01\n" +
+	"\alock_id\x18\b \x01(\tR\x06lockId\x12F\n" +
+	"\x06labels\x18\t \x03(\v2..safefile.v1.CreateSnapshotRequest.LabelsEntryR\x06labels\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd4\x01\n" +
 	"\x10SnapshotProgress\x12\x1a\n" +
 	"\bcaptured\x18\x01 \x01(\bR\bcaptured\x12!\n" +
 	"\fentries_seen\x18\x02 \x01(\x03R\ventriesSeen\x12)\n" +
@@ -1128,10 +1231,22 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"H\n" +
 	"\x13GetSnapshotResponse\x121\n" +
-	"\bsnapshot\x18\x01 \x01(\v2\x15.safefile.v1.SnapshotR\bsnapshot\"B\n" +
+	"\bsnapshot\x18\x01 \x01(\v2\x15.safefile.v1.SnapshotR\bsnapshot\"\xa8\x03\n" +
 	"\x14ListSnapshotsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04path\"\x86\x03\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1b\n" +
+	"\tpage_size\x18\x03 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\x12E\n" +
+	"\x06labels\x18\x05 \x03(\v2-.safefile.v1.ListSnapshotsRequest.LabelsEntryR\x06labels\x12\x1f\n" +
+	"\vname_prefix\x18\x06 \x01(\tR\n" +
+	"namePrefix\x12!\n" +
+	"\fnewest_first\x18\a \x01(\bR\vnewestFirst\x12#\n" +
+	"\ronly_captures\x18\b \x01(\bR\fonlyCaptures\x12=\n" +
+	"\fcapture_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\vcaptureTime\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x03\n" +
 	"\rCapturedState\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -1143,10 +1258,11 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\x0fentries_changed\x18\x06 \x01(\x03R\x0eentriesChanged\x12'\n" +
 	"\x0fentries_deleted\x18\a \x01(\x03R\x0eentriesDeleted\x12$\n" +
 	"\x0eleft_out_count\x18\b \x01(\x03R\fleftOutCount\x12)\n" +
-	"\x10uncaptured_paths\x18\t \x03(\tR\x0funcapturedPaths\"\x84\x01\n" +
+	"\x10uncaptured_paths\x18\t \x03(\tR\x0funcapturedPaths\"\xac\x01\n" +
 	"\x15ListSnapshotsResponse\x123\n" +
 	"\tsnapshots\x18\x01 \x03(\v2\x15.safefile.v1.SnapshotR\tsnapshots\x126\n" +
-	"\bcaptures\x18\x02 \x03(\v2\x1a.safefile.v1.CapturedStateR\bcaptures\"d\n" +
+	"\bcaptures\x18\x02 \x03(\v2\x1a.safefile.v1.CapturedStateR\bcaptures\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"d\n" +
 	"\x15DeleteSnapshotRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n" +
@@ -1180,7 +1296,7 @@ func file_safefile_v1_snapshot_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_snapshot_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_safefile_v1_snapshot_service_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_safefile_v1_snapshot_service_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_safefile_v1_snapshot_service_proto_goTypes = []any{
 	(SnapshotRole)(0),              // 0: safefile.v1.SnapshotRole
 	(*Snapshot)(nil),               // 1: safefile.v1.Snapshot
@@ -1195,38 +1311,45 @@ var file_safefile_v1_snapshot_service_proto_goTypes = []any{
 	(*ListSnapshotsResponse)(nil),  // 10: safefile.v1.ListSnapshotsResponse
 	(*DeleteSnapshotRequest)(nil),  // 11: safefile.v1.DeleteSnapshotRequest
 	(*DeleteSnapshotResponse)(nil), // 12: safefile.v1.DeleteSnapshotResponse
-	(*timestamppb.Timestamp)(nil),  // 13: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 14: google.protobuf.Duration
+	nil,                            // 13: safefile.v1.Snapshot.LabelsEntry
+	nil,                            // 14: safefile.v1.CreateSnapshotRequest.LabelsEntry
+	nil,                            // 15: safefile.v1.ListSnapshotsRequest.LabelsEntry
+	(*timestamppb.Timestamp)(nil),  // 16: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 17: google.protobuf.Duration
 }
 var file_safefile_v1_snapshot_service_proto_depIdxs = []int32{
-	13, // 0: safefile.v1.Snapshot.create_time:type_name -> google.protobuf.Timestamp
-	13, // 1: safefile.v1.Snapshot.expire_time:type_name -> google.protobuf.Timestamp
+	16, // 0: safefile.v1.Snapshot.create_time:type_name -> google.protobuf.Timestamp
+	16, // 1: safefile.v1.Snapshot.expire_time:type_name -> google.protobuf.Timestamp
 	0,  // 2: safefile.v1.Snapshot.role:type_name -> safefile.v1.SnapshotRole
-	13, // 3: safefile.v1.Snapshot.content_time:type_name -> google.protobuf.Timestamp
-	13, // 4: safefile.v1.Snapshot.edit_time:type_name -> google.protobuf.Timestamp
-	14, // 5: safefile.v1.CreateSnapshotRequest.lifetime:type_name -> google.protobuf.Duration
-	3,  // 6: safefile.v1.CreateSnapshotResponse.progress:type_name -> safefile.v1.SnapshotProgress
-	1,  // 7: safefile.v1.CreateSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
-	4,  // 8: safefile.v1.CreateSnapshotResponse.left_out:type_name -> safefile.v1.SnapshotLeftOut
-	1,  // 9: safefile.v1.GetSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
-	13, // 10: safefile.v1.CapturedState.create_time:type_name -> google.protobuf.Timestamp
-	13, // 11: safefile.v1.CapturedState.confirm_time:type_name -> google.protobuf.Timestamp
-	1,  // 12: safefile.v1.ListSnapshotsResponse.snapshots:type_name -> safefile.v1.Snapshot
-	9,  // 13: safefile.v1.ListSnapshotsResponse.captures:type_name -> safefile.v1.CapturedState
-	1,  // 14: safefile.v1.DeleteSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
-	2,  // 15: safefile.v1.SnapshotService.CreateSnapshot:input_type -> safefile.v1.CreateSnapshotRequest
-	6,  // 16: safefile.v1.SnapshotService.GetSnapshot:input_type -> safefile.v1.GetSnapshotRequest
-	8,  // 17: safefile.v1.SnapshotService.ListSnapshots:input_type -> safefile.v1.ListSnapshotsRequest
-	11, // 18: safefile.v1.SnapshotService.DeleteSnapshot:input_type -> safefile.v1.DeleteSnapshotRequest
-	5,  // 19: safefile.v1.SnapshotService.CreateSnapshot:output_type -> safefile.v1.CreateSnapshotResponse
-	7,  // 20: safefile.v1.SnapshotService.GetSnapshot:output_type -> safefile.v1.GetSnapshotResponse
-	10, // 21: safefile.v1.SnapshotService.ListSnapshots:output_type -> safefile.v1.ListSnapshotsResponse
-	12, // 22: safefile.v1.SnapshotService.DeleteSnapshot:output_type -> safefile.v1.DeleteSnapshotResponse
-	19, // [19:23] is the sub-list for method output_type
-	15, // [15:19] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	16, // 3: safefile.v1.Snapshot.content_time:type_name -> google.protobuf.Timestamp
+	16, // 4: safefile.v1.Snapshot.edit_time:type_name -> google.protobuf.Timestamp
+	13, // 5: safefile.v1.Snapshot.labels:type_name -> safefile.v1.Snapshot.LabelsEntry
+	17, // 6: safefile.v1.CreateSnapshotRequest.lifetime:type_name -> google.protobuf.Duration
+	14, // 7: safefile.v1.CreateSnapshotRequest.labels:type_name -> safefile.v1.CreateSnapshotRequest.LabelsEntry
+	3,  // 8: safefile.v1.CreateSnapshotResponse.progress:type_name -> safefile.v1.SnapshotProgress
+	1,  // 9: safefile.v1.CreateSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
+	4,  // 10: safefile.v1.CreateSnapshotResponse.left_out:type_name -> safefile.v1.SnapshotLeftOut
+	1,  // 11: safefile.v1.GetSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
+	15, // 12: safefile.v1.ListSnapshotsRequest.labels:type_name -> safefile.v1.ListSnapshotsRequest.LabelsEntry
+	16, // 13: safefile.v1.ListSnapshotsRequest.capture_time:type_name -> google.protobuf.Timestamp
+	16, // 14: safefile.v1.CapturedState.create_time:type_name -> google.protobuf.Timestamp
+	16, // 15: safefile.v1.CapturedState.confirm_time:type_name -> google.protobuf.Timestamp
+	1,  // 16: safefile.v1.ListSnapshotsResponse.snapshots:type_name -> safefile.v1.Snapshot
+	9,  // 17: safefile.v1.ListSnapshotsResponse.captures:type_name -> safefile.v1.CapturedState
+	1,  // 18: safefile.v1.DeleteSnapshotResponse.snapshot:type_name -> safefile.v1.Snapshot
+	2,  // 19: safefile.v1.SnapshotService.CreateSnapshot:input_type -> safefile.v1.CreateSnapshotRequest
+	6,  // 20: safefile.v1.SnapshotService.GetSnapshot:input_type -> safefile.v1.GetSnapshotRequest
+	8,  // 21: safefile.v1.SnapshotService.ListSnapshots:input_type -> safefile.v1.ListSnapshotsRequest
+	11, // 22: safefile.v1.SnapshotService.DeleteSnapshot:input_type -> safefile.v1.DeleteSnapshotRequest
+	5,  // 23: safefile.v1.SnapshotService.CreateSnapshot:output_type -> safefile.v1.CreateSnapshotResponse
+	7,  // 24: safefile.v1.SnapshotService.GetSnapshot:output_type -> safefile.v1.GetSnapshotResponse
+	10, // 25: safefile.v1.SnapshotService.ListSnapshots:output_type -> safefile.v1.ListSnapshotsResponse
+	12, // 26: safefile.v1.SnapshotService.DeleteSnapshot:output_type -> safefile.v1.DeleteSnapshotResponse
+	23, // [23:27] is the sub-list for method output_type
+	19, // [19:23] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_snapshot_service_proto_init() }
@@ -1240,7 +1363,7 @@ func file_safefile_v1_snapshot_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_snapshot_service_proto_rawDesc), len(file_safefile_v1_snapshot_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

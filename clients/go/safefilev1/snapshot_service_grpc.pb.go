@@ -50,7 +50,8 @@ type SnapshotServiceClient interface {
 	// Describes one snapshot. BACKUP_VERSION when there is none, or the caller may neither read anything in its tree nor
 	// delete it.
 	GetSnapshot(ctx context.Context, in *GetSnapshotRequest, opts ...grpc.CallOption) (*GetSnapshotResponse, error)
-	// Lists the snapshots in whose trees the caller may read something, and those that it may delete.
+	// Lists the snapshots in whose trees the caller may read something, and those that it may delete. A call that
+	// asks for no page gets all of them, or LIMIT_EXCEEDED if they take more than the 4 MiB of one answer.
 	ListSnapshots(ctx context.Context, in *ListSnapshotsRequest, opts ...grpc.CallOption) (*ListSnapshotsResponse, error)
 	// Deletes a snapshot. Retention then removes the revisions that only this snapshot has kept. A restore or export that
 	// is under way goes on. It needs the right `delete` for the tree of the snapshot. ARGUMENT_INVALID for one that an open
@@ -138,7 +139,8 @@ type SnapshotServiceServer interface {
 	// Describes one snapshot. BACKUP_VERSION when there is none, or the caller may neither read anything in its tree nor
 	// delete it.
 	GetSnapshot(context.Context, *GetSnapshotRequest) (*GetSnapshotResponse, error)
-	// Lists the snapshots in whose trees the caller may read something, and those that it may delete.
+	// Lists the snapshots in whose trees the caller may read something, and those that it may delete. A call that
+	// asks for no page gets all of them, or LIMIT_EXCEEDED if they take more than the 4 MiB of one answer.
 	ListSnapshots(context.Context, *ListSnapshotsRequest) (*ListSnapshotsResponse, error)
 	// Deletes a snapshot. Retention then removes the revisions that only this snapshot has kept. A restore or export that
 	// is under way goes on. It needs the right `delete` for the tree of the snapshot. ARGUMENT_INVALID for one that an open

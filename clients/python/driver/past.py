@@ -98,6 +98,7 @@ ITERATIONS: dict[str, Verb] = {
     "watchTreeJob": verb_of(trees.WatchTreeJobRequest, lambda c, r: c.tree_jobs.watch(r.job_id), "jobs"),
     "treeJobs": verb_of(trees.ListTreeJobsRequest, lambda c, r: c.tree_jobs.list(**keywords(r)), "jobs"),
     "status": verb_of(capture.GetStatusRequest, lambda c, r: c.captures.status(**keywords(r)), "events"),
+    "findSnapshots": verb_of(snapshot.ListSnapshotsRequest, lambda c, r: c.snapshots.find(**keywords(r)), "snapshots"),
     "listPast": verb_of(history.ListPastRequest, lambda c, r: c.history.list(**_at(r)), "files"),
     "listPastNoting": _noting(
         history.ListPastRequest,

@@ -207,11 +207,25 @@ class SnapshotOptions(CallOptions, total=False):
     """The snapshot is deleted this many seconds after it is made. Default: never."""
     exclude: Iterable[str]
     """Globs, relative to the path, of what is no part of the snapshot."""
+    labels: Mapping[str, str]
+    """Stored with the snapshot, for `list` and `find`. At most 16. No secrets."""
     skip_capture: bool
     """Take only what has a history already."""
     lock_id: str | None
     """A lock of the caller on the tree, under which the capture acts."""
     request_id: str | None
+
+
+class SnapshotListOptions(CallOptions, total=False):
+    """Options of a listing of snapshots. A timeout holds for each page."""
+
+    labels: Mapping[str, str]
+    """Only the snapshots that have all these labels."""
+    name_prefix: str
+    """Only the snapshots whose names begin with this."""
+    newest_first: bool
+    page_size: int
+    """How many snapshots one call fetches. Default and most: 1,000."""
 
 
 class LockOptions(CallOptions, total=False):

@@ -10,15 +10,16 @@ import grpc
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile.errors import Details, SafefileError
-from safefile.options import CaptureOptions, SnapshotOptions, duration_of, guard, request_id_of
+from safefile.options import CaptureOptions, SnapshotListOptions, SnapshotOptions, duration_of, guard, request_id_of
 from safefile.path import StrPath, path_of
 from safefile.requests import texts
+from safefile.settings import PAGE_SIZE
 from safefile.transaction import timestamp_of
 from safefile.v1.capture_service_pb2 import StartCaptureRequest
 from safefile.v1.common_pb2 import REVISION_KIND_MOVE, Point, Revision
 from safefile.v1.history_service_pb2 import PathNote
 from safefile.v1.recovery_service_pb2 import ListRevisionsResponse
-from safefile.v1.snapshot_service_pb2 import CreateSnapshotRequest
+from safefile.v1.snapshot_service_pb2 import CreateSnapshotRequest, ListSnapshotsRequest
 
 A = TypeVar("A")
 
@@ -51,9 +52,21 @@ def create_snapshot(volume: str, path: StrPath, name: str, options: SnapshotOpti
         name=name,
         lifetime=None if lifetime is None else duration_of(lifetime),
         exclude=texts(options.get("exclude", ())),
+        labels=options.get("labels", {}),
         skip_capture=options.get("skip_capture", False),
         request_id=request_id_of(options.get("request_id")),
         lock_id=guard("lock_id", options.get("lock_id")),
+    )
+
+
+def list_snapshots(volume: str, path: StrPath, options: SnapshotListOptions) -> ListSnapshotsRequest:
+    return ListSnapshotsRequest(
+        volume=volume,
+        path=path_of(path),
+        labels=options.get("labels", {}),
+        name_prefix=options.get("name_prefix", ""),
+        newest_first=options.get("newest_first", False),
+        page_size=options.get("page_size") or PAGE_SIZE,
     )
 
 

@@ -7,10 +7,13 @@ use crate::connection::snapshots;
 use crate::follow::{Followed, follow_at_most};
 use crate::history::fill_request_id;
 use crate::options::CallOptions;
-use crate::{Client, Result, v1};
+use crate::pages::pages;
+use crate::{BoxStream, Client, Result, v1};
 
 /// How often a call that has begun goes on after a failure. Progress alone does not show that it can succeed.
 const BREAKS_MAX: u32 = 8;
+/// The most snapshots that the service puts into a page.
+const PAGE_SIZE: i32 = 1000;
 
 /// Named states of trees; [`Client::snapshots`]. The path "" is the whole volume.
 #[derive(Clone)]
@@ -69,11 +72,28 @@ impl Snapshots {
         present(self.client.call(request, options, stub).await?.snapshot)
     }
 
-    /// The snapshots whose trees have the path or lie below it, oldest first.
+    /// All snapshots whose trees have the path or lie below it, oldest first.
     pub async fn list(&self, path: &str, options: &CallOptions) -> Result<Vec<v1::Snapshot>> {
-        let request = v1::ListSnapshotsRequest { volume: self.client.caller.volume(options), path: path.into() };
-        let stub = |channel, request| async move { snapshots(channel).list_snapshots(request).await };
-        Ok(self.client.call(request, options, stub).await?.snapshots)
+        self.find(v1::ListSnapshotsRequest { path: path.into(), ..Default::default() }, options).try_collect().await
+    }
+
+    /// Yields the snapshots that the request selects, as by its labels. It fetches each page when the one before is
+    /// used up, so you can stop early.
+    pub fn find(&self, mut request: v1::ListSnapshotsRequest, options: &CallOptions) -> BoxStream<v1::Snapshot> {
+        self.client.fill_volume(&mut request.volume, options);
+        if request.page_size == 0 {
+            request.page_size = PAGE_SIZE;
+        }
+        let (client, options) = (self.client.clone(), options.clone());
+        pages(move |page_token| {
+            let (client, options) = (client.clone(), options.clone());
+            let request = v1::ListSnapshotsRequest { page_token, ..request.clone() };
+            async move {
+                let stub = |channel, request| async move { snapshots(channel).list_snapshots(request).await };
+                let page = client.call(request, &options, stub).await?;
+                Ok((page.snapshots, page.next_page_token))
+            }
+        })
     }
 
     /// Deletes a snapshot and returns it. Fails with `BACKUP_VERSION` when there is none of that name.

@@ -48,6 +48,10 @@ export interface DiffTreeOptions extends Pick<CallOptions, "signal" | "volume"> 
   /** Also send a patch for `git apply`, in the `data` of the answers. */
   readonly patch?: boolean;
   readonly contextLines?: number | undefined;
+  /** Globs, relative to the path, as for a restore. Only what matches one of them is compared. Default: all. */
+  readonly include?: readonly string[];
+  /** Globs of what is not compared. One without a slash matches at any depth. */
+  readonly exclude?: readonly string[];
 }
 
 export interface UsageOptions extends Pick<CallOptions, "signal" | "volume"> {
@@ -154,7 +158,8 @@ export class History {
     checkPointKeys(options, "give base or target: a Date, { snapshot: NAME } or { operation: ID }", "base", "target");
     const { patch, contextLines, signal } = options;
     const [base, target] = [options.base, options.target].map((asOf) => asOf && pointMessage(asOf));
-    const request = () => ({ volume: this.#parts.volume(options), path, base, target, patch, contextLines });
+    const globs = { include: [...(options.include ?? [])], exclude: [...(options.exclude ?? [])] };
+    const request = () => ({ volume: this.#parts.volume(options), path, base, target, patch, contextLines, ...globs });
     return follow(this.#parts.channel, { ...ONCE, method: methods().diffTree, request }, signal);
   }
 

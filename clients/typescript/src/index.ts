@@ -92,7 +92,7 @@ export {
   type ResourceName,
   SafefileError,
 } from "./safefile-error.js";
-export { type SnapshotMade, type SnapshotOptions, Snapshots } from "./snapshots.js";
+export { type SnapshotListOptions, type SnapshotMade, type SnapshotOptions, Snapshots } from "./snapshots.js";
 export { State, type StateFile, type StateOptions } from "./state.js";
 export type { LocalTreeOptions, SyncCallOptions, SyncNotice, SyncObserver, SyncProgress } from "./sync/context.js";
 export { type Deployed, type DeployOptions, deploy, RELEASES_KEPT } from "./sync/deploy.js";

@@ -10,6 +10,7 @@ import {
   SnapshotService,
 } from "./gen/safefile/v1/snapshot_service_pb.js";
 import type { Call } from "./locks.js";
+import { pages } from "./pages.js";
 import { checkDryRun, guard } from "./refusal.js";
 import { newRequestId } from "./request-id.js";
 
@@ -22,6 +23,8 @@ export interface SnapshotOptions extends Pick<CallOptions, "signal" | "volume"> 
   readonly lifetimeMs?: number;
   /** Globs, relative to the path, of what is no part of the snapshot. One without a slash matches at any depth. */
   readonly exclude?: readonly string[];
+  /** Stored with the snapshot, for `list` and `find`. At most 16. No secrets. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
   /** Do not capture the tree first. The snapshot then lacks what other programs have written since the last capture. */
   readonly skipCapture?: boolean;
   /** A lock of the caller on the tree, under which the capture acts. */
@@ -30,6 +33,17 @@ export interface SnapshotOptions extends Pick<CallOptions, "signal" | "volume"> 
   readonly requestId?: string;
   /** Called every second while the call lasts. */
   readonly onProgress?: (progress: SnapshotProgress) => void | Promise<void>;
+}
+
+/** The options of `Snapshots.list` and `Snapshots.find`. A deadline holds for each page. */
+export interface SnapshotListOptions extends CallOptions {
+  /** Only the snapshots that have all these labels. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  /** Only the snapshots whose names begin with this. */
+  readonly namePrefix?: string | undefined;
+  readonly newestFirst?: boolean;
+  /** How many snapshots one call fetches. Default and most: 1,000. */
+  readonly pageSize?: number | undefined;
 }
 
 export type SnapshotMade = Pick<
@@ -44,6 +58,8 @@ export type SnapshotMade = Pick<
  * resets it. A call that always fails after some progress would be retried for ever.
  */
 const INTERRUPTIONS_MAX = 8;
+
+const PAGE_SIZE = 1_000;
 
 /** The RPC descriptors. This is a function, so that the CLI does not build them at startup unless it needs them. */
 const methods = () => SnapshotService.method;
@@ -69,7 +85,7 @@ export class Snapshots {
     const { lifetimeMs, exclude = [], skipCapture, signal, onProgress } = options;
     const volume = this.#volumeOf(options);
     const request = {
-      ...{ volume, path, name, exclude: [...exclude], skipCapture },
+      ...{ volume, path, name, exclude: [...exclude], skipCapture, labels: { ...options.labels } },
       lifetime: lifetimeMs === undefined ? undefined : durationFromMs(lifetimeMs),
       lockId: this.#channel.locks.fencing({ volume, paths: [path] }, guard("lock_id", options.lockId)).lockId,
       requestId: guard("request_id", options.requestId) ?? newRequestId(),
@@ -100,8 +116,19 @@ export class Snapshots {
   }
 
   /** Lists the snapshots of `path`, of the directories above it, and of the paths below it, oldest first. */
-  async list(path = "", options: CallOptions = {}): Promise<Snapshot[]> {
-    return (await this.#call(methods().listSnapshots, { volume: this.#volumeOf(options), path }, options)).snapshots;
+  async list(path = "", options: SnapshotListOptions = {}): Promise<Snapshot[]> {
+    const all: Snapshot[] = [];
+    for await (const snapshot of this.find(path, options)) all.push(snapshot);
+    return all;
+  }
+
+  /** Yields what `list` returns. It fetches each page when the one before is used up, so you can stop early. */
+  async *find(path = "", options: SnapshotListOptions = {}): AsyncGenerator<Snapshot> {
+    const { labels, namePrefix, newestFirst } = options;
+    const pageSize = options.pageSize || PAGE_SIZE;
+    const request = { volume: this.#volumeOf(options), path, labels: { ...labels }, namePrefix, newestFirst, pageSize };
+    const ask = (pageToken: string) => this.#call(methods().listSnapshots, { ...request, pageToken }, options);
+    for await (const page of pages(ask)) yield* page.snapshots;
   }
 
   /** Returns the snapshot that it has deleted. Fails with BACKUP_VERSION when there is none of that name. */

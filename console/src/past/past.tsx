@@ -4,7 +4,7 @@ import { type FileInfo, FileType } from "#gen/common_pb.js";
 import type { PathNote } from "#gen/history_service_pb.js";
 import { useAction } from "../data/action.js";
 import { past } from "../data/api.js";
-import { type Query, usePages, useQuery } from "../data/query.js";
+import { usePages, useQuery } from "../data/query.js";
 import { type Arguments, go, linkTo } from "../data/route.js";
 import { Content, download } from "../files/content.js";
 import { Entries } from "../files/entries.js";
@@ -18,14 +18,14 @@ import { PathLink, Sentence } from "../parts/text.js";
 import { Differences } from "./differences.js";
 import { DeletedDirectory } from "./gone.js";
 import { type LastState, lastStateOf } from "./last-state.js";
-import { type Offer, type PointArguments, PointFields, pointIn, pointText, toPoint, useOffers } from "./point.js";
+import { type Offers, type PointArguments, PointFields, pointIn, pointText, toPoint, useOffers } from "./point.js";
 
 interface Place {
   readonly path: string;
   readonly point: PointArguments;
 }
 
-type Offered = { readonly offered: Query<Offer[]> };
+type Offered = { readonly offered: Offers };
 
 /** A directory or a file as it was at a time, in a snapshot, or after an operation. */
 export function Past({ path, args }: { path: string; args: Arguments }) {
@@ -53,7 +53,8 @@ function At({ path, point, deletion, args, offered }: Place & LastState & Offere
   const [chosen, setChosen] = useState<PointArguments>();
   const wanted = chosen ?? point;
   // A snapshot of a tree further down has nothing of this directory.
-  const tree = offered.data?.find((each) => wanted.snapshot && each.point.snapshot === wanted.snapshot)?.tree ?? "";
+  const known = [...(offered.data ?? []), ...(offered.labelled ?? [])];
+  const tree = known.find((each) => wanted.snapshot && each.point.snapshot === wanted.snapshot)?.tree ?? "";
   const place = { path: tree.length > path.length ? tree : path, ...wanted };
   const show = (event: Event): void => {
     event.preventDefault();

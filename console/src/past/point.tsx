@@ -4,18 +4,20 @@ import { useState } from "preact/hooks";
 import { type Point, PointSchema } from "#gen/common_pb.js";
 import {
   type CapturedState,
-  type ListSnapshotsResponse,
+  type ListSnapshotsRequest,
   type Snapshot,
   SnapshotRole,
 } from "#gen/snapshot_service_pb.js";
 import { snapshots } from "../data/api.js";
-import { type Query, useQuery } from "../data/query.js";
+import { type Pages, type Query, usePages } from "../data/query.js";
 import type { Arguments } from "../data/route.js";
 import { count, moment, msOf, visible } from "../parts/format.js";
 
 const HOUR_MS = 3_600_000;
 /** The value of its option. No name of a snapshot has a space. */
 const OPERATION = "an operation";
+/** How many snapshots, and how many captures, are offered before the user asks for older ones. */
+const PAGE_SIZE = 500;
 
 /** A point as a link names it: by one of these. `at` is in milliseconds since 1970. */
 export type PointArguments = { readonly at?: string; readonly snapshot?: string; readonly operation?: string };
@@ -46,6 +48,7 @@ export interface Offer {
   readonly timeMs: number;
   readonly group: string;
   readonly text: string;
+  readonly hasLabels?: boolean;
 }
 
 const GROUPS = ["Kept by an alarm", "Restore points", "Snapshots", "Captures"] as const;
@@ -65,8 +68,9 @@ function snapshotOffer(snapshot: Snapshot): Offer {
     unsteady ? `unsteady${places && ` in ${places}`}` : "",
     editTime ? "edited by a purge" : "",
   ];
-  const text = textOf(timeMs, path, title, ...marks);
-  return { point: { snapshot: name }, tree: path, timeMs, group, text };
+  const labels = Object.entries(snapshot.labels).map(([key, value]) => visible(`${key}=${value}`));
+  const text = textOf(timeMs, path, title, ...marks, labels.join(" "));
+  return { point: { snapshot: name }, tree: path, timeMs, group, text, hasLabels: labels.length > 0 };
 }
 
 function captureOffer(state: CapturedState): Offer {
@@ -82,14 +86,67 @@ function captureOffer(state: CapturedState): Offer {
   return { point: { at: String(timeMs) }, tree: state.path, timeMs, group: GROUPS[3], text };
 }
 
-const offersIn = (listed: ListSnapshotsResponse): Offer[] =>
-  [...listed.snapshots.map(snapshotOffer), ...listed.captures.map(captureOffer)].sort(
-    (left, right) => right.timeMs - left.timeMs,
+interface OfferPage {
+  readonly offers: readonly Offer[];
+  readonly nextPageToken: string;
+}
+
+type Asked = Partial<Pick<ListSnapshotsRequest, "path" | "labels" | "onlyCaptures" | "pageToken">>;
+
+async function pageOf(asked: Asked, signal?: AbortSignal): Promise<OfferPage> {
+  const page = await snapshots.listSnapshots({ ...asked, pageSize: PAGE_SIZE, newestFirst: true }, { signal });
+  const offers = [...page.snapshots.map(snapshotOffer), ...page.captures.map(captureOffer)];
+  return { offers, nextPageToken: page.nextPageToken };
+}
+
+const offersIn = (pages: readonly OfferPage[]): Offer[] =>
+  pages.flatMap(({ offers }) => offers).sort((left, right) => right.timeMs - left.timeMs);
+
+/** The newest snapshots and captures whose trees have `path` or lie below it, newest first. */
+export const offersAt = async (path: string): Promise<Offer[]> =>
+  offersIn(await Promise.all([pageOf({ path }), pageOf({ path, onlyCaptures: true })]));
+
+export interface Offers extends Query<Offer[]> {
+  /** Loads older ones. Undefined if there are none. */
+  readonly more: (() => void) | undefined;
+  /** The filter as it was typed: `key=value`, or empty. */
+  readonly label: string;
+  setLabel(label: string): void;
+  /** The snapshots with that label. Undefined without a filter, and while they load. `data` is never filtered. */
+  readonly labelled: Offer[] | undefined;
+}
+
+/** Without `asked`, it makes no call. */
+const useOfferPages = (asked: Asked | undefined): Pages<OfferPage> =>
+  usePages(JSON.stringify(asked ?? null), async (pageToken, signal) =>
+    asked ? await pageOf({ ...asked, pageToken }, signal) : { offers: [], nextPageToken: "" },
   );
 
-/** The snapshots and captures whose trees have `path` or lie below it, newest first. */
-export const useOffers = (path: string): Query<Offer[]> =>
-  useQuery(path, async (signal) => offersIn(await snapshots.listSnapshots({ path }, { signal })));
+/** As `offersAt`, with older pages and a filter by label. */
+export function useOffers(path: string): Offers {
+  const [label, setLabel] = useState("");
+  const [key = "", ...value] = label.trim().split("=");
+  const named = useOfferPages({ path });
+  const captured = useOfferPages({ path, onlyCaptures: true });
+  const filtered = useOfferPages(key ? { path, labels: { [key]: value.join("=") } } : undefined);
+  const open = (key ? [filtered] : [named, captured]).filter(({ more }) => more);
+  return {
+    data: named.data && captured.data && offersIn([...named.data, ...captured.data]),
+    error: named.error ?? captured.error ?? filtered.error,
+    reload() {
+      for (const each of [named, captured, filtered]) each.reload();
+    },
+    more:
+      open.length === 0
+        ? undefined
+        : () => {
+            for (const each of open) each.more?.();
+          },
+    label,
+    setLabel,
+    labelled: key && filtered.data ? offersIn(filtered.data) : undefined,
+  };
+}
 
 /** The value of its option. */
 const valueFor = ({ at, snapshot }: PointArguments): string => snapshot ?? (at ? `at ${at}` : OPERATION);
@@ -100,7 +157,7 @@ const fieldOf = (ms: number): string =>
 
 interface PointFieldsProps {
   readonly point: PointArguments;
-  readonly offered: Query<Offer[]>;
+  readonly offered: Offers;
   onChange(point: PointArguments): void;
 }
 
@@ -110,7 +167,7 @@ interface PointFieldsProps {
  */
 export function PointFields({ point, offered, onChange }: PointFieldsProps) {
   const { at, snapshot, operation } = point;
-  const known = offered.data ?? [];
+  const known = offered.labelled ?? offered.data ?? [];
   const [isTyped, setIsTyped] = useState(false);
   const offerOf = (value: string) => known.find((each) => valueFor(each.point) === value);
   const isOffered = !isTyped && offerOf(valueFor(point)) !== undefined;
@@ -140,9 +197,32 @@ export function PointFields({ point, offered, onChange }: PointFieldsProps) {
                 ))}
             </optgroup>
           ))}
+          {offered.labelled?.length === 0 && <option disabled>No snapshot has this label</option>}
           {offered.error !== undefined && <option disabled>Captures and snapshots could not be listed</option>}
         </select>
       </label>
+      {offered.more && (
+        <button type="button" onClick={offered.more}>
+          List older ones
+        </button>
+      )}
+      {(offered.label || offered.more || offered.data?.some(({ hasLabels }) => hasLabels)) && (
+        <label>
+          Only snapshots with the label
+          <input
+            placeholder="key=value"
+            autoCapitalize="off"
+            defaultValue={offered.label}
+            onChange={(event) => offered.setLabel(event.currentTarget.value)}
+            onKeyDown={(event) => {
+              if (event.key !== "Enter") return;
+              // Enter would submit the form, with the point that was chosen before.
+              event.preventDefault();
+              offered.setLabel(event.currentTarget.value);
+            }}
+          />
+        </label>
+      )}
       {at !== undefined && !isOffered && (
         <TimeField
           ms={Number(at)}

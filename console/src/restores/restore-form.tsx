@@ -9,7 +9,7 @@ import { PageHead } from "../parts/layout.js";
 import { Loading, Notice, Problem } from "../parts/status.js";
 import { DeletedEarlier } from "../past/gone.js";
 import { type LastState, lastStateOf } from "../past/last-state.js";
-import { anHourAgo, type PointArguments, PointFields, pointIn, toPoint, useOffers } from "../past/point.js";
+import { anHourAgo, offersAt, type PointArguments, PointFields, pointIn, toPoint, useOffers } from "../past/point.js";
 import { KeepTimes } from "./keep-times.js";
 import { plainPath } from "./plain-path.js";
 import { preview } from "./plan.js";
@@ -33,7 +33,7 @@ export function RestoreForm({ args }: { args: Arguments }) {
   // A path that is half typed is not looked up.
   const [settled, setSettled] = useState(typedPath(path));
   const [chosen, setChosen] = useState(pointIn(args));
-  const all = useOffers("");
+  const all = useOffers(settled);
   const offered = { ...all, data: all.data?.filter(({ tree }) => overlaps(tree, typedPath(path))) };
   const proposal = useQuery(
     JSON.stringify([settled, all.data !== undefined || all.error !== undefined]),
@@ -60,7 +60,7 @@ export function RestoreForm({ args }: { args: Arguments }) {
       ? { point: chosen }
       : isSettled
         ? { point: point!, deletion }
-        : await lastStateOf(tree, all.data ?? []);
+        : await lastStateOf(tree, await offersAt(tree));
     const options = { way, target, times: keepTimes ? "" : "new", room: makeRoom ? "make" : "" };
     remember(linkTo("restores", { view: "new", path, ...chosen, ...options }));
     await preview(

@@ -29,7 +29,7 @@ export const SNAPSHOT_RPCS = {
   },
   ListSnapshots: {
     needs: nothing,
-    uses: { path: "filter" },
+    uses: { path: "filter", page_token: "position" },
     quotas: ["calls"],
     traffic: "plain",
     audit: "read",

@@ -5,7 +5,7 @@ import { ListSnapshotsResponseSchema } from "#gen/snapshot_service_pb.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Rights } from "../grpc/rights.js";
-import { listedAt } from "../snapshots/snapshots.js";
+import { listedAt } from "../snapshots/list-snapshots.js";
 import { toListedCapture, toSchedule } from "./messages.js";
 
 /**

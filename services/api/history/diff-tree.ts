@@ -1,5 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { type DiffEntry, DiffEntrySchema, DiffKind } from "#gen/history_service_pb.js";
+import { DiffScope } from "../../past/diff-scope.js";
 import { noteOn } from "../../past/lacking.js";
 import { Patch } from "../../past/patch.js";
 import type { PastEntry } from "../../past/state.js";
@@ -8,7 +9,7 @@ import { differencesBetween } from "../../past/two-trees.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { comparedTrees } from "../deployed/diff.js";
 import { renamed } from "../deployed/reads.js";
-import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkGlobs, checkVolume, readExcludes, refuse } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 import { checkContextLines } from "../recovery/diff-revisions.js";
@@ -26,6 +27,8 @@ export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>
     checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);
     const contextLines = checkContextLines(request.contextLines);
+    const include = await checkGlobs(request.include, "include");
+    const asked = { path, include, exclude: await readExcludes(request.exclude) };
     const trees = await comparedTrees(dependencies, request, context);
     const base = await readPoint(request.base, "base", trees.base, context.rights, dependencies);
     const target = await readPoint(request.target, "target", trees.target, context.rights, dependencies);
@@ -45,10 +48,10 @@ export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>
     };
     const isOneTree = trees.base === trees.target;
     const differences = isOneTree
-      ? new TreeDiff(past, trees.base, [base, target], context).differences()
+      ? new TreeDiff(past, trees.base, [base, target], context, new DiffScope(asked, trees.base)).differences()
       : differencesBetween(
           past,
-          path,
+          asked,
           [
             { tree: trees.base, point: base },
             { tree: trees.target, point: target },

@@ -8,7 +8,15 @@ import type { Snapshot } from "../../model/snapshot.js";
 import { currentTask } from "../../scheduler/task.js";
 import { admitLongLists } from "../capture/long-lists.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory, checkRequestId, checkVolume, readExcludes, readLockId, refuse } from "../grpc/fields.js";
+import {
+  canonicalDirectory,
+  checkLabels,
+  checkRequestId,
+  checkVolume,
+  readExcludes,
+  readLockId,
+  refuse,
+} from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 import { linkWarnings } from "./link-warnings.js";
@@ -64,6 +72,7 @@ async function readSpec(request: CreateSnapshotRequest, identity: string): Promi
     exclude: await readExcludes(request.exclude),
     lifetimeMs: request.lifetime && readLifetime(request.lifetime),
     hasCapture: !request.skipCapture,
+    ...(Object.keys(request.labels).length > 0 && { labels: checkLabels(request.labels, "labels") }),
     identity,
     requestId: checkRequestId(request.requestId, "request_id") || randomUUID(),
   };

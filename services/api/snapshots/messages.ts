@@ -47,6 +47,7 @@ export function toSnapshot(
     expireTime: expireMs === undefined ? undefined : timestampFromMs(expireMs),
     editTime: snapshot.erased && timestampFromMs(snapshot.erased.timeMs),
     identity,
+    labels: { ...snapshot.labels },
     exclude: mayReadAll ? shownExcludes(exclude, rights) : [],
     role: snapshot.role && ROLES[snapshot.role.is],
     suspect: isSuspect?.(snapshot) ?? false,
@@ -60,23 +61,24 @@ export function toSnapshot(
 }
 
 /**
- * Lists the states of trees that captures (scans of the live files) have recorded, oldest first. Old states are merged
- * to save space, and lose their `counts`. Those are omitted, because they no longer describe a single capture.
+ * Lists the states of trees that captures (scans of the live files) have recorded. Old states are merged to save space,
+ * and lose their `counts`. Those are omitted, because they no longer describe a single capture.
  */
-export const toCapturedStates = (trees: readonly CapturedTree[]): MessageInitShape<typeof CapturedStateSchema>[] =>
-  trees
-    .flatMap(({ path, states }) =>
-      states.flatMap(({ counts, ...state }) => (counts ? { path, ...state, ...counts } : [])),
-    )
-    .sort((left, right) => left.timeMs - right.timeMs)
-    .map((state) => ({
-      path: state.path,
-      createTime: timestampFromMs(state.timeMs),
-      confirmTime: timestampFromMs(state.lastMs),
-      operationId: state.operation ?? "",
-      entriesNew: BigInt(state.added),
-      entriesChanged: BigInt(state.changed),
-      entriesDeleted: BigInt(state.deleted),
-      leftOutCount: BigInt(state.leftOut),
-      uncapturedPaths: [...state.uncaptured],
-    }));
+export const listedStatesOf = (trees: readonly CapturedTree[]) =>
+  trees.flatMap(({ path, states }) =>
+    states.flatMap(({ counts, ...state }) => (counts ? { path, ...state, ...counts } : [])),
+  );
+
+export type ListedState = ReturnType<typeof listedStatesOf>[number];
+
+export const toCapturedState = (state: ListedState): MessageInitShape<typeof CapturedStateSchema> => ({
+  path: state.path,
+  createTime: timestampFromMs(state.timeMs),
+  confirmTime: timestampFromMs(state.lastMs),
+  operationId: state.operation ?? "",
+  entriesNew: BigInt(state.added),
+  entriesChanged: BigInt(state.changed),
+  entriesDeleted: BigInt(state.deleted),
+  leftOutCount: BigInt(state.leftOut),
+  uncapturedPaths: [...state.uncaptured],
+});

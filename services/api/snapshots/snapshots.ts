@@ -1,33 +1,10 @@
-import { isWithin } from "../../model/paths/path.js";
-import { shownOf } from "../../model/paths/release.js";
 import { longListOf, plainExclude } from "../../model/patterns/exclude.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory, checkVolume } from "../grpc/fields.js";
+import { checkVolume } from "../grpc/fields.js";
 import { checkSnapshotName, findSnapshot } from "../grpc/point.js";
-import type { Rights } from "../grpc/rights.js";
 import type { Services } from "../grpc/services.js";
-import { suspectsFor, toCapturedStates, toSnapshot } from "./messages.js";
-
-/**
- * Lists the captures and snapshots at, above and below `path` that the caller may see. If `path` is a symlink to
- * `<path>.releases/N`, the snapshots of those releases are included.
- */
-export async function listedAt(on: ApiDependencies, path: string, rights: Rights) {
-  // A caller may see that a snapshot exists without being allowed to see its path. So the filter matches only if the
-  // caller may read `path` or the snapshot's path. Otherwise it could find the hidden path by trying filters.
-  const isAsked = (tree: string): boolean =>
-    path === "" || ((isWithin(path, tree) || isWithin(tree, path)) && (rights.mayRead(tree) || rights.mayRead(path)));
-  const shown = (await on.history.snapshots()).filter(
-    ({ path: tree }) => rights.mayKnowSnapshots(tree) && (isAsked(tree) || isAsked(shownOf(tree)?.path ?? tree)),
-  );
-  const all = await on.history.captures();
-  const captured = all.filter((each) => rights.mayReadAll(each.path) && isAsked(each.path));
-  const isSuspect = shown.length > 0 ? await suspectsFor(on, rights) : undefined;
-  return {
-    snapshots: shown.map((each) => toSnapshot(each, rights, isSuspect, all)),
-    captures: toCapturedStates(captured),
-  };
-}
+import { listSnapshots } from "./list-snapshots.js";
+import { suspectsFor, toSnapshot } from "./messages.js";
 
 /** The RPCs about snapshots that have been made. */
 export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => ({
@@ -42,10 +19,7 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
     return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, isSuspect, await on.history.captures()) };
   },
 
-  async listSnapshots({ volume, path }, { rights }) {
-    checkVolume(volume, on.volumeName);
-    return await listedAt(on, canonicalDirectory(path), rights);
-  },
+  listSnapshots: listSnapshots(on),
 
   async deleteSnapshot({ volume, name, snapshotId }, { rights, audit }) {
     const { volumeName, history } = on;

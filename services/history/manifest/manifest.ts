@@ -152,6 +152,7 @@ const StoredSnapshot = z.strictObject({
   leftOut: whole,
   identity: z.string(),
   requestId: z.string(),
+  labels: z.record(z.string(), z.string()).readonly().optional(),
   unsteady: whole.optional(),
   unsteadyDirectories: z.array(z.string()).readonly().optional(),
   hasAllNames: z.literal(true).optional(),

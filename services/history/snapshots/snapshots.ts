@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { CallerQueues } from "../../admission/caller-queues.js";
 import { type Permit, Shares } from "../../admission/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
@@ -18,6 +19,7 @@ const BYTES = new Shares("snapshotBytes", {});
 /** What a caller asks for. */
 export type SnapshotSpec = Pick<Snapshot, "name" | "path" | "exclude" | "identity" | "requestId" | "hasCapture"> & {
   readonly lifetimeMs: number | undefined;
+  readonly labels?: Snapshot["labels"];
 };
 
 export interface SnapshotSteps extends Pick<CutSteps, "signal"> {
@@ -158,6 +160,7 @@ function earlierIn({ snapshots = [] }: Manifest, spec: SnapshotSpec): Snapshot |
   const canonicalFormOf = ({ requestId, identity, path, exclude, hasCapture, lifetimeMs }: SnapshotSpec): string =>
     JSON.stringify([requestId, identity, path, exclude.map(deepened), hasCapture, lifetimeMs]);
   if (canonicalFormOf({ ...found, lifetimeMs }) !== canonicalFormOf(spec)) throw new SnapshotExistsError(spec);
+  if (!isDeepStrictEqual({ ...found.labels }, { ...spec.labels })) throw new SnapshotExistsError(spec);
   return found;
 }
 

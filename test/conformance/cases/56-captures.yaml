@@ -144,6 +144,42 @@
   plants:
     - { on: CreateSnapshot, drop: snapshot }
 
+- name: checkpoints
+  shows: snapshots are found by their labels over all pages, a diff takes globs, and a copy is reset
+  steps:
+    - { outside: { path: t/a, text: old } }
+    - do: createSnapshot
+      with: { path: t, name: step-1, labels: { run: x, step: "1" } }
+      expect: { snapshot: { labels: { run: x, step: "1" } } }
+    - { do: createSnapshot, with: { path: t, name: other, labels: { run: y }, skipCapture: true } }
+    - { do: createSnapshot, with: { path: t, name: step-2, labels: { run: x, step: "2" }, skipCapture: true } }
+    - do: findSnapshots
+      with: { path: t, labels: { run: x }, pageSize: 1, newestFirst: true }
+      expect: { snapshots: [{ name: step-2 }, { name: step-1 }] }
+    - { wire: { on: ListSnapshots, calls: 2 } }
+    - { do: findSnapshots, with: { path: t, namePrefix: oth }, expect: { snapshots: [{ name: other }] } }
+    # The plain list follows pages, too. This token is the id 0, so the second page has all three.
+    - { fault: { on: ListSnapshots, times: 1, set: { snapshots: [], nextPageToken: MA } } }
+    - { do: snapshots, with: { path: t }, expect: { snapshots: [{ name: step-1 }, { name: other }, { name: step-2 }] } }
+    - { do: write, with: { path: t/a.txt, content: { text: new } } }
+    - { do: write, with: { path: t/b.txt, content: { text: new } } }
+    - { do: write, with: { path: t/c.log, content: { text: new } } }
+    - do: diffTree
+      with: { path: t, base: { snapshot: step-1 }, include: ["**/*.txt"], exclude: [a.txt] }
+      expect: { events: [{ entries: [{ path: t/b.txt }] }] }
+    - { do: write, with: { path: fork/extra, content: { text: new } } }
+    - do: startRestore
+      with: { path: t, tree: true, asOfSnapshot: step-1, targetPath: fork, deleteExtra: true }
+      as: job
+    - { do: watchRestore, with: { restoreId: $job.restoreId } }
+    - { file: { path: fork/a, text: old } }
+    - { do: stat, with: { path: fork/extra }, error: { code: NOT_FOUND } }
+    - { do: deleteSnapshot, with: { name: step-1 } }
+    - { do: deleteSnapshot, with: { name: step-2 } }
+    - { do: deleteSnapshot, with: { name: other } }
+  plants:
+    - { on: ListSnapshots, set: { nextPageToken: "" } }
+
 - name: read-the-past
   shows: a tree is listed, read and compared as it was, and a listing with gaps fails unless the caller takes them
   steps:

@@ -70,6 +70,7 @@ export const PAST_CALLS: Readonly<Record<string, Call>> = {
   getSnapshot: async ({ client }, { name }) => value(v1.SnapshotSchema, await client.snapshots.get(name)),
   deleteSnapshot: async ({ client }, { name }) => value(v1.SnapshotSchema, await client.snapshots.delete(name)),
   snapshots: async ({ client }, { path }) => listed("snapshots", v1.SnapshotSchema, await client.snapshots.list(path)),
+  findSnapshots: ({ client }, args) => listed("snapshots", v1.SnapshotSchema, client.snapshots.find(args.path, args)),
   statPast: async ({ client }, { path, point }) => ({
     file: json(v1.FileInfoSchema, await client.history.stat(path, asOf(point))),
   }),

@@ -9,7 +9,7 @@ import { parseKeepSize, prune, retention } from "../retention.js";
 import { parseRevisionName, type RevisionName } from "../revision-name.js";
 import { diff, pin, unpin } from "../revisions.js";
 import { parseKeepWithin } from "../when.js";
-import { positive, whole } from "./options.js";
+import { exclude, excludeFrom, include, positive, whole } from "./options.js";
 
 /**
  * Adds the commands that work on single revisions (diff, pin, unpin), and those that remove history (retention,
@@ -32,6 +32,9 @@ export function addHistory(program: Command, { connected, around }: Invocation):
     .option("--from <point>", "list what changed in a tree since a time, a snapshot or an operation", side)
     .option("--to <point>", "with --from: up to this point (default: now)", side)
     .option("-p, --patch", "with --from: print a patch for `git apply`")
+    .addOption(include())
+    .addOption(exclude())
+    .addOption(excludeFrom())
     .action(connected(diffAny));
   program
     .command("pin <path>")
@@ -74,6 +77,8 @@ function diffAny(
   newer: RevisionName | undefined,
   flags: TreeDiffFlags,
 ): Promise<void> {
+  if (flags.from === undefined && (flags.include || flags.exclude || flags.excludeFrom))
+    throw new CliError("--include, --exclude and --exclude-from go only with --from.", EXIT.usage);
   if (flags.from === undefined)
     return diff(context, path, older, newer, flags).catch((error: unknown) => {
       if (!(error instanceof SafefileError) || error.metadata.what !== "directory") throw error;

@@ -12,7 +12,7 @@ import type { Invocation } from "../invocation.js";
 const PROGRAM = "safefile-mount";
 const HELP = `
 DIR must be empty. It shows what you may read, until Ctrl-C or \`fusermount -u DIR\`:
-  snapshots/NAME/   each snapshot
+  snapshots/NAME/   each snapshot; snapshots/KEY=VALUE/ has those with that label
   captures/TIME/    each recent capture that has found a change
   at/TIME/          any time that --as-of takes
 

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { Invocation } from "../invocation.js";
 import { createSnapshot, deleteSnapshots, listSnapshots } from "../snapshots.js";
 import { parseLifetime } from "../when.js";
-import { exclude, excludeFrom, underLock } from "./options.js";
+import { exclude, excludeFrom, pair, positive, underLock } from "./options.js";
 
 /** Adds `snapshot` and its commands. */
 export function addSnapshots(program: Command, { connected, around }: Invocation): void {
@@ -15,6 +15,7 @@ export function addSnapshots(program: Command, { connected, around }: Invocation
     .option("--expires <when>", "delete the snapshot after 10min, 36h, 30d, 1y, or at a time", (text) =>
       parseLifetime(text, around.now()),
     )
+    .option("--label <key=value>", "stored with the snapshot, to find it by; may be repeated", pair)
     .addOption(exclude())
     .addOption(excludeFrom())
     .option("--no-capture", "take only what has a history already, without the changes of other programs since")
@@ -24,6 +25,8 @@ export function addSnapshots(program: Command, { connected, around }: Invocation
   snapshot
     .command("list [path]")
     .description("list the snapshots, oldest first; with a path, those that have it or lie below it")
+    .option("--label <key=value>", "only those with this label; may be repeated, and all must match", pair)
+    .option("-n, --limit <number>", "only this many of the newest", positive)
     .action(connected(listSnapshots));
   snapshot
     .command("delete <snapshots...>")

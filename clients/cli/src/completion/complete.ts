@@ -9,6 +9,8 @@ import { quotedForBash, type TypedLine, typedLine } from "./typed-line.js";
 
 /** The deadline for fetching candidates. It is short, because the user is waiting at the prompt. */
 const LIST_MS_MAX = 2_000;
+/** Beyond this many, no snapshot is offered: the shell would complete to what only a part of them has in common. */
+const SNAPSHOTS_MAX = 1_000;
 /**
  * Completion chooses candidates by the placeholder of an argument or option, such as `file` in `--ca <file>`. The
  * placeholders in LOCAL take local file names, and those in SNAPSHOTS take snapshot names.
@@ -43,7 +45,7 @@ export async function complete(program: Command, invocation: Invocation, [text =
   const values = PATH_NAMES.has(name)
     ? await pathsOf(program, invocation, line.words, line.current.slice(prefix.length)).catch(() => [])
     : SNAPSHOTS.has(name)
-      ? await snapshotsOf(program, invocation, line.words).catch(() => [])
+      ? await snapshotsOf(program, invocation, line.words, line.current.slice(prefix.length)).catch(() => [])
       : choices;
   const words = values.map((value) => prefix + value).filter((word) => word.startsWith(line.current));
   const forBash = (word: string) => piece + quotedForBash(word.slice(line.current.length), line);
@@ -98,11 +100,14 @@ async function pathsOf(program: Command, invocation: Invocation, words: readonly
   });
 }
 
-async function snapshotsOf(program: Command, invocation: Invocation, words: readonly string[]) {
+async function snapshotsOf(program: Command, invocation: Invocation, words: readonly string[], namePrefix: string) {
   if (!(await mayCall(program, invocation, words))) return [];
-  return await invocation.withClient(async ({ client, timeoutMs = LIST_MS_MAX }) =>
-    (await client.snapshots.list("", { signal: AbortSignal.timeout(timeoutMs) })).map(({ name }) => name),
-  );
+  return await invocation.withClient(async ({ client, timeoutMs = LIST_MS_MAX }) => {
+    const names: string[] = [];
+    for await (const { name } of client.snapshots.find("", { namePrefix, signal: AbortSignal.timeout(timeoutMs) }))
+      if (names.push(name) > SNAPSHOTS_MAX) return [];
+    return names;
+  });
 }
 
 /**

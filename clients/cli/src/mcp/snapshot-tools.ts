@@ -1,22 +1,22 @@
 /** The MCP tools that create, list and restore snapshots. */
+
 import { randomUUID } from "node:crypto";
-import { isReason, type Snapshot } from "@safefile/client";
+import { isReason, type Snapshot, SnapshotService } from "@safefile/client";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
 import { z } from "zod";
 import { count, volumePath } from "../command-context.js";
+import { pair } from "../commands/options.js";
 import { CliError } from "../failure.js";
 import { msOf, timeText } from "../shown.js";
 import { otherAuthors } from "./authors.js";
 import { GLOBS } from "./globs.js";
 import { ITEMS_MAX, Job } from "./job.js";
-import { type AgentContext, defaulted, OFFSET, optional, TEXT, tool } from "./tool.js";
+import { type AgentContext, CURSOR, defaulted, optional, TEXT, tool } from "./tool.js";
 
 const HOUR_MS = 3_600_000;
 const HOURS = 24;
 const HOURS_MAX = 30 * 24;
-/**
- * The maximum number of snapshots per agent. A volume holds at most 1,000, and a looping agent must not use them all.
- */
+/** The maximum number of snapshots per agent. A looping agent must not use all that a volume holds. */
 const OWN_SNAPSHOTS_MAX = 50;
 const LISTED_MAX = 25;
 /** How many paths or authors a message names. */
@@ -45,15 +45,16 @@ export const snapshot = tool({
   async run({ client, labels, signal, now }, { path: typed, name, hours, exclude }) {
     const path = volumePath(typed);
     const prefix = `agent:${labels.agent?.replace(/[^\w.+-]/g, "_").slice(0, 60)}:`;
-    const own = (await client.snapshots.list("", { signal })).filter(
-      ({ name, expireTime }) => name.startsWith(prefix) && (!expireTime || msOf(expireTime) > now().getTime()),
+    const own = (await client.snapshots.list("", { namePrefix: prefix, signal })).filter(
+      ({ expireTime }) => !expireTime || msOf(expireTime) > now().getTime(),
     );
     if (own.length >= OWN_SNAPSHOTS_MAX)
       throw new CliError(
         `You have ${own.length} snapshots, which is the limit. None was made; wait until one expires, or ask a person to delete some.`,
       );
     try {
-      const made = await client.snapshots.create(path, prefix + name, { lifetimeMs: hours * HOUR_MS, exclude, signal });
+      const options = { lifetimeMs: hours * HOUR_MS, exclude, labels, signal };
+      const made = await client.snapshots.create(path, prefix + name, options);
       const stored = made.snapshot.exclude.filter((each) => !exclude?.includes(each));
       const firstLeftOut = made.leftOut.slice(0, NAMED_MAX).map(({ path, problem }) => ({ path, problem }));
       return {
@@ -71,15 +72,21 @@ export const snapshot = tool({
 
 export const snapshots = tool({
   description:
-    "List snapshots, newest first. A suspect one may hold damage. If the answer has nextOffset, there are more.",
+    "List snapshots, newest first. A suspect one may hold damage. If the answer has nextCursor, there are more.",
   input: z.strictObject({
     path: defaulted(TEXT, "").describe("Only those that have this path, or lie below it"),
-    offset: OFFSET,
+    label: optional(TEXT.regex(/^[^=]+=/, "must be key=value")).describe("Only those with this label, as key=value"),
+    cursor: CURSOR,
   }),
-  async run({ client, signal }, { path, offset }) {
-    const all = (await client.snapshots.list(volumePath(path), { signal })).reverse();
-    const end = offset + LISTED_MAX;
-    return { snapshots: all.slice(offset, end).map(factsOf), nextOffset: end < all.length ? end : undefined };
+  async run({ client, volume, signal }, { path, label, cursor }) {
+    const labels = label ? pair(label) : {};
+    const request = { volume, path: volumePath(path), labels, newestFirst: true, pageSize: LISTED_MAX };
+    const page = await client.call(SnapshotService.method.listSnapshots, { ...request, pageToken: cursor }, { signal });
+    const listed = (each: Snapshot) => ({
+      ...factsOf(each),
+      ...(Object.keys(each.labels).length > 0 && { labels: each.labels }),
+    });
+    return { snapshots: page.snapshots.map(listed), nextCursor: page.nextPageToken || undefined };
   },
 });
 

@@ -1,13 +1,16 @@
-import { type AsOf, type DiffEntry, DiffKind, FileType } from "@safefile/client";
+import { type AsOf, type DiffEntry, DiffKind, FileType, isReason } from "@safefile/client";
 import { type CommandContext, count, volumePath } from "../command-context.js";
+import type { ExcludeFlags } from "../excludes.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownContent } from "../names.js";
 import { Reasons } from "../reasons.js";
 import { entryDocument, modeText, nameOf } from "../shown.js";
+import { treeExcludes, treeIncludes } from "../tree-excludes.js";
 import { UNSTEADY } from "../unsteady.js";
 import { parseWhen } from "../when.js";
 
-export interface TreeDiffFlags {
+export interface TreeDiffFlags extends ExcludeFlags {
+  readonly include?: readonly string[];
   readonly from?: Date | string;
   readonly to?: Date | string;
   readonly patch?: boolean;
@@ -35,15 +38,24 @@ export const parseSide = (text: string, now: Date): Date | string => (TIME.test(
 
 /** Resolves one side of the diff. Undefined means the live tree. `snapshot:NAME` forces a snapshot name. */
 async function pointOf(context: CommandContext, side: Date | string = "now"): Promise<AsOf | undefined> {
-  const { client, output, signal } = context;
   if (side instanceof Date) return side;
   if (side === "now") return undefined;
   if (OPERATION.test(side)) return { operation: side };
   const time = timeIf(side, context.now());
-  if (!time || (await client.snapshots.list("", { signal })).some(({ name }) => name === side))
-    return { snapshot: side.replace(/^snapshot:/, "") };
-  output.note(`safefile: ${side} is ${time.toISOString()}`);
+  if (!time || (await isSnapshot(context, side))) return { snapshot: side.replace(/^snapshot:/, "") };
+  context.output.note(`safefile: ${side} is ${time.toISOString()}`);
   return time;
+}
+
+async function isSnapshot({ client, signal }: CommandContext, name: string): Promise<boolean> {
+  try {
+    await client.snapshots.get(name, { signal });
+    return true;
+  } catch (error) {
+    // A time such as "3 days ago" is no valid name.
+    if (isReason(error, "BACKUP_VERSION") || isReason(error, "ARGUMENT_INVALID")) return false;
+    throw error;
+  }
 }
 
 function timeIf(text: string, now: Date): Date | undefined {
@@ -64,10 +76,12 @@ export async function diffTree(context: CommandContext, typed: string, flags: Tr
     throw new CliError("Say with --from since when to compare: a time, a snapshot or an operation.", EXIT.usage);
   const { patch = false, unified } = flags;
   const contextLines = unified && Math.min(unified, 2 ** 31 - 1);
+  const include = treeIncludes(path, flags);
+  const exclude = await treeExcludes(context, path, flags);
   const counts = { problems: 0, unpatched: 0 };
   const reasons = new Reasons();
   output.onlyPrints();
-  const answers = client.history.diff(path, { base, target, patch, contextLines, signal });
+  const answers = client.history.diff(path, { base, target, patch, contextLines, include, exclude, signal });
   for await (const { entries, data, pointNotes } of answers) {
     for (const note of pointNotes) output.pointNote(note);
     if (output.json || !patch) await output.items(entries, documentOf, (entry) => lineOf(entry, path));

@@ -19,7 +19,7 @@ const usage = `Usage: safefile-mount [OPTIONS] DIR
 
 Shows the past of a volume in the empty directory DIR, read-only, until Ctrl-C or "fusermount -u DIR":
 
-  snapshots/NAME/   each snapshot
+  snapshots/NAME/   each snapshot; snapshots/KEY=VALUE/ has those with that label
   captures/TIME/    each recent capture that has found a change
   at/TIME/          any time that --as-of takes, such as 2h, 10:30 or 2026-05-04T13:00:00Z
 

@@ -24,9 +24,10 @@ type point struct {
 	usedAt atomic.Int64
 }
 
-func snapshotPoint(snapshot *v1.Snapshot) *point {
+// snapshotPoint has another id in each directory that shows the snapshot, since an inode of a directory has one parent.
+func snapshotPoint(directory string, snapshot *v1.Snapshot) *point {
 	found := &point{
-		place: "snapshots/" + snapshot.GetName(), id: snapshot.GetSnapshotId(), snapshot: snapshot,
+		place: directory + "/" + snapshot.GetName(), id: directory + "@" + snapshot.GetSnapshotId(), snapshot: snapshot,
 		asked: safefile.AsOfSnapshot(snapshot.GetName()), time: snapshot.GetCreateTime().AsTime(),
 	}
 	if snapshot.GetPath() != "" {

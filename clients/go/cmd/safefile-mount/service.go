@@ -51,7 +51,7 @@ func patiently[V any](ctx context.Context, s *service, call func() (V, error)) (
 
 // check fails unless a replica serves the volume, and the caller may read something in it.
 func (s *service) check(ctx context.Context) error {
-	if _, err := s.states(ctx); err != nil {
+	if _, err := s.states(ctx, &v1.ListSnapshotsRequest{PageSize: 1}); err != nil {
 		return err
 	}
 	trees, err := s.readable(ctx)
@@ -61,11 +61,33 @@ func (s *service) check(ctx context.Context) error {
 	return err
 }
 
-// states returns the snapshots and captures that the caller may know of.
-func (s *service) states(ctx context.Context) (*v1.ListSnapshotsResponse, error) {
+// states returns a page of the snapshots or captures that the caller may know of.
+func (s *service) states(ctx context.Context, request *v1.ListSnapshotsRequest) (*v1.ListSnapshotsResponse, error) {
+	request.Volume = s.volume
 	return patiently(ctx, s, func() (*v1.ListSnapshotsResponse, error) {
-		return v1.NewSnapshotServiceClient(s.client.Conn()).ListSnapshots(ctx, &v1.ListSnapshotsRequest{Volume: s.volume})
+		return v1.NewSnapshotServiceClient(s.client.Conn()).ListSnapshots(ctx, request)
 	})
+}
+
+// allStates joins the first pages of a listing. NextPageToken is set in the answer if there are more.
+func (s *service) allStates(
+	ctx context.Context, request *v1.ListSnapshotsRequest, pagesMax int,
+) (*v1.ListSnapshotsResponse, error) {
+	all := &v1.ListSnapshotsResponse{}
+	request.PageSize = pageEntries
+	for range pagesMax {
+		page, err := s.states(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		all.Snapshots = append(all.Snapshots, page.GetSnapshots()...)
+		all.Captures = append(all.Captures, page.GetCaptures()...)
+		all.NextPageToken, request.PageToken = page.GetNextPageToken(), page.GetNextPageToken()
+		if request.PageToken == "" {
+			break
+		}
+	}
+	return all, nil
 }
 
 // snapshot returns nil when there is none of that name.

@@ -42,7 +42,7 @@ func TestTheMountLeavesARefusingAndASilentReplica(t *testing.T) {
 		}
 		defer client.Close()
 		began := time.Now()
-		_, err = newService(client, "", retryTimeDefault).states(t.Context())
+		_, err = newService(client, "", retryTimeDefault).states(t.Context(), &v1.ListSnapshotsRequest{})
 		if err != nil || time.Since(began) > 5*time.Second {
 			t.Errorf("the call took %s (%v)", time.Since(began), err)
 		}

@@ -133,6 +133,9 @@ func init() {
 			found, err := c.Snapshots.List(ctx, r.Path)
 			return object{"snapshots": canonicals(found)}, err
 		}),
+		"findSnapshots": withRequest(func(ctx context.Context, c *client, r *v1.ListSnapshotsRequest) (any, error) {
+			return listedValue("snapshots", c.Snapshots.Find(ctx, r))
+		}),
 		"statPast": withRequest(func(ctx context.Context, c *client, r *v1.StatPastRequest) (any, error) {
 			found, err := c.History.Stat(ctx, r.Path, pointOf(r.Point))
 			return object{"file": canonical(found.GetFile())}, err

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable
 from typing import Unpack
 
 from safefile import past_requests
@@ -14,6 +14,7 @@ from safefile.keywords import checks_keywords
 from safefile.options import CallOptions
 from safefile.past_requests import At, point_of
 from safefile.path import StrPath, path_of
+from safefile.requests import texts
 from safefile.settings import PAGE_SIZE
 from safefile.v1 import history_service_pb2 as v1
 from safefile.v1.common_pb2 import FileInfo
@@ -131,11 +132,14 @@ class Past(Service):
         *,
         patch: bool = False,
         context_lines: int | None = None,
+        include: Iterable[str] = (),
+        exclude: Iterable[str] = (),
         **options: Unpack[CallOptions],
     ) -> Watch[v1.DiffTreeResponse]:
         """Yields the differences of a tree between two points. None is the live tree; one side must be given.
 
-        `patch` also sends a patch for `git apply`. There is no timeout. After a broken connection it fails.
+        `patch` also sends a patch for `git apply`. `include` and `exclude` are globs, as for a restore. There is no
+        timeout. After a broken connection it fails.
         """
         request = v1.DiffTreeRequest(
             volume=self._volume(options),
@@ -144,6 +148,8 @@ class Past(Service):
             target=None if target is None else point_of(target),
             patch=patch,
             context_lines=context_lines,
+            include=texts(include),
+            exclude=texts(exclude),
         )
         return self._stream(self._stub.DiffTree, request, options.get("cancel"))
 

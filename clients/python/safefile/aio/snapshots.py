@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Unpack
 
 from safefile import past_requests
 from safefile.aio.connection import Connection
 from safefile.aio.service import Service
 from safefile.keywords import checks_keywords
-from safefile.options import CallOptions, SnapshotOptions
-from safefile.path import StrPath, path_of
+from safefile.options import CallOptions, SnapshotListOptions, SnapshotOptions
+from safefile.path import StrPath
 from safefile.v1 import snapshot_service_pb2 as v1
 from safefile.v1.snapshot_service_pb2_grpc import SnapshotServiceStub
 
@@ -54,10 +54,18 @@ class Snapshots(Service):
         request = v1.GetSnapshotRequest(volume=self._volume(options), name=name)
         return (await self._ask(self._stub.GetSnapshot, request, options)).snapshot
 
-    async def list(self, path: StrPath = "", **options: Unpack[CallOptions]) -> Sequence[v1.Snapshot]:
-        """The snapshots whose trees have `path` or lie below it, oldest first."""
-        request = v1.ListSnapshotsRequest(volume=self._volume(options), path=path_of(path))
-        return (await self._ask(self._stub.ListSnapshots, request, options)).snapshots
+    async def list(self, path: StrPath = "", **options: Unpack[SnapshotListOptions]) -> Sequence[v1.Snapshot]:
+        """All snapshots whose trees have `path` or lie below it, oldest first."""
+        request = past_requests.list_snapshots(self._volume(options), path, options)
+        pages = self._connection.pages(self._stub.ListSnapshots, request, options)
+        return [each async for page in pages for each in page.snapshots]
+
+    async def find(self, path: StrPath = "", **options: Unpack[SnapshotListOptions]) -> AsyncIterator[v1.Snapshot]:
+        """Yields what `list` returns. It fetches each page when the one before is used up, so you can stop early."""
+        request = past_requests.list_snapshots(self._volume(options), path, options)
+        async for page in self._connection.pages(self._stub.ListSnapshots, request, options):
+            for each in page.snapshots:
+                yield each
 
     async def delete(self, name: str, **options: Unpack[CallOptions]) -> v1.Snapshot:
         """Deletes a snapshot and returns it. Fails with BACKUP_VERSION when there is none of that name."""

@@ -210,20 +210,24 @@ class ListOperationsResponse(_message.Message):
     def __init__(self, operations: _Optional[_Iterable[_Union[LoggedOperation, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class DiffTreeRequest(_message.Message):
-    __slots__ = ("volume", "path", "base", "target", "patch", "context_lines")
+    __slots__ = ("volume", "path", "base", "target", "patch", "context_lines", "include", "exclude")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     BASE_FIELD_NUMBER: _ClassVar[int]
     TARGET_FIELD_NUMBER: _ClassVar[int]
     PATCH_FIELD_NUMBER: _ClassVar[int]
     CONTEXT_LINES_FIELD_NUMBER: _ClassVar[int]
+    INCLUDE_FIELD_NUMBER: _ClassVar[int]
+    EXCLUDE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     base: _common_pb2.Point
     target: _common_pb2.Point
     patch: bool
     context_lines: int
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., base: _Optional[_Union[_common_pb2.Point, _Mapping]] = ..., target: _Optional[_Union[_common_pb2.Point, _Mapping]] = ..., patch: _Optional[bool] = ..., context_lines: _Optional[int] = ...) -> None: ...
+    include: _containers.RepeatedScalarFieldContainer[str]
+    exclude: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., base: _Optional[_Union[_common_pb2.Point, _Mapping]] = ..., target: _Optional[_Union[_common_pb2.Point, _Mapping]] = ..., patch: _Optional[bool] = ..., context_lines: _Optional[int] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class DiffEntry(_message.Message):
     __slots__ = ("path", "kind", "base", "target", "problem", "note")

@@ -26,7 +26,7 @@ from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\"safefile/v1/snapshot_service.proto\x12\x0bsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc8\x05\n\x08Snapshot\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n\x0bsnapshot_id\x18\x02 \x01(\tR\nsnapshotId\x12\x12\n\x04path\x18\x03 \x01(\tR\x04path\x12;\n\x0b\x63reate_time\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\ncreateTime\x12;\n\x0b\x65xpire_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\nexpireTime\x12\x1a\n\x08identity\x18\x06 \x01(\tR\x08identity\x12\x18\n\x07\x65xclude\x18\x07 \x03(\tR\x07\x65xclude\x12\x1a\n\x08\x63\x61ptured\x18\x08 \x01(\x08R\x08\x63\x61ptured\x12$\n\x0eleft_out_count\x18\t \x01(\x03R\x0cleftOutCount\x12)\n\x10uncaptured_paths\x18\n \x03(\tR\x0funcapturedPaths\x12\x1f\n\x0bpath_hidden\x18\x0b \x01(\x08R\npathHidden\x12-\n\x04role\x18\x14 \x01(\x0e\x32\x19.safefile.v1.SnapshotRoleR\x04role\x12%\n\x0eunsteady_count\x18( \x01(\x03R\runsteadyCount\x12\x18\n\x07suspect\x18\x1e \x01(\x08R\x07suspect\x12=\n\x0c\x63ontent_time\x18\x1f \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x0b\x63ontentTime\x12\x37\n\tedit_time\x18) \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x08\x65\x64itTime\x12\x1a\n\x08unsteady\x18* \x01(\x08R\x08unsteady\x12\x31\n\x14unsteady_directories\x18+ \x03(\tR\x13unsteadyDirectories\"\x83\x02\n\x15\x43reateSnapshotRequest\x12\x16\n\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x35\n\x08lifetime\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x08lifetime\x12\x18\n\x07\x65xclude\x18\x05 \x03(\tR\x07\x65xclude\x12!\n\x0cskip_capture\x18\x06 \x01(\x08R\x0bskipCapture\x12\x1d\n\nrequest_id\x18\x07 \x01(\tR\trequestId\x12\x17\n\x07lock_id\x18\x08 \x01(\tR\x06lockId\"\xd4\x01\n\x10SnapshotProgress\x12\x1a\n\x08\x63\x61ptured\x18\x01 \x01(\x08R\x08\x63\x61ptured\x12!\n\x0c\x65ntries_seen\x18\x02 \x01(\x03R\x0b\x65ntriesSeen\x12)\n\x10\x65ntries_recorded\x18\x03 \x01(\x03R\x0f\x65ntriesRecorded\x12%\n\x0e\x62ytes_recorded\x18\x04 \x01(\x03R\rbytesRecorded\x12/\n\x13\x61waited_incarnation\x18\x05 \x01(\tR\x12\x61waitedIncarnation\"?\n\x0fSnapshotLeftOut\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n\x07problem\x18\x02 \x01(\tR\x07problem\"\xbe\x02\n\x16\x43reateSnapshotResponse\x12\x39\n\x08progress\x18\x01 \x01(\x0b\x32\x1d.safefile.v1.SnapshotProgressR\x08progress\x12\x31\n\x08snapshot\x18\x02 \x01(\x0b\x32\x15.safefile.v1.SnapshotR\x08snapshot\x12\x37\n\x08left_out\x18\x03 \x03(\x0b\x32\x1c.safefile.v1.SnapshotLeftOutR\x07leftOut\x12\x1a\n\x08replayed\x18\x04 \x01(\x08R\x08replayed\x12%\n\x0eunsteady_paths\x18( \x03(\tR\runsteadyPaths\x12\x1a\n\x08warnings\x18* \x03(\tR\x08warningsJ\x04\x08)\x10*R\x18limited_by_older_replica\"@\n\x12GetSnapshotRequest\x12\x16\n\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\"H\n\x13GetSnapshotResponse\x12\x31\n\x08snapshot\x18\x01 \x01(\x0b\x32\x15.safefile.v1.SnapshotR\x08snapshot\"B\n\x14ListSnapshotsRequest\x12\x16\n\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\"\x86\x03\n\rCapturedState\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12;\n\x0b\x63reate_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\ncreateTime\x12=\n\x0c\x63onfirm_time\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x0b\x63onfirmTime\x12!\n\x0coperation_id\x18\x04 \x01(\tR\x0boperationId\x12\x1f\n\x0b\x65ntries_new\x18\x05 \x01(\x03R\nentriesNew\x12\'\n\x0f\x65ntries_changed\x18\x06 \x01(\x03R\x0e\x65ntriesChanged\x12\'\n\x0f\x65ntries_deleted\x18\x07 \x01(\x03R\x0e\x65ntriesDeleted\x12$\n\x0eleft_out_count\x18\x08 \x01(\x03R\x0cleftOutCount\x12)\n\x10uncaptured_paths\x18\t \x03(\tR\x0funcapturedPaths\"\x84\x01\n\x15ListSnapshotsResponse\x12\x33\n\tsnapshots\x18\x01 \x03(\x0b\x32\x15.safefile.v1.SnapshotR\tsnapshots\x12\x36\n\x08\x63\x61ptures\x18\x02 \x03(\x0b\x32\x1a.safefile.v1.CapturedStateR\x08\x63\x61ptures\"d\n\x15\x44\x65leteSnapshotRequest\x12\x16\n\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n\x0bsnapshot_id\x18\x03 \x01(\tR\nsnapshotId\"K\n\x16\x44\x65leteSnapshotResponse\x12\x31\n\x08snapshot\x18\x01 \x01(\x0b\x32\x15.safefile.v1.SnapshotR\x08snapshot*\xaf\x01\n\x0cSnapshotRole\x12\x1d\n\x19SNAPSHOT_ROLE_UNSPECIFIED\x10\x00\x12\x1f\n\x1bSNAPSHOT_ROLE_RESTORE_POINT\x10\x01\x12\x1c\n\x18SNAPSHOT_ROLE_PRECAUTION\x10\x02\x12\x1c\n\x18SNAPSHOT_ROLE_GOOD_STATE\x10\x03\x12#\n\x1fSNAPSHOT_ROLE_FORMER_GOOD_STATE\x10\x04\x32\xfd\x02\n\x0fSnapshotService\x12[\n\x0e\x43reateSnapshot\x12\".safefile.v1.CreateSnapshotRequest\x1a#.safefile.v1.CreateSnapshotResponse0\x01\x12U\n\x0bGetSnapshot\x12\x1f.safefile.v1.GetSnapshotRequest\x1a .safefile.v1.GetSnapshotResponse\"\x03\x90\x02\x01\x12[\n\rListSnapshots\x12!.safefile.v1.ListSnapshotsRequest\x1a\".safefile.v1.ListSnapshotsResponse\"\x03\x90\x02\x01\x12Y\n\x0e\x44\x65leteSnapshot\x12\".safefile.v1.DeleteSnapshotRequest\x1a#.safefile.v1.DeleteSnapshotResponseB?Z=github.com/safefile/safefile/clients/go/safefilev1;safefilev1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\"safefile/v1/snapshot_service.proto\x12\x0bsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbe\x06\n\x08Snapshot\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n\x0bsnapshot_id\x18\x02 \x01(\tR\nsnapshotId\x12\x12\n\x04path\x18\x03 \x01(\tR\x04path\x12;\n\x0b\x63reate_time\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\ncreateTime\x12;\n\x0b\x65xpire_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\nexpireTime\x12\x1a\n\x08identity\x18\x06 \x01(\tR\x08identity\x12\x18\n\x07\x65xclude\x18\x07 \x03(\tR\x07\x65xclude\x12\x1a\n\x08\x63\x61ptured\x18\x08 \x01(\x08R\x08\x63\x61ptured\x12$\n\x0eleft_out_count\x18\t \x01(\x03R\x0cleftOutCount\x12)\n\x10uncaptured_paths\x18\n \x03(\tR\x0funcapturedPaths\x12\x1f\n\x0bpath_hidden\x18\x0b \x01(\x08R\npathHidden\x12-\n\x04role\x18\x14 \x01(\x0e\x32\x19.safefile.v1.SnapshotRoleR\x04role\x12%\n\x0eunsteady_count\x18( \x01(\x03R\runsteadyCount\x12\x18\n\x07suspect\x18\x1e \x01(\x08R\x07suspect\x12=\n\x0c\x63ontent_time\x18\x1f \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x0b\x63ontentTime\x12\x37\n\tedit_time\x18) \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x08\x65\x64itTime\x12\x1a\n\x08unsteady\x18* \x01(\x08R\x08unsteady\x12\x31\n\x14unsteady_directories\x18+ \x03(\tR\x13unsteadyDirectories\x12\x39\n\x06labels\x18\x32 \x03(\x0b\x32!.safefile.v1.Snapshot.LabelsEntryR\x06labels\x1a\x39\n\x0bLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x02\x38\x01\"\x86\x03\n\x15\x43reateSnapshotRequest\x12\x16\n\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x35\n\x08lifetime\x18\x04 \x01(\x0b\x32\x19.google.protobuf.DurationR\x08lifetime\x12\x18\n\x07\x65xclude\x18\x05 \x03(\tR\x07\x65xclude\x12!\n\x0cskip_capture\x18\x06 \x01(\x08R\x0bskipCapture\x12\x1d\n\nrequest_id\x18\x07 \x01(\tR\trequestId\x12\x17\n\x07lock_id\x18\x08 \x01(\tR\x06lockId\x12\x46\n\x06labels\x18\t \x03(\x0b\x32..safefile.v1.CreateSnapshotRequest.LabelsEntryR\x06labels\x1a\x39\n\x0bLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x02\x38\x01\"\xd4\x01\n\x10SnapshotProgress\x12\x1a\n\x08\x63\x61ptured\x18\x01 \x01(\x08R\x08\x63\x61ptured\x12!\n\x0c\x65ntries_seen\x18\x02 \x01(\x03R\x0b\x65ntriesSeen\x12)\n\x10\x65ntries_recorded\x18\x03 \x01(\x03R\x0f\x65ntriesRecorded\x12%\n\x0e\x62ytes_recorded\x18\x04 \x01(\x03R\rbytesRecorded\x12/\n\x13\x61waited_incarnation\x18\x05 \x01(\tR\x12\x61waitedIncarnation\"?\n\x0fSnapshotLeftOut\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n\x07problem\x18\x02 \x01(\tR\x07problem\"\xbe\x02\n\x16\x43reateSnapshotResponse\x12\x39\n\x08progress\x18\x01 \x01(\x0b\x32\x1d.safefile.v1.SnapshotProgressR\x08progress\x12\x31\n\x08snapshot\x18\x02 \x01(\x0b\x32\x15.safefile.v1.SnapshotR\x08snapshot\x12\x37\n\x08left_out\x18\x03 \x03(\x0b\x32\x1c.safefile.v1.SnapshotLeftOutR\x07leftOut\x12\x1a\n\x08replayed\x18\x04 \x01(\x08R\x08replayed\x12%\n\x0eunsteady_paths\x18( \x03(\tR\runsteadyPaths\x12\x1a\n\x08warnings\x18* \x03(\tR\x08warningsJ\x04\x08)\x10*R\x18limited_by_older_replica\"@\n\x12GetSnapshotRequest\x12\x16\n\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\"H\n\x13GetSnapshotResponse\x12\x31\n\x08snapshot\x18\x01 \x01(\x0b\x32\x15.safefile.v1.SnapshotR\x08snapshot\"\xa8\x03\n\x14ListSnapshotsRequest\x12\x16\n\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n\x04path\x18\x02 \x01(\tR\x04path\x12\x1b\n\tpage_size\x18\x03 \x01(\x05R\x08pageSize\x12\x1d\n\npage_token\x18\x04 \x01(\tR\tpageToken\x12\x45\n\x06labels\x18\x05 \x03(\x0b\x32-.safefile.v1.ListSnapshotsRequest.LabelsEntryR\x06labels\x12\x1f\n\x0bname_prefix\x18\x06 \x01(\tR\nnamePrefix\x12!\n\x0cnewest_first\x18\x07 \x01(\x08R\x0bnewestFirst\x12#\n\ronly_captures\x18\x08 \x01(\x08R\x0conlyCaptures\x12=\n\x0c\x63\x61pture_time\x18\t \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x0b\x63\x61ptureTime\x1a\x39\n\x0bLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x02\x38\x01\"\x86\x03\n\rCapturedState\x12\x12\n\x04path\x18\x01 \x01(\tR\x04path\x12;\n\x0b\x63reate_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\ncreateTime\x12=\n\x0c\x63onfirm_time\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.TimestampR\x0b\x63onfirmTime\x12!\n\x0coperation_id\x18\x04 \x01(\tR\x0boperationId\x12\x1f\n\x0b\x65ntries_new\x18\x05 \x01(\x03R\nentriesNew\x12\'\n\x0f\x65ntries_changed\x18\x06 \x01(\x03R\x0e\x65ntriesChanged\x12\'\n\x0f\x65ntries_deleted\x18\x07 \x01(\x03R\x0e\x65ntriesDeleted\x12$\n\x0eleft_out_count\x18\x08 \x01(\x03R\x0cleftOutCount\x12)\n\x10uncaptured_paths\x18\t \x03(\tR\x0funcapturedPaths\"\xac\x01\n\x15ListSnapshotsResponse\x12\x33\n\tsnapshots\x18\x01 \x03(\x0b\x32\x15.safefile.v1.SnapshotR\tsnapshots\x12\x36\n\x08\x63\x61ptures\x18\x02 \x03(\x0b\x32\x1a.safefile.v1.CapturedStateR\x08\x63\x61ptures\x12&\n\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"d\n\x15\x44\x65leteSnapshotRequest\x12\x16\n\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n\x0bsnapshot_id\x18\x03 \x01(\tR\nsnapshotId\"K\n\x16\x44\x65leteSnapshotResponse\x12\x31\n\x08snapshot\x18\x01 \x01(\x0b\x32\x15.safefile.v1.SnapshotR\x08snapshot*\xaf\x01\n\x0cSnapshotRole\x12\x1d\n\x19SNAPSHOT_ROLE_UNSPECIFIED\x10\x00\x12\x1f\n\x1bSNAPSHOT_ROLE_RESTORE_POINT\x10\x01\x12\x1c\n\x18SNAPSHOT_ROLE_PRECAUTION\x10\x02\x12\x1c\n\x18SNAPSHOT_ROLE_GOOD_STATE\x10\x03\x12#\n\x1fSNAPSHOT_ROLE_FORMER_GOOD_STATE\x10\x04\x32\xfd\x02\n\x0fSnapshotService\x12[\n\x0e\x43reateSnapshot\x12\".safefile.v1.CreateSnapshotRequest\x1a#.safefile.v1.CreateSnapshotResponse0\x01\x12U\n\x0bGetSnapshot\x12\x1f.safefile.v1.GetSnapshotRequest\x1a .safefile.v1.GetSnapshotResponse\"\x03\x90\x02\x01\x12[\n\rListSnapshots\x12!.safefile.v1.ListSnapshotsRequest\x1a\".safefile.v1.ListSnapshotsResponse\"\x03\x90\x02\x01\x12Y\n\x0e\x44\x65leteSnapshot\x12\".safefile.v1.DeleteSnapshotRequest\x1a#.safefile.v1.DeleteSnapshotResponseB?Z=github.com/safefile/safefile/clients/go/safefilev1;safefilev1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -34,36 +34,48 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'safefile.v1.snapshot_servic
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'Z=github.com/safefile/safefile/clients/go/safefilev1;safefilev1'
+  _globals['_SNAPSHOT_LABELSENTRY']._loaded_options = None
+  _globals['_SNAPSHOT_LABELSENTRY']._serialized_options = b'8\001'
+  _globals['_CREATESNAPSHOTREQUEST_LABELSENTRY']._loaded_options = None
+  _globals['_CREATESNAPSHOTREQUEST_LABELSENTRY']._serialized_options = b'8\001'
+  _globals['_LISTSNAPSHOTSREQUEST_LABELSENTRY']._loaded_options = None
+  _globals['_LISTSNAPSHOTSREQUEST_LABELSENTRY']._serialized_options = b'8\001'
   _globals['_SNAPSHOTSERVICE'].methods_by_name['GetSnapshot']._loaded_options = None
   _globals['_SNAPSHOTSERVICE'].methods_by_name['GetSnapshot']._serialized_options = b'\220\002\001'
   _globals['_SNAPSHOTSERVICE'].methods_by_name['ListSnapshots']._loaded_options = None
   _globals['_SNAPSHOTSERVICE'].methods_by_name['ListSnapshots']._serialized_options = b'\220\002\001'
-  _globals['_SNAPSHOTROLE']._serialized_start=2610
-  _globals['_SNAPSHOTROLE']._serialized_end=2785
+  _globals['_SNAPSHOTROLE']._serialized_start=3258
+  _globals['_SNAPSHOTROLE']._serialized_end=3433
   _globals['_SNAPSHOT']._serialized_start=117
-  _globals['_SNAPSHOT']._serialized_end=829
-  _globals['_CREATESNAPSHOTREQUEST']._serialized_start=832
-  _globals['_CREATESNAPSHOTREQUEST']._serialized_end=1091
-  _globals['_SNAPSHOTPROGRESS']._serialized_start=1094
-  _globals['_SNAPSHOTPROGRESS']._serialized_end=1306
-  _globals['_SNAPSHOTLEFTOUT']._serialized_start=1308
-  _globals['_SNAPSHOTLEFTOUT']._serialized_end=1371
-  _globals['_CREATESNAPSHOTRESPONSE']._serialized_start=1374
-  _globals['_CREATESNAPSHOTRESPONSE']._serialized_end=1692
-  _globals['_GETSNAPSHOTREQUEST']._serialized_start=1694
-  _globals['_GETSNAPSHOTREQUEST']._serialized_end=1758
-  _globals['_GETSNAPSHOTRESPONSE']._serialized_start=1760
-  _globals['_GETSNAPSHOTRESPONSE']._serialized_end=1832
-  _globals['_LISTSNAPSHOTSREQUEST']._serialized_start=1834
-  _globals['_LISTSNAPSHOTSREQUEST']._serialized_end=1900
-  _globals['_CAPTUREDSTATE']._serialized_start=1903
-  _globals['_CAPTUREDSTATE']._serialized_end=2293
-  _globals['_LISTSNAPSHOTSRESPONSE']._serialized_start=2296
-  _globals['_LISTSNAPSHOTSRESPONSE']._serialized_end=2428
-  _globals['_DELETESNAPSHOTREQUEST']._serialized_start=2430
-  _globals['_DELETESNAPSHOTREQUEST']._serialized_end=2530
-  _globals['_DELETESNAPSHOTRESPONSE']._serialized_start=2532
-  _globals['_DELETESNAPSHOTRESPONSE']._serialized_end=2607
-  _globals['_SNAPSHOTSERVICE']._serialized_start=2788
-  _globals['_SNAPSHOTSERVICE']._serialized_end=3169
+  _globals['_SNAPSHOT']._serialized_end=947
+  _globals['_SNAPSHOT_LABELSENTRY']._serialized_start=890
+  _globals['_SNAPSHOT_LABELSENTRY']._serialized_end=947
+  _globals['_CREATESNAPSHOTREQUEST']._serialized_start=950
+  _globals['_CREATESNAPSHOTREQUEST']._serialized_end=1340
+  _globals['_CREATESNAPSHOTREQUEST_LABELSENTRY']._serialized_start=890
+  _globals['_CREATESNAPSHOTREQUEST_LABELSENTRY']._serialized_end=947
+  _globals['_SNAPSHOTPROGRESS']._serialized_start=1343
+  _globals['_SNAPSHOTPROGRESS']._serialized_end=1555
+  _globals['_SNAPSHOTLEFTOUT']._serialized_start=1557
+  _globals['_SNAPSHOTLEFTOUT']._serialized_end=1620
+  _globals['_CREATESNAPSHOTRESPONSE']._serialized_start=1623
+  _globals['_CREATESNAPSHOTRESPONSE']._serialized_end=1941
+  _globals['_GETSNAPSHOTREQUEST']._serialized_start=1943
+  _globals['_GETSNAPSHOTREQUEST']._serialized_end=2007
+  _globals['_GETSNAPSHOTRESPONSE']._serialized_start=2009
+  _globals['_GETSNAPSHOTRESPONSE']._serialized_end=2081
+  _globals['_LISTSNAPSHOTSREQUEST']._serialized_start=2084
+  _globals['_LISTSNAPSHOTSREQUEST']._serialized_end=2508
+  _globals['_LISTSNAPSHOTSREQUEST_LABELSENTRY']._serialized_start=890
+  _globals['_LISTSNAPSHOTSREQUEST_LABELSENTRY']._serialized_end=947
+  _globals['_CAPTUREDSTATE']._serialized_start=2511
+  _globals['_CAPTUREDSTATE']._serialized_end=2901
+  _globals['_LISTSNAPSHOTSRESPONSE']._serialized_start=2904
+  _globals['_LISTSNAPSHOTSRESPONSE']._serialized_end=3076
+  _globals['_DELETESNAPSHOTREQUEST']._serialized_start=3078
+  _globals['_DELETESNAPSHOTREQUEST']._serialized_end=3178
+  _globals['_DELETESNAPSHOTRESPONSE']._serialized_start=3180
+  _globals['_DELETESNAPSHOTRESPONSE']._serialized_end=3255
+  _globals['_SNAPSHOTSERVICE']._serialized_start=3436
+  _globals['_SNAPSHOTSERVICE']._serialized_end=3817
 # @@protoc_insertion_point(module_scope)

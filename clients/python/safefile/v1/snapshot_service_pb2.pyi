@@ -25,7 +25,14 @@ SNAPSHOT_ROLE_GOOD_STATE: SnapshotRole
 SNAPSHOT_ROLE_FORMER_GOOD_STATE: SnapshotRole
 
 class Snapshot(_message.Message):
-    __slots__ = ("name", "snapshot_id", "path", "create_time", "expire_time", "identity", "exclude", "captured", "left_out_count", "uncaptured_paths", "path_hidden", "role", "unsteady_count", "suspect", "content_time", "edit_time", "unsteady", "unsteady_directories")
+    __slots__ = ("name", "snapshot_id", "path", "create_time", "expire_time", "identity", "exclude", "captured", "left_out_count", "uncaptured_paths", "path_hidden", "role", "unsteady_count", "suspect", "content_time", "edit_time", "unsteady", "unsteady_directories", "labels")
+    class LabelsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     NAME_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_ID_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
@@ -44,6 +51,7 @@ class Snapshot(_message.Message):
     EDIT_TIME_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_DIRECTORIES_FIELD_NUMBER: _ClassVar[int]
+    LABELS_FIELD_NUMBER: _ClassVar[int]
     name: str
     snapshot_id: str
     path: str
@@ -62,10 +70,18 @@ class Snapshot(_message.Message):
     edit_time: _timestamp_pb2.Timestamp
     unsteady: bool
     unsteady_directories: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., snapshot_id: _Optional[str] = ..., path: _Optional[str] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., captured: _Optional[bool] = ..., left_out_count: _Optional[int] = ..., uncaptured_paths: _Optional[_Iterable[str]] = ..., path_hidden: _Optional[bool] = ..., role: _Optional[_Union[SnapshotRole, str]] = ..., unsteady_count: _Optional[int] = ..., suspect: _Optional[bool] = ..., content_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., edit_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unsteady: _Optional[bool] = ..., unsteady_directories: _Optional[_Iterable[str]] = ...) -> None: ...
+    labels: _containers.ScalarMap[str, str]
+    def __init__(self, name: _Optional[str] = ..., snapshot_id: _Optional[str] = ..., path: _Optional[str] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., captured: _Optional[bool] = ..., left_out_count: _Optional[int] = ..., uncaptured_paths: _Optional[_Iterable[str]] = ..., path_hidden: _Optional[bool] = ..., role: _Optional[_Union[SnapshotRole, str]] = ..., unsteady_count: _Optional[int] = ..., suspect: _Optional[bool] = ..., content_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., edit_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unsteady: _Optional[bool] = ..., unsteady_directories: _Optional[_Iterable[str]] = ..., labels: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class CreateSnapshotRequest(_message.Message):
-    __slots__ = ("volume", "path", "name", "lifetime", "exclude", "skip_capture", "request_id", "lock_id")
+    __slots__ = ("volume", "path", "name", "lifetime", "exclude", "skip_capture", "request_id", "lock_id", "labels")
+    class LabelsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -74,6 +90,7 @@ class CreateSnapshotRequest(_message.Message):
     SKIP_CAPTURE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
+    LABELS_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     name: str
@@ -82,7 +99,8 @@ class CreateSnapshotRequest(_message.Message):
     skip_capture: bool
     request_id: str
     lock_id: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., name: _Optional[str] = ..., lifetime: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., exclude: _Optional[_Iterable[str]] = ..., skip_capture: _Optional[bool] = ..., request_id: _Optional[str] = ..., lock_id: _Optional[str] = ...) -> None: ...
+    labels: _containers.ScalarMap[str, str]
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., name: _Optional[str] = ..., lifetime: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., exclude: _Optional[_Iterable[str]] = ..., skip_capture: _Optional[bool] = ..., request_id: _Optional[str] = ..., lock_id: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class SnapshotProgress(_message.Message):
     __slots__ = ("captured", "entries_seen", "entries_recorded", "bytes_recorded", "awaited_incarnation")
@@ -137,12 +155,33 @@ class GetSnapshotResponse(_message.Message):
     def __init__(self, snapshot: _Optional[_Union[Snapshot, _Mapping]] = ...) -> None: ...
 
 class ListSnapshotsRequest(_message.Message):
-    __slots__ = ("volume", "path")
+    __slots__ = ("volume", "path", "page_size", "page_token", "labels", "name_prefix", "newest_first", "only_captures", "capture_time")
+    class LabelsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    LABELS_FIELD_NUMBER: _ClassVar[int]
+    NAME_PREFIX_FIELD_NUMBER: _ClassVar[int]
+    NEWEST_FIRST_FIELD_NUMBER: _ClassVar[int]
+    ONLY_CAPTURES_FIELD_NUMBER: _ClassVar[int]
+    CAPTURE_TIME_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ...) -> None: ...
+    page_size: int
+    page_token: str
+    labels: _containers.ScalarMap[str, str]
+    name_prefix: str
+    newest_first: bool
+    only_captures: bool
+    capture_time: _timestamp_pb2.Timestamp
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., name_prefix: _Optional[str] = ..., newest_first: _Optional[bool] = ..., only_captures: _Optional[bool] = ..., capture_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class CapturedState(_message.Message):
     __slots__ = ("path", "create_time", "confirm_time", "operation_id", "entries_new", "entries_changed", "entries_deleted", "left_out_count", "uncaptured_paths")
@@ -167,12 +206,14 @@ class CapturedState(_message.Message):
     def __init__(self, path: _Optional[str] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., confirm_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., operation_id: _Optional[str] = ..., entries_new: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., left_out_count: _Optional[int] = ..., uncaptured_paths: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListSnapshotsResponse(_message.Message):
-    __slots__ = ("snapshots", "captures")
+    __slots__ = ("snapshots", "captures", "next_page_token")
     SNAPSHOTS_FIELD_NUMBER: _ClassVar[int]
     CAPTURES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     snapshots: _containers.RepeatedCompositeFieldContainer[Snapshot]
     captures: _containers.RepeatedCompositeFieldContainer[CapturedState]
-    def __init__(self, snapshots: _Optional[_Iterable[_Union[Snapshot, _Mapping]]] = ..., captures: _Optional[_Iterable[_Union[CapturedState, _Mapping]]] = ...) -> None: ...
+    next_page_token: str
+    def __init__(self, snapshots: _Optional[_Iterable[_Union[Snapshot, _Mapping]]] = ..., captures: _Optional[_Iterable[_Union[CapturedState, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class DeleteSnapshotRequest(_message.Message):
     __slots__ = ("volume", "name", "snapshot_id")

@@ -89,7 +89,8 @@ class SnapshotServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListSnapshots(self, request, context):
-        """Lists the snapshots in whose trees the caller may read something, and those that it may delete.
+        """Lists the snapshots in whose trees the caller may read something, and those that it may delete. A call that
+        asks for no page gets all of them, or LIMIT_EXCEEDED if they take more than the 4 MiB of one answer.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

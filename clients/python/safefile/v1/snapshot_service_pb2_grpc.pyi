@@ -53,7 +53,9 @@ class SnapshotServiceStub:
     delete it.
     """
     ListSnapshots: _grpc.UnaryUnaryMultiCallable[_snapshot_service_pb2.ListSnapshotsRequest, _snapshot_service_pb2.ListSnapshotsResponse]
-    """Lists the snapshots in whose trees the caller may read something, and those that it may delete."""
+    """Lists the snapshots in whose trees the caller may read something, and those that it may delete. A call that
+    asks for no page gets all of them, or LIMIT_EXCEEDED if they take more than the 4 MiB of one answer.
+    """
     DeleteSnapshot: _grpc.UnaryUnaryMultiCallable[_snapshot_service_pb2.DeleteSnapshotRequest, _snapshot_service_pb2.DeleteSnapshotResponse]
     """Deletes a snapshot. Retention then removes the revisions that only this snapshot has kept. A restore or export that
     is under way goes on. It needs the right `delete` for the tree of the snapshot. ARGUMENT_INVALID for one that an open
@@ -85,7 +87,9 @@ class SnapshotServiceAsyncStub(SnapshotServiceStub):
     delete it.
     """
     ListSnapshots: _aio.UnaryUnaryMultiCallable[_snapshot_service_pb2.ListSnapshotsRequest, _snapshot_service_pb2.ListSnapshotsResponse]  # type: ignore[assignment]
-    """Lists the snapshots in whose trees the caller may read something, and those that it may delete."""
+    """Lists the snapshots in whose trees the caller may read something, and those that it may delete. A call that
+    asks for no page gets all of them, or LIMIT_EXCEEDED if they take more than the 4 MiB of one answer.
+    """
     DeleteSnapshot: _aio.UnaryUnaryMultiCallable[_snapshot_service_pb2.DeleteSnapshotRequest, _snapshot_service_pb2.DeleteSnapshotResponse]  # type: ignore[assignment]
     """Deletes a snapshot. Retention then removes the revisions that only this snapshot has kept. A restore or export that
     is under way goes on. It needs the right `delete` for the tree of the snapshot. ARGUMENT_INVALID for one that an open
@@ -132,7 +136,9 @@ class SnapshotServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _snapshot_service_pb2.ListSnapshotsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_snapshot_service_pb2.ListSnapshotsResponse, _abc.Awaitable[_snapshot_service_pb2.ListSnapshotsResponse]]:
-        """Lists the snapshots in whose trees the caller may read something, and those that it may delete."""
+        """Lists the snapshots in whose trees the caller may read something, and those that it may delete. A call that
+        asks for no page gets all of them, or LIMIT_EXCEEDED if they take more than the 4 MiB of one answer.
+        """
 
     @_abc_1.abstractmethod
     def DeleteSnapshot(

@@ -94,6 +94,9 @@ pub async fn run(client: &Client, verb: &str, mut args: Args) -> Done {
             let found = snapshots.list(&args.text_or_empty("path")?, call).await?;
             Ok(json!({"snapshots": messages("Snapshot", &found)?}))
         }
+        "findSnapshots" => {
+            listed("snapshots", "Snapshot", snapshots.find(parsed("ListSnapshotsRequest", args.rest())?, call)).await
+        }
         _ => read(client, verb, args).await,
     }
 }

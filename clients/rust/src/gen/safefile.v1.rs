@@ -4076,6 +4076,13 @@ pub struct DiffTreeRequest {
     /// Lines around each difference in the patch. Unset means 3; more than 100 means 100.
     #[prost(int32, optional, tag="6")]
     pub context_lines: ::core::option::Option<i32>,
+    /// Compares only the paths below `path` that match one of these globs, as in StartRestoreRequest. Empty means all. A
+    /// directory whose entries are not known is reported even if it does not match, since they might.
+    #[prost(string, repeated, tag="7")]
+    pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Leaves out the paths that match one of these globs, as in StartRestoreRequest. An excluded directory is not read.
+    #[prost(string, repeated, tag="8")]
+    pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A path that differs.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5091,7 +5098,9 @@ pub struct StartRestoreRequest {
     pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Also deletes selected files and links that did not exist at the point, and at a snapshot such directories, too.
     /// Their contents stay as revisions. A file that another program created, and changed since the point, may have
-    /// existed: it is left alone and reported as LEFT. Only with `tree`, and not with target_path or NEVER.
+    /// existed: it is left alone and reported as LEFT. Only with `tree`, and not with NEVER.
+    /// With target_path, it deletes below that path what `path` did not have at the point, whoever wrote it. That needs the
+    /// rights `read` and `delete` there. It deletes nothing there unless `path` was a directory.
     #[prost(bool, tag="9")]
     pub delete_extra: bool,
     /// Restores to another place, and leaves `path` alone: the path for the file, or with `tree` for the directory.
@@ -6580,7 +6589,7 @@ impl RemainingReason {
     }
 }
 /// A named state of a tree.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Snapshot {
     /// Unique on the volume while the snapshot exists.
     #[prost(string, tag="1")]
@@ -6641,9 +6650,12 @@ pub struct Snapshot {
     /// directories are folded into their parents. Only paths that the caller may read.
     #[prost(string, repeated, tag="43")]
     pub unsteady_directories: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// What it was made with. Every caller that sees its name sees these, too.
+    #[prost(map="string, string", tag="50")]
+    pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
 }
 /// What to make a snapshot of.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CreateSnapshotRequest {
     /// The volume. Empty means the replica's only volume.
     #[prost(string, tag="1")]
@@ -6671,6 +6683,11 @@ pub struct CreateSnapshotRequest {
     /// file out of the capture.
     #[prost(string, tag="8")]
     pub lock_id: ::prost::alloc::string::String,
+    /// Stored with the snapshot, to find it by. At most 16, with keys of 1 to 64 characters and values of up to 256. No
+    /// secrets. They never change: a second call with the same request id and other labels is ALREADY_EXISTS. Policies see
+    /// them as they see those of a change. The revisions that the capture makes do not get them.
+    #[prost(map="string, string", tag="9")]
+    pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
 }
 /// How far the call has come.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6735,14 +6752,14 @@ pub struct GetSnapshotRequest {
     pub name: ::prost::alloc::string::String,
 }
 /// The snapshot.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetSnapshotResponse {
     /// The snapshot.
     #[prost(message, optional, tag="1")]
     pub snapshot: ::core::option::Option<Snapshot>,
 }
 /// Which snapshots to list.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListSnapshotsRequest {
     /// The volume. Empty means the replica's only volume.
     #[prost(string, tag="1")]
@@ -6750,6 +6767,29 @@ pub struct ListSnapshotsRequest {
     /// Only the snapshots whose trees have this path, or lie below it. Empty means all.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
+    /// The most entries in the answer; more than 1,000 means 1,000. A page may have fewer. Zero means 100 with a
+    /// `page_token`, and without one asks for no page.
+    #[prost(int32, tag="3")]
+    pub page_size: i32,
+    /// The `next_page_token` of the page before. Leave the other fields as they were, except for `page_size`. A snapshot
+    /// that exists during the whole listing comes exactly once.
+    #[prost(string, tag="4")]
+    pub page_token: ::prost::alloc::string::String,
+    /// Only the snapshots that have all these labels, with these values. The limits are those of CreateSnapshotRequest.
+    #[prost(map="string, string", tag="5")]
+    pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
+    /// Only the snapshots whose names begin with this, of up to 128 characters. GetSnapshot finds a whole name faster.
+    #[prost(string, tag="6")]
+    pub name_prefix: ::prost::alloc::string::String,
+    /// Reverses the order.
+    #[prost(bool, tag="7")]
+    pub newest_first: bool,
+    /// Lists `captures`, and no snapshots. Not with `labels` or `name_prefix`.
+    #[prost(bool, tag="8")]
+    pub only_captures: bool,
+    /// With `only_captures`: only those with this `create_time`. Unset means all.
+    #[prost(message, optional, tag="9")]
+    pub capture_time: ::core::option::Option<::prost_types::Timestamp>,
 }
 /// The state of a tree that a complete capture saw. Unlike a snapshot, it keeps no revision from retention.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6782,15 +6822,19 @@ pub struct CapturedState {
     #[prost(string, repeated, tag="9")]
     pub uncaptured_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// All snapshots that were asked for.
+/// The snapshots that were asked for, or a page of them.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListSnapshotsResponse {
-    /// Oldest first.
+    /// Oldest first, unless `newest_first` is set.
     #[prost(message, repeated, tag="1")]
     pub snapshots: ::prost::alloc::vec::Vec<Snapshot>,
-    /// The recent complete captures of the same trees, oldest first. Only for trees that the caller may read wholly.
+    /// The recent complete captures of the same trees, in the same order. Only for trees that the caller may read wholly.
+    /// A call with a page, `labels` or `name_prefix` gets none, unless it sets `only_captures`.
     #[prost(message, repeated, tag="2")]
     pub captures: ::prost::alloc::vec::Vec<CapturedState>,
+    /// Asks for the next page. Empty on the last one, and for a call that has asked for no page.
+    #[prost(string, tag="3")]
+    pub next_page_token: ::prost::alloc::string::String,
 }
 /// Which snapshot to delete.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6806,7 +6850,7 @@ pub struct DeleteSnapshotRequest {
     pub snapshot_id: ::prost::alloc::string::String,
 }
 /// What was deleted.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeleteSnapshotResponse {
     /// Unset when there was no such snapshot, as after an earlier call.
     #[prost(message, optional, tag="1")]

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/snapshot_service.proto.
  */
 export const file_safefile_v1_snapshot_service: GenFile = /*@__PURE__*/
-  fileDesc("CiJzYWZlZmlsZS92MS9zbmFwc2hvdF9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSL8AwoIU25hcHNob3QSDAoEbmFtZRgBIAEoCRITCgtzbmFwc2hvdF9pZBgCIAEoCRIMCgRwYXRoGAMgASgJEi8KC2NyZWF0ZV90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgtleHBpcmVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIaWRlbnRpdHkYBiABKAkSDwoHZXhjbHVkZRgHIAMoCRIQCghjYXB0dXJlZBgIIAEoCBIWCg5sZWZ0X291dF9jb3VudBgJIAEoAxIYChB1bmNhcHR1cmVkX3BhdGhzGAogAygJEhMKC3BhdGhfaGlkZGVuGAsgASgIEicKBHJvbGUYFCABKA4yGS5zYWZlZmlsZS52MS5TbmFwc2hvdFJvbGUSFgoOdW5zdGVhZHlfY291bnQYKCABKAMSDwoHc3VzcGVjdBgeIAEoCBIwCgxjb250ZW50X3RpbWUYHyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWVkaXRfdGltZRgpIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIdW5zdGVhZHkYKiABKAgSHAoUdW5zdGVhZHlfZGlyZWN0b3JpZXMYKyADKAkivAEKFUNyZWF0ZVNuYXBzaG90UmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIMCgRuYW1lGAMgASgJEisKCGxpZmV0aW1lGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg8KB2V4Y2x1ZGUYBSADKAkSFAoMc2tpcF9jYXB0dXJlGAYgASgIEhIKCnJlcXVlc3RfaWQYByABKAkSDwoHbG9ja19pZBgIIAEoCSKJAQoQU25hcHNob3RQcm9ncmVzcxIQCghjYXB0dXJlZBgBIAEoCBIUCgxlbnRyaWVzX3NlZW4YAiABKAMSGAoQZW50cmllc19yZWNvcmRlZBgDIAEoAxIWCg5ieXRlc19yZWNvcmRlZBgEIAEoAxIbChNhd2FpdGVkX2luY2FybmF0aW9uGAUgASgJIjAKD1NuYXBzaG90TGVmdE91dBIMCgRwYXRoGAEgASgJEg8KB3Byb2JsZW0YAiABKAki/gEKFkNyZWF0ZVNuYXBzaG90UmVzcG9uc2USLwoIcHJvZ3Jlc3MYASABKAsyHS5zYWZlZmlsZS52MS5TbmFwc2hvdFByb2dyZXNzEicKCHNuYXBzaG90GAIgASgLMhUuc2FmZWZpbGUudjEuU25hcHNob3QSLgoIbGVmdF9vdXQYAyADKAsyHC5zYWZlZmlsZS52MS5TbmFwc2hvdExlZnRPdXQSEAoIcmVwbGF5ZWQYBCABKAgSFgoOdW5zdGVhZHlfcGF0aHMYKCADKAkSEAoId2FybmluZ3MYKiADKAlKBAgpECpSGGxpbWl0ZWRfYnlfb2xkZXJfcmVwbGljYSIyChJHZXRTbmFwc2hvdFJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBG5hbWUYAiABKAkiPgoTR2V0U25hcHNob3RSZXNwb25zZRInCghzbmFwc2hvdBgBIAEoCzIVLnNhZmVmaWxlLnYxLlNuYXBzaG90IjQKFExpc3RTbmFwc2hvdHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJIo8CCg1DYXB0dXJlZFN0YXRlEgwKBHBhdGgYASABKAkSLwoLY3JlYXRlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjAKDGNvbmZpcm1fdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFAoMb3BlcmF0aW9uX2lkGAQgASgJEhMKC2VudHJpZXNfbmV3GAUgASgDEhcKD2VudHJpZXNfY2hhbmdlZBgGIAEoAxIXCg9lbnRyaWVzX2RlbGV0ZWQYByABKAMSFgoObGVmdF9vdXRfY291bnQYCCABKAMSGAoQdW5jYXB0dXJlZF9wYXRocxgJIAMoCSJvChVMaXN0U25hcHNob3RzUmVzcG9uc2USKAoJc25hcHNob3RzGAEgAygLMhUuc2FmZWZpbGUudjEuU25hcHNob3QSLAoIY2FwdHVyZXMYAiADKAsyGi5zYWZlZmlsZS52MS5DYXB0dXJlZFN0YXRlIkoKFURlbGV0ZVNuYXBzaG90UmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEbmFtZRgCIAEoCRITCgtzbmFwc2hvdF9pZBgDIAEoCSJBChZEZWxldGVTbmFwc2hvdFJlc3BvbnNlEicKCHNuYXBzaG90GAEgASgLMhUuc2FmZWZpbGUudjEuU25hcHNob3QqrwEKDFNuYXBzaG90Um9sZRIdChlTTkFQU0hPVF9ST0xFX1VOU1BFQ0lGSUVEEAASHwobU05BUFNIT1RfUk9MRV9SRVNUT1JFX1BPSU5UEAESHAoYU05BUFNIT1RfUk9MRV9QUkVDQVVUSU9OEAISHAoYU05BUFNIT1RfUk9MRV9HT09EX1NUQVRFEAMSIwofU05BUFNIT1RfUk9MRV9GT1JNRVJfR09PRF9TVEFURRAEMv0CCg9TbmFwc2hvdFNlcnZpY2USWwoOQ3JlYXRlU25hcHNob3QSIi5zYWZlZmlsZS52MS5DcmVhdGVTbmFwc2hvdFJlcXVlc3QaIy5zYWZlZmlsZS52MS5DcmVhdGVTbmFwc2hvdFJlc3BvbnNlMAESVQoLR2V0U25hcHNob3QSHy5zYWZlZmlsZS52MS5HZXRTbmFwc2hvdFJlcXVlc3QaIC5zYWZlZmlsZS52MS5HZXRTbmFwc2hvdFJlc3BvbnNlIgOQAgESWwoNTGlzdFNuYXBzaG90cxIhLnNhZmVmaWxlLnYxLkxpc3RTbmFwc2hvdHNSZXF1ZXN0GiIuc2FmZWZpbGUudjEuTGlzdFNuYXBzaG90c1Jlc3BvbnNlIgOQAgESWQoORGVsZXRlU25hcHNob3QSIi5zYWZlZmlsZS52MS5EZWxldGVTbmFwc2hvdFJlcXVlc3QaIy5zYWZlZmlsZS52MS5EZWxldGVTbmFwc2hvdFJlc3BvbnNlQj9aPWdpdGh1Yi5jb20vc2FmZWZpbGUvc2FmZWZpbGUvY2xpZW50cy9nby9zYWZlZmlsZXYxO3NhZmVmaWxldjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("CiJzYWZlZmlsZS92MS9zbmFwc2hvdF9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSLeBAoIU25hcHNob3QSDAoEbmFtZRgBIAEoCRITCgtzbmFwc2hvdF9pZBgCIAEoCRIMCgRwYXRoGAMgASgJEi8KC2NyZWF0ZV90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgtleHBpcmVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIaWRlbnRpdHkYBiABKAkSDwoHZXhjbHVkZRgHIAMoCRIQCghjYXB0dXJlZBgIIAEoCBIWCg5sZWZ0X291dF9jb3VudBgJIAEoAxIYChB1bmNhcHR1cmVkX3BhdGhzGAogAygJEhMKC3BhdGhfaGlkZGVuGAsgASgIEicKBHJvbGUYFCABKA4yGS5zYWZlZmlsZS52MS5TbmFwc2hvdFJvbGUSFgoOdW5zdGVhZHlfY291bnQYKCABKAMSDwoHc3VzcGVjdBgeIAEoCBIwCgxjb250ZW50X3RpbWUYHyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWVkaXRfdGltZRgpIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIdW5zdGVhZHkYKiABKAgSHAoUdW5zdGVhZHlfZGlyZWN0b3JpZXMYKyADKAkSMQoGbGFiZWxzGDIgAygLMiEuc2FmZWZpbGUudjEuU25hcHNob3QuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKrAgoVQ3JlYXRlU25hcHNob3RSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEgwKBG5hbWUYAyABKAkSKwoIbGlmZXRpbWUYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDwoHZXhjbHVkZRgFIAMoCRIUCgxza2lwX2NhcHR1cmUYBiABKAgSEgoKcmVxdWVzdF9pZBgHIAEoCRIPCgdsb2NrX2lkGAggASgJEj4KBmxhYmVscxgJIAMoCzIuLnNhZmVmaWxlLnYxLkNyZWF0ZVNuYXBzaG90UmVxdWVzdC5MYWJlbHNFbnRyeRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIokBChBTbmFwc2hvdFByb2dyZXNzEhAKCGNhcHR1cmVkGAEgASgIEhQKDGVudHJpZXNfc2VlbhgCIAEoAxIYChBlbnRyaWVzX3JlY29yZGVkGAMgASgDEhYKDmJ5dGVzX3JlY29yZGVkGAQgASgDEhsKE2F3YWl0ZWRfaW5jYXJuYXRpb24YBSABKAkiMAoPU25hcHNob3RMZWZ0T3V0EgwKBHBhdGgYASABKAkSDwoHcHJvYmxlbRgCIAEoCSL+AQoWQ3JlYXRlU25hcHNob3RSZXNwb25zZRIvCghwcm9ncmVzcxgBIAEoCzIdLnNhZmVmaWxlLnYxLlNuYXBzaG90UHJvZ3Jlc3MSJwoIc25hcHNob3QYAiABKAsyFS5zYWZlZmlsZS52MS5TbmFwc2hvdBIuCghsZWZ0X291dBgDIAMoCzIcLnNhZmVmaWxlLnYxLlNuYXBzaG90TGVmdE91dBIQCghyZXBsYXllZBgEIAEoCBIWCg51bnN0ZWFkeV9wYXRocxgoIAMoCRIQCgh3YXJuaW5ncxgqIAMoCUoECCkQKlIYbGltaXRlZF9ieV9vbGRlcl9yZXBsaWNhIjIKEkdldFNuYXBzaG90UmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEbmFtZRgCIAEoCSI+ChNHZXRTbmFwc2hvdFJlc3BvbnNlEicKCHNuYXBzaG90GAEgASgLMhUuc2FmZWZpbGUudjEuU25hcHNob3QivQIKFExpc3RTbmFwc2hvdHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJEj0KBmxhYmVscxgFIAMoCzItLnNhZmVmaWxlLnYxLkxpc3RTbmFwc2hvdHNSZXF1ZXN0LkxhYmVsc0VudHJ5EhMKC25hbWVfcHJlZml4GAYgASgJEhQKDG5ld2VzdF9maXJzdBgHIAEoCBIVCg1vbmx5X2NhcHR1cmVzGAggASgIEjAKDGNhcHR1cmVfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKPAgoNQ2FwdHVyZWRTdGF0ZRIMCgRwYXRoGAEgASgJEi8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIwCgxjb25maXJtX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhQKDG9wZXJhdGlvbl9pZBgEIAEoCRITCgtlbnRyaWVzX25ldxgFIAEoAxIXCg9lbnRyaWVzX2NoYW5nZWQYBiABKAMSFwoPZW50cmllc19kZWxldGVkGAcgASgDEhYKDmxlZnRfb3V0X2NvdW50GAggASgDEhgKEHVuY2FwdHVyZWRfcGF0aHMYCSADKAkiiAEKFUxpc3RTbmFwc2hvdHNSZXNwb25zZRIoCglzbmFwc2hvdHMYASADKAsyFS5zYWZlZmlsZS52MS5TbmFwc2hvdBIsCghjYXB0dXJlcxgCIAMoCzIaLnNhZmVmaWxlLnYxLkNhcHR1cmVkU3RhdGUSFwoPbmV4dF9wYWdlX3Rva2VuGAMgASgJIkoKFURlbGV0ZVNuYXBzaG90UmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEbmFtZRgCIAEoCRITCgtzbmFwc2hvdF9pZBgDIAEoCSJBChZEZWxldGVTbmFwc2hvdFJlc3BvbnNlEicKCHNuYXBzaG90GAEgASgLMhUuc2FmZWZpbGUudjEuU25hcHNob3QqrwEKDFNuYXBzaG90Um9sZRIdChlTTkFQU0hPVF9ST0xFX1VOU1BFQ0lGSUVEEAASHwobU05BUFNIT1RfUk9MRV9SRVNUT1JFX1BPSU5UEAESHAoYU05BUFNIT1RfUk9MRV9QUkVDQVVUSU9OEAISHAoYU05BUFNIT1RfUk9MRV9HT09EX1NUQVRFEAMSIwofU05BUFNIT1RfUk9MRV9GT1JNRVJfR09PRF9TVEFURRAEMv0CCg9TbmFwc2hvdFNlcnZpY2USWwoOQ3JlYXRlU25hcHNob3QSIi5zYWZlZmlsZS52MS5DcmVhdGVTbmFwc2hvdFJlcXVlc3QaIy5zYWZlZmlsZS52MS5DcmVhdGVTbmFwc2hvdFJlc3BvbnNlMAESVQoLR2V0U25hcHNob3QSHy5zYWZlZmlsZS52MS5HZXRTbmFwc2hvdFJlcXVlc3QaIC5zYWZlZmlsZS52MS5HZXRTbmFwc2hvdFJlc3BvbnNlIgOQAgESWwoNTGlzdFNuYXBzaG90cxIhLnNhZmVmaWxlLnYxLkxpc3RTbmFwc2hvdHNSZXF1ZXN0GiIuc2FmZWZpbGUudjEuTGlzdFNuYXBzaG90c1Jlc3BvbnNlIgOQAgESWQoORGVsZXRlU25hcHNob3QSIi5zYWZlZmlsZS52MS5EZWxldGVTbmFwc2hvdFJlcXVlc3QaIy5zYWZlZmlsZS52MS5EZWxldGVTbmFwc2hvdFJlc3BvbnNlQj9aPWdpdGh1Yi5jb20vc2FmZWZpbGUvc2FmZWZpbGUvY2xpZW50cy9nby9zYWZlZmlsZXYxO3NhZmVmaWxldjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * A named state of a tree.
@@ -152,6 +152,13 @@ export type Snapshot = Message<"safefile.v1.Snapshot"> & {
    * @generated from field: repeated string unsteady_directories = 43;
    */
   unsteadyDirectories: string[];
+
+  /**
+   * What it was made with. Every caller that sees its name sees these, too.
+   *
+   * @generated from field: map<string, string> labels = 50;
+   */
+  labels: { [key: string]: string };
 };
 
 /**
@@ -224,6 +231,15 @@ export type CreateSnapshotRequest = Message<"safefile.v1.CreateSnapshotRequest">
    * @generated from field: string lock_id = 8;
    */
   lockId: string;
+
+  /**
+   * Stored with the snapshot, to find it by. At most 16, with keys of 1 to 64 characters and values of up to 256. No
+   * secrets. They never change: a second call with the same request id and other labels is ALREADY_EXISTS. Policies see
+   * them as they see those of a change. The revisions that the capture makes do not get them.
+   *
+   * @generated from field: map<string, string> labels = 9;
+   */
+  labels: { [key: string]: string };
 };
 
 /**
@@ -435,6 +451,57 @@ export type ListSnapshotsRequest = Message<"safefile.v1.ListSnapshotsRequest"> &
    * @generated from field: string path = 2;
    */
   path: string;
+
+  /**
+   * The most entries in the answer; more than 1,000 means 1,000. A page may have fewer. Zero means 100 with a
+   * `page_token`, and without one asks for no page.
+   *
+   * @generated from field: int32 page_size = 3;
+   */
+  pageSize: number;
+
+  /**
+   * The `next_page_token` of the page before. Leave the other fields as they were, except for `page_size`. A snapshot
+   * that exists during the whole listing comes exactly once.
+   *
+   * @generated from field: string page_token = 4;
+   */
+  pageToken: string;
+
+  /**
+   * Only the snapshots that have all these labels, with these values. The limits are those of CreateSnapshotRequest.
+   *
+   * @generated from field: map<string, string> labels = 5;
+   */
+  labels: { [key: string]: string };
+
+  /**
+   * Only the snapshots whose names begin with this, of up to 128 characters. GetSnapshot finds a whole name faster.
+   *
+   * @generated from field: string name_prefix = 6;
+   */
+  namePrefix: string;
+
+  /**
+   * Reverses the order.
+   *
+   * @generated from field: bool newest_first = 7;
+   */
+  newestFirst: boolean;
+
+  /**
+   * Lists `captures`, and no snapshots. Not with `labels` or `name_prefix`.
+   *
+   * @generated from field: bool only_captures = 8;
+   */
+  onlyCaptures: boolean;
+
+  /**
+   * With `only_captures`: only those with this `create_time`. Unset means all.
+   *
+   * @generated from field: google.protobuf.Timestamp capture_time = 9;
+   */
+  captureTime?: Timestamp | undefined;
 };
 
 /**
@@ -522,24 +589,32 @@ export const CapturedStateSchema: GenMessage<CapturedState> = /*@__PURE__*/
   messageDesc(file_safefile_v1_snapshot_service, 8);
 
 /**
- * All snapshots that were asked for.
+ * The snapshots that were asked for, or a page of them.
  *
  * @generated from message safefile.v1.ListSnapshotsResponse
  */
 export type ListSnapshotsResponse = Message<"safefile.v1.ListSnapshotsResponse"> & {
   /**
-   * Oldest first.
+   * Oldest first, unless `newest_first` is set.
    *
    * @generated from field: repeated safefile.v1.Snapshot snapshots = 1;
    */
   snapshots: Snapshot[];
 
   /**
-   * The recent complete captures of the same trees, oldest first. Only for trees that the caller may read wholly.
+   * The recent complete captures of the same trees, in the same order. Only for trees that the caller may read wholly.
+   * A call with a page, `labels` or `name_prefix` gets none, unless it sets `only_captures`.
    *
    * @generated from field: repeated safefile.v1.CapturedState captures = 2;
    */
   captures: CapturedState[];
+
+  /**
+   * Asks for the next page. Empty on the last one, and for a call that has asked for no page.
+   *
+   * @generated from field: string next_page_token = 3;
+   */
+  nextPageToken: string;
 };
 
 /**
@@ -693,7 +768,8 @@ export const SnapshotService: GenService<{
     output: typeof GetSnapshotResponseSchema;
   },
   /**
-   * Lists the snapshots in whose trees the caller may read something, and those that it may delete.
+   * Lists the snapshots in whose trees the caller may read something, and those that it may delete. A call that
+   * asks for no page gets all of them, or LIMIT_EXCEEDED if they take more than the 4 MiB of one answer.
    *
    * @generated from rpc safefile.v1.SnapshotService.ListSnapshots
    */

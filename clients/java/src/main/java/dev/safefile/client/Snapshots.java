@@ -5,10 +5,13 @@ import dev.safefile.v1.CreateSnapshotResponse;
 import dev.safefile.v1.DeleteSnapshotRequest;
 import dev.safefile.v1.GetSnapshotRequest;
 import dev.safefile.v1.ListSnapshotsRequest;
+import dev.safefile.v1.ListSnapshotsResponse;
 import dev.safefile.v1.Snapshot;
 import dev.safefile.v1.SnapshotProgress;
 import dev.safefile.v1.SnapshotServiceGrpc;
 import io.grpc.Status;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -18,6 +21,9 @@ import java.util.function.Consumer;
 public final class Snapshots {
     /** How often a call that has begun goes on after a failure. Progress alone does not show that it can succeed. */
     private static final int BREAKS_MAX = 8;
+
+    /** The most snapshots that the service puts into a page. */
+    private static final int PAGE_SIZE = 1000;
 
     private final Reads client;
 
@@ -67,18 +73,39 @@ public final class Snapshots {
                 .getSnapshot();
     }
 
-    /** The snapshots whose trees have the path or lie below it, oldest first. */
+    /** All snapshots whose trees have the path or lie below it, oldest first. */
     public List<Snapshot> list(String path) {
         return list(path, given -> {});
     }
 
     public List<Snapshot> list(String path, Consumer<CallOptions> fill) {
+        List<Snapshot> all = new ArrayList<>();
+        find(ListSnapshotsRequest.newBuilder().setPath(path).build(), fill).forEach(all::add);
+        return Collections.unmodifiableList(all);
+    }
+
+    /**
+     * The snapshots that the request selects, as by its labels. Each page is fetched when the one before is used up, so
+     * you can stop early.
+     */
+    public Iterable<Snapshot> find(ListSnapshotsRequest request) {
+        return find(request, given -> {});
+    }
+
+    public Iterable<Snapshot> find(ListSnapshotsRequest request, Consumer<CallOptions> fill) {
         CallOptions given = Calls.filled(new CallOptions(), fill);
         var sent = ListSnapshotsRequest.newBuilder()
                 .setVolume(client.volume(given))
-                .setPath(path);
-        return client.ask(SnapshotServiceGrpc.getListSnapshotsMethod(), sent.build(), given)
-                .getSnapshotsList();
+                .setPageSize(PAGE_SIZE)
+                .mergeFrom(request)
+                .build();
+        return new Pages<>(
+                token -> client.ask(
+                        SnapshotServiceGrpc.getListSnapshotsMethod(),
+                        sent.toBuilder().setPageToken(token).build(),
+                        given),
+                ListSnapshotsResponse::getSnapshotsList,
+                ListSnapshotsResponse::getNextPageToken);
     }
 
     /** Deletes a snapshot and returns it. Fails with BACKUP_VERSION when there is none of that name. */

@@ -160,6 +160,10 @@ record PastVerbs(HistoryVerbs verbs) {
                 "snapshots",
                 ListSnapshotsRequest::newBuilder,
                 (c, r) -> Values.with("snapshots", c.snapshots().list(r.getPath())));
+        verbs.add(
+                "findSnapshots",
+                ListSnapshotsRequest::newBuilder,
+                (c, r) -> Values.with("snapshots", c.snapshots().find(r.build())));
     }
 
     private void addReads() {

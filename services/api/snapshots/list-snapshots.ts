@@ -1,0 +1,166 @@
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import {
+  CapturedStateSchema,
+  type ListSnapshotsRequest,
+  type ListSnapshotsResponseSchema,
+  SnapshotSchema,
+} from "#gen/snapshot_service_pb.js";
+import { LimitExceededError } from "../../errors/index.js";
+import { type SnapshotQuery, snapshotPage } from "../../history/snapshots/listing.js";
+import { isWithin } from "../../model/paths/path.js";
+import { shownOf } from "../../model/paths/release.js";
+import type { Snapshot } from "../../model/snapshot.js";
+import type { ApiDependencies } from "../dependencies.js";
+import { ANSWER_BYTES_MAX, AnswerBudget, fitting } from "../grpc/answer-size.js";
+import { canonicalDirectory, checkLabels, checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
+import type { Rights } from "../grpc/rights.js";
+import type { Handler } from "../grpc/services.js";
+import { fromToken, toToken } from "../history/page.js";
+import { type ListedState, listedStatesOf, suspectsFor, toCapturedState, toSnapshot } from "./messages.js";
+
+/** A page token of snapshots: the id of the last one. */
+const SNAPSHOT_TOKEN = /^(\d{1,16})$/;
+/** A page token of captures: the `Position` of the last one. */
+const CAPTURE_TOKEN = /^(-?\d{1,16}(?:\.\d+)?) (.*)$/s;
+const NAME_LENGTH_MAX = 128;
+/** A call without pages reads this many snapshots at a time, so that it fails before it holds all of a large volume. */
+const BATCH = 1_000;
+
+type Answer = MessageInitShape<typeof ListSnapshotsResponseSchema>;
+type Filter = Partial<Pick<ListSnapshotsRequest, "labels" | "namePrefix" | "newestFirst" | "captureTime">>;
+/** Orders captures, which have no id. The text tells apart those of one millisecond. */
+type Position = readonly [timeMs: number, text: string];
+
+const positionOf = ({ timeMs, operation, path }: ListedState): Position => [timeMs, `${operation ?? ""} ${path}`];
+const compare = (left: Position, right: Position): number =>
+  left[0] - right[0] || Number(left[1] > right[1]) - Number(left[1] < right[1]);
+
+export const listSnapshots =
+  (on: ApiDependencies): Handler<"listSnapshots"> =>
+  async (request, { rights }) => {
+    const { labels, namePrefix, onlyCaptures, pageSize, pageToken } = request;
+    checkVolume(request.volume, on.volumeName);
+    const listing = new SnapshotListing(on, canonicalDirectory(request.path), rights, request);
+    const isFiltered = Object.keys(checkLabels(labels, "labels")).length > 0 || namePrefix !== "";
+    if (namePrefix.length > NAME_LENGTH_MAX) refuse("name_prefix", `must have at most ${NAME_LENGTH_MAX} characters`);
+    if (onlyCaptures && isFiltered) refuse("only_captures", "is not allowed with labels or name_prefix");
+    if (request.captureTime && !onlyCaptures) refuse("capture_time", "is allowed only with only_captures");
+    if (pageSize !== 0 || pageToken !== "") {
+      const size = checkPageSize(pageSize);
+      return await (onlyCaptures ? listing.pageOfCaptures(pageToken, size) : listing.pageOfSnapshots(pageToken, size));
+    }
+    const budget = new AnswerBudget();
+    return {
+      snapshots: onlyCaptures ? [] : await listing.allSnapshots(budget),
+      captures: isFiltered ? [] : await listing.allCaptures(budget),
+    };
+  };
+
+/** All snapshots and captures that ListSnapshots has for `path`, however many they are. */
+export async function listedAt(on: ApiDependencies, path: string, rights: Rights): Promise<Answer> {
+  const listing = new SnapshotListing(on, path, rights, {});
+  const budget = new AnswerBudget(Number.POSITIVE_INFINITY);
+  return { snapshots: await listing.allSnapshots(budget), captures: await listing.allCaptures(budget) };
+}
+
+/**
+ * The snapshots and captures at, above and below `path` that a caller may see. If `path` is a symlink to
+ * `<path>.releases/N`, the snapshots of those releases are included.
+ */
+class SnapshotListing {
+  constructor(
+    private readonly on: ApiDependencies,
+    private readonly path: string,
+    private readonly rights: Rights,
+    private readonly filter: Filter,
+  ) {}
+
+  async pageOfSnapshots(token: string, size: number): Promise<Answer> {
+    const [id] = fromToken(token, SNAPSHOT_TOKEN) ?? [];
+    const found = await this.snapshots({ afterId: id === undefined ? undefined : Number(id), limit: size + 1 });
+    const snapshots = fitting(SnapshotSchema, await this.messagesOf(found.slice(0, size)));
+    const hasMore = snapshots.length < found.length;
+    return { snapshots, nextPageToken: hasMore ? toToken([found[snapshots.length - 1]!.id]) : "" };
+  }
+
+  async pageOfCaptures(token: string, size: number): Promise<Answer> {
+    const [timeMs, text = ""] = fromToken(token, CAPTURE_TOKEN) ?? [];
+    const found = await this.captures(timeMs === undefined ? undefined : [Number(timeMs), text]);
+    const captures = fitting(CapturedStateSchema, found.slice(0, size).map(toCapturedState));
+    const hasMore = captures.length < found.length;
+    return { captures, nextPageToken: hasMore ? toToken(positionOf(found[captures.length - 1]!)) : "" };
+  }
+
+  async allSnapshots(budget: AnswerBudget) {
+    const all: MessageInitShape<typeof SnapshotSchema>[] = [];
+    for (let afterId: number | undefined; ; ) {
+      const found = await this.snapshots({ afterId, limit: BATCH });
+      const messages = fitting(SnapshotSchema, await this.messagesOf(found), budget);
+      if (messages.length < found.length) refuseWhole();
+      all.push(...messages);
+      if (found.length < BATCH) return all;
+      afterId = found.at(-1)!.id;
+    }
+  }
+
+  async allCaptures(budget: AnswerBudget) {
+    return (await this.captures()).map((state) => {
+      const message = create(CapturedStateSchema, toCapturedState(state));
+      return budget.takes(CapturedStateSchema, message) ? message : refuseWhole();
+    });
+  }
+
+  /**
+   * A caller may see that a snapshot exists without being allowed to see its path. So the filter matches only if the
+   * caller may read `path` or the snapshot's path. Otherwise it could find the hidden path by trying filters.
+   */
+  private isAsked(tree: string): boolean {
+    const { path, rights } = this;
+    if (path === "") return true;
+    return (isWithin(path, tree) || isWithin(tree, path)) && (rights.mayRead(tree) || rights.mayRead(path));
+  }
+
+  private snapshots(page: Pick<SnapshotQuery, "afterId" | "limit">): Promise<Snapshot[]> {
+    const { namePrefix = "", newestFirst } = this.filter;
+    const wanted = Object.entries(this.filter.labels ?? {});
+    const accepts = ({ name, labels, path: tree }: Snapshot): boolean =>
+      name.startsWith(namePrefix) &&
+      wanted.every(([key, value]) => labels?.[key] === value) &&
+      this.rights.mayKnowSnapshots(tree) &&
+      (this.isAsked(tree) || this.isAsked(shownOf(tree)?.path ?? tree));
+    return snapshotPage(this.on.history, { ...page, tree: this.path, accepts, isNewestFirst: newestFirst });
+  }
+
+  private async messagesOf(snapshots: readonly Snapshot[]) {
+    if (snapshots.length === 0) return [];
+    const isSuspect = await suspectsFor(this.on, this.rights);
+    // Only the content time of the service's own snapshots depends on captures.
+    const needsCaptures = snapshots.some(({ role }) => role && role.is !== "restore point");
+    const captures = needsCaptures ? await this.on.history.captures() : undefined;
+    return snapshots.map((each) => toSnapshot(each, this.rights, isSuspect, captures));
+  }
+
+  private async captures(after?: Position): Promise<ListedState[]> {
+    const { newestFirst, captureTime } = this.filter;
+    const direction = newestFirst ? -1 : 1;
+    const wantedMs = captureTime && timestampMs(captureTime);
+    const trees = (await this.on.history.captures()).filter(
+      ({ path }) => this.isAsked(path) && this.rights.mayReadAll(path),
+    );
+    return listedStatesOf(trees)
+      .filter(({ timeMs }) => wantedMs === undefined || Math.round(timeMs) === wantedMs)
+      .map((state) => ({ state, position: positionOf(state) }))
+      .filter(({ position }) => !after || direction * compare(position, after) > 0)
+      .sort((left, right) => direction * compare(left.position, right.position))
+      .map(({ state }) => state);
+  }
+}
+
+function refuseWhole(): never {
+  throw new LimitExceededError({
+    field: "answer",
+    limit: `${ANSWER_BYTES_MAX} bytes for a listing without pages`,
+    advice: "set page_size, and follow next_page_token",
+  });
+}
