@@ -76,6 +76,13 @@ export class SnapshotCatalog implements CapturedTrees {
     return id === undefined ? undefined : await this.withId(Number(id));
   }
 
+  /** The ids of the snapshots whose names begin with `prefix`. */
+  async idsNamed(prefix: string): Promise<number[]> {
+    const key = KEYS.name(prefix);
+    // A name has only ASCII characters.
+    return (await this.entries.all([key, `${key}\uffff`])).map(([, id]) => Number(id));
+  }
+
   /** The snapshots of exactly this tree. */
   snapshotsOf(tree: string): Promise<Snapshot[]> {
     return this.recordsAt(tree, "s");

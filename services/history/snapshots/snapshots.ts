@@ -2,6 +2,7 @@ import { SharedCuts } from "./shared-cuts.js";
 import { type Manifests } from "../manifest/manifests.js";
 import { type SnapshotCatalog } from "../catalog/catalog.js";
 import { type Replacement, withRecords, withoutExpired } from "../manifest/catalog-changes.js";
+import { isDeepStrictEqual } from "node:util";
 import { type Permit, Shares } from "../../admission/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
 import { deepened } from "../../model/patterns/exclude.js";
@@ -19,6 +20,7 @@ const BYTES = new Shares("snapshotBytes", {});
 /** What a caller asks for. */
 export type SnapshotSpec = Pick<Snapshot, "name" | "path" | "exclude" | "identity" | "requestId" | "hasCapture"> & {
   readonly lifetimeMs: number | undefined;
+  readonly labels?: Snapshot["labels"];
 };
 
 export interface SnapshotSteps extends Pick<CutSteps, "signal"> {
@@ -168,6 +170,7 @@ async function earlierIn(catalog: SnapshotCatalog, spec: SnapshotSpec): Promise<
   const canonicalFormOf = ({ requestId, identity, path, exclude, hasCapture, lifetimeMs }: SnapshotSpec): string =>
     JSON.stringify([requestId, identity, path, exclude.map(deepened), hasCapture, lifetimeMs]);
   if (canonicalFormOf({ ...found, lifetimeMs }) !== canonicalFormOf(spec)) throw new SnapshotExistsError(spec);
+  if (!isDeepStrictEqual({ ...found.labels }, { ...spec.labels })) throw new SnapshotExistsError(spec);
   return found;
 }
 
