@@ -9,6 +9,7 @@ import { randomUUID } from "node:crypto";
 import { appendFileSync, mkdirSync, readFileSync } from "node:fs";
 import { SafefileClient } from "@safefile/client";
 import { ulid } from "ulid";
+import { SnapshotService } from "#gen/snapshot_service_pb.js";
 import { catalogFrom } from "../services/history/catalog/edit.js";
 import { Manifests } from "../services/history/manifest/manifests.js";
 import { type IncarnationId, operationId } from "../services/model/operation.js";
@@ -86,7 +87,7 @@ async function prepare(cleanup: Cleanup, count: number) {
     await timed("prune", () => client.applyRetention({ path: tree }));
     await timed("shipment", () => client.waitForMirror({ deadlineMs: 120_000 }));
   };
-  return { costs, round, replica };
+  return { costs, round, replica, client };
 }
 
 const cleanup = new Cleanup();
@@ -100,6 +101,12 @@ try {
     lines.push(`| ${row} | ${(ms / ROUNDS).toFixed(0)} ms | ${((ratio * ms) / ROUNDS).toFixed(0)} ms | ${ratio.toFixed(2)} |`);
     if (ratio > RATIO_MAX) process.exitCode = 1;
   }
+  // The calls about the whole volume read all records, so only their memory is judged.
+  await assert.rejects(many.client.call(SnapshotService.method.listSnapshots, {}), { reason: "LIMIT_EXCEEDED" });
+  const beganMs = performance.now();
+  assert.equal((await many.client.snapshots.list()).length, COUNTS[1]! + ROUNDS);
+  lines.push(`| list of all, by the clock | | ${(performance.now() - beganMs).toFixed(0)} ms | |`);
+  await Array.fromAsync(many.client.captures.status(""));
   const peaks = sites.map(({ replica }) => peakMibOf(replica));
   if (Math.max(...peaks) > MEMORY_MIB_MAX) process.exitCode = 1;
   process.stdout.write(`${lines.join("\n")}\n| peak of memory | ${peaks.join(" MiB | ")} MiB | |\n`);

@@ -19,6 +19,13 @@ import { type ListSnapshotsResponse, type Snapshot, SnapshotRole } from "./gen/s
  */
 const LATE_MS_MIN = 600_000;
 
+export type ListedSnapshot = Pick<Snapshot, "path" | "pathHidden" | "role" | "captured" | "createTime" | "suspect">;
+
+/** What the coverage needs of an answer of ListSnapshots. */
+export interface Listed extends Pick<ListSnapshotsResponse, "captures"> {
+  readonly snapshots: readonly ListedSnapshot[];
+}
+
 /** One tree that has a schedule, a capture or a snapshot. */
 export interface Coverage {
   readonly path: string;
@@ -33,7 +40,7 @@ export interface Coverage {
    * The tree's scheduled and manual snapshots, oldest first. This omits the snapshots that the service takes by itself
    * when it suspects mass deletion or damage.
    */
-  readonly restorePoints: readonly Snapshot[];
+  readonly restorePoints: readonly ListedSnapshot[];
 }
 
 const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
@@ -54,7 +61,7 @@ export const overlaps = (one: string, other: string): boolean => isWithin(one, o
 export function coverageOf(
   path: string,
   schedules: readonly CaptureSchedule[],
-  listed: Pick<ListSnapshotsResponse, "snapshots" | "captures">,
+  listed: Listed,
   nowMs: number,
 ): Coverage[] {
   // If a snapshot is of a directory above `path` that the caller may not read, the service hides its path. Such a

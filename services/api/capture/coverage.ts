@@ -1,7 +1,5 @@
-import { create } from "@bufbuild/protobuf";
 import { type Coverage, coverageOf } from "@safefile/client/internal/coverage";
 import type { CaptureSchedule } from "#gen/capture_service_pb.js";
-import { ListSnapshotsResponseSchema } from "#gen/snapshot_service_pb.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Rights } from "../grpc/rights.js";
@@ -45,7 +43,7 @@ export async function coverageAt(
     if (!found?.rest) storedOf.set(schedule, schedule);
   }
   const tree = (await deployment(path))?.served ?? path;
-  const listed = create(ListSnapshotsResponseSchema, await listedAt(on, tree, rights));
+  const listed = await listedAt(on, tree, rights);
   return coverageOf(tree, [...storedOf.keys()], listed, Date.now()).map((each) => ({
     ...each,
     schedule: each.schedule && storedOf.get(each.schedule),

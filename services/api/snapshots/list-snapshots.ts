@@ -1,14 +1,16 @@
 import { type CapturedTree } from "../../model/captured-state.js";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Listed, ListedSnapshot } from "@safefile/client/internal/coverage";
 import {
+  type CapturedState,
   CapturedStateSchema,
   type ListSnapshotsRequest,
   type ListSnapshotsResponseSchema,
   SnapshotSchema,
 } from "#gen/snapshot_service_pb.js";
 import { LimitExceededError } from "../../errors/index.js";
-import { type SnapshotQuery, snapshotPage } from "../../history/snapshots/listing.js";
+import { type SnapshotQuery, snapshotPage, snapshotsNear } from "../../history/snapshots/listing.js";
 import { isWithin } from "../../model/paths/path.js";
 import { shownOf } from "../../model/paths/release.js";
 import type { Snapshot } from "../../model/snapshot.js";
@@ -18,7 +20,7 @@ import { canonicalDirectory, checkLabels, checkPageSize, checkVolume, refuse } f
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
 import { fromToken, toToken } from "../history/page.js";
-import { type ListedState, listedStatesOf, suspectsFor, toCapturedState, toSnapshot } from "./messages.js";
+import { type ListedState, listedStatesOf, suspectsFor, toCapturedState, toOutline, toSnapshot } from "./messages.js";
 
 /** A page token of snapshots: the id of the last one. */
 const SNAPSHOT_TOKEN = /^(\d{1,16})$/;
@@ -61,12 +63,9 @@ export const listSnapshots =
     };
   };
 
-/** All snapshots and captures that ListSnapshots has for `path`, however many they are. */
-export async function listedAt(on: ApiDependencies, path: string, rights: Rights): Promise<Answer> {
-  const listing = new SnapshotListing(on, path, rights, {});
-  const budget = new AnswerBudget(Number.POSITIVE_INFINITY);
-  return { snapshots: await listing.allSnapshots(budget), captures: await listing.allCaptures(budget) };
-}
+/** What ListSnapshots has for `path`, as far as it counts for the coverage. That may be 100,000 snapshots. */
+export const listedAt = (on: ApiDependencies, path: string, rights: Rights): Promise<Listed> =>
+  new SnapshotListing(on, path, rights, {}).outline();
 
 /**
  * The snapshots and captures at, above and below `path` that a caller may see. If `path` is a symlink to
@@ -115,6 +114,24 @@ class SnapshotListing {
     });
   }
 
+  /** It has only the newest capture of each tree. */
+  async outline(): Promise<Listed> {
+    const { rights } = this;
+    const isSuspect = await suspectsFor(this.on, rights);
+    const found: (ListedSnapshot & { readonly id: number })[] = [];
+    for await (const each of snapshotsNear(await this.on.history.catalog(), this.path))
+      if (this.shows(each.path)) found.push({ id: each.id, ...toOutline(each, rights, isSuspect) });
+    const captures: CapturedState[] = [];
+    for await (const tree of this.capturedTrees())
+      for (const state of listedStatesOf([tree]).sort((left, right) => left.lastMs - right.lastMs).slice(-1))
+        captures.push(create(CapturedStateSchema, toCapturedState(state)));
+    return { snapshots: found.sort((left, right) => left.id - right.id), captures };
+  }
+
+  private shows(tree: string): boolean {
+    return this.rights.mayKnowSnapshots(tree) && (this.isAsked(tree) || this.isAsked(shownOf(tree)?.path ?? tree));
+  }
+
   /**
    * A caller may see that a snapshot exists without being allowed to see its path. So the filter matches only if the
    * caller may read `path` or the snapshot's path. Otherwise it could find the hidden path by trying filters.
@@ -131,8 +148,7 @@ class SnapshotListing {
     const accepts = ({ name, labels, path: tree }: Snapshot): boolean =>
       name.startsWith(namePrefix) &&
       wanted.every(([key, value]) => labels?.[key] === value) &&
-      this.rights.mayKnowSnapshots(tree) &&
-      (this.isAsked(tree) || this.isAsked(shownOf(tree)?.path ?? tree));
+      this.shows(tree);
     const query = { ...page, tree: this.path, namePrefix, accepts, isNewestFirst: newestFirst };
     return await snapshotPage(await this.on.history.catalog(), query);
   }

@@ -27,31 +27,34 @@ export async function suspectsFor({ alarms }: ApiDependencies, rights: Rights): 
   return ({ id }) => ids.has(id);
 }
 
+/** The fields of a snapshot's message that say what it covers, and since when. */
+export function toOutline(snapshot: Snapshot, rights: Rights, isSuspect?: IsSuspect) {
+  const { path, role, hasCapture, timeMs } = snapshot;
+  const pathHidden = path !== "" && !rights.mayRead(path);
+  const shown = { path: pathHidden ? "" : path, pathHidden, createTime: timestampFromMs(timeMs) };
+  const suspect = isSuspect?.(snapshot) ?? false;
+  return { ...shown, suspect, role: role ? ROLES[role.is] : SnapshotRole.UNSPECIFIED, captured: hasCapture };
+}
+
 export function toSnapshot(
   snapshot: Snapshot,
   rights: Rights,
   isSuspect?: IsSuspect,
   captures?: readonly CapturedTree[],
 ): MessageInitShape<typeof SnapshotSchema> {
-  const { id, name, path, timeMs, expireMs, identity, exclude, hasCapture, leftOut, uncaptured } = snapshot;
+  const { id, name, path, expireMs, identity, exclude, leftOut, uncaptured } = snapshot;
   const { unsteadyDirectories: unsteady = [] } = snapshot;
   const mayReadAll = rights.mayReadAll(path);
-  const pathHidden = path !== "" && !rights.mayRead(path);
   return {
+    ...toOutline(snapshot, rights, isSuspect),
     name,
     snapshotId: String(id),
-    path: pathHidden ? "" : path,
-    pathHidden,
-    createTime: timestampFromMs(timeMs),
     contentTime: timestampFromMs(contentTimeOf(snapshot, captures)),
     expireTime: expireMs === undefined ? undefined : timestampFromMs(expireMs),
     editTime: snapshot.erased && timestampFromMs(snapshot.erased.timeMs),
     identity,
     labels: { ...snapshot.labels },
     exclude: mayReadAll ? shownExcludes(exclude, rights) : [],
-    role: snapshot.role && ROLES[snapshot.role.is],
-    suspect: isSuspect?.(snapshot) ?? false,
-    captured: hasCapture,
     leftOutCount: BigInt(mayReadAll ? leftOut : 0),
     unsteadyCount: BigInt(mayReadAll ? (snapshot.unsteady ?? 0) : 0),
     uncapturedPaths: uncaptured.filter((each) => rights.mayRead(each)),

@@ -1,3 +1,4 @@
+import { mapped } from "../../model/async/sequences.js";
 import { type SnapshotCatalog } from "../catalog/catalog.js";
 import { ancestorsOf, isWithin } from "../../model/paths/path.js";
 import { shownOf } from "../../model/paths/release.js";
