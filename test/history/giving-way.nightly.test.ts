@@ -98,13 +98,15 @@ test("a purge beside a paused rewrite leaves no byte of what it removes", async 
 test("a purge lets packing go first while it searches the store for copies", async (t) => {
   const { core } = await start(t);
   const { archive } = core;
-  const storedPaths = archive.storedPaths.bind(archive);
+  const throughAll = archive.throughAll.bind(archive);
   let packing = undefined as Promise<unknown> | undefined;
   let hasPacked = false;
   let hadPacked = false;
-  t.mock.method(archive, "storedPaths", async function* (onDamage: () => void) {
+  t.mock.method(archive, "throughAll", async function* (...all: Parameters<typeof throughAll>) {
+    // Only the search for copies wants to know of damage.
+    if (!all[2]) return yield* throughAll(...all);
     packing ??= arriving(core, () => core.history.maintain("packing", undefined, async () => (hasPacked = true)));
-    yield* storedPaths(onDamage);
+    yield* throughAll(...all);
     hadPacked = hasPacked;
   });
   await purge(core, "a", { revision: 1 });

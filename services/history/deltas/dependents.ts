@@ -4,15 +4,17 @@
  * path, which retention keeps.
  */
 
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { keyOf, type RevisionId, type Run } from "../../model/delta.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
+import { IN_FILES, mayUse, sourceOf } from "../packs/block-sources.js";
 import { namesContentPack } from "../packs/content-pack.js";
 import { isPackDamage } from "../packs/failures.js";
 import { isDelta } from "../packs/pack.js";
 import { heldIn } from "../packs/packed-change.js";
 import { type DeltaBaseKeys, deltaBaseKeysOf, type Packs } from "../packs/packs.js";
-import { type ByteSource, Layouts } from "../store/layouts.js";
+import { type ByteSource, Layouts, stepOf } from "../store/layouts.js";
 
 /** The revisions that one change made. There are two if it also recorded a modification by an external program. */
 interface Revisions {
@@ -76,7 +78,7 @@ export async function deltasOn(
  * the removal of `ids`. A holder is a direct or indirect dependent, a delta base, or a revision with a deduplicated
  * chunk in common. Equal bytes that were stored twice do not count.
  *
- * Reads all records of the packs that contain these bytes, or refer to their content packs. Throws pack errors.
+ * Reads the blocks of revisions that use the sources of these bytes. Throws pack errors.
  */
 export async function holdersOf(packs: Packs, manifest: Manifest, ids: readonly RevisionId[]): Promise<RevisionId[]> {
   const layouts = new Layouts(packs, manifest);
@@ -91,35 +93,43 @@ export async function holdersOf(packs: Packs, manifest: Manifest, ids: readonly 
   const isShared = ({ source, offset, length }: Run<ByteSource>): boolean =>
     byLocation.get(source?.key)?.some((each) => each.offset < offset + length && offset < each.offset + each.length) ??
     false;
-  const names = new Set(runs.map(({ source }) => source?.pack?.name));
   const holders: RevisionId[] = [];
-  const seen = new Set<string>();
-  let found: RevisionId[] = [];
-  const probe = async (other: RevisionId): Promise<void> => {
+  // Only holders are remembered, since the packs may have millions of other revisions.
+  const seen = new Set(own);
+  let found = [...ids];
+  const add = (other: RevisionId): void => {
     if (seen.has(keyOf(other))) return;
-    if (!own.has(keyOf(other)) && !(await layouts.at(other)).runs.some(isShared)) return;
-    // Only holders are remembered, since the packs may have millions of other revisions.
     seen.add(keyOf(other));
     found.push(other);
   };
-  const contentPacks = [...names].filter((name) => name !== undefined).filter(namesContentPack);
-  const hasBytes = async (pack: ListedPack): Promise<boolean> => {
-    for (const name of pack.contents ? contentPacks : []) if (await packs.contentPack(pack, name)) return true;
-    return names.has(pack.name);
-  };
-  for (const pack of manifest.packs)
-    if (await hasBytes(pack)) for await (const { id: other } of revisionsIn(packs, pack, true)) await probe(other);
+  // Each holder has the bytes in a source of its own, or is a dependent of one that has.
+  const byPack = Map.groupBy(runs, ({ source }) => source?.pack?.name);
+  const contentPacks = [...byPack.keys()].filter((name) => name !== undefined).filter(namesContentPack);
+  for (const pack of manifest.packs) {
+    const sources = new Set(byPack.get(pack.name)?.map(({ source }) => sourceOf({ ...source!, pack })));
+    for (const name of pack.contents ? contentPacks : [])
+      if (!sources.has(IN_FILES) && (await packs.contentPack(pack, name))) sources.add(IN_FILES);
+    if (sources.size === 0) continue;
+    for await (const [, changes] of packs.changeBlocks(pack, { selects: (block) => mayUse(block, sources) })) {
+      for (const change of changes)
+        for (const { revision, content, body } of change.revisions)
+          if (content && body !== "lost" && stepOf(body, content).runs.some(isShared))
+            add({ operation: change.operation, path: change.path, revision });
+      await yieldIfDue();
+    }
+  }
   while (found.length > 0) {
     const deltaBases = found.map(({ path, revision }) => ({ path, first: revision, last: revision }));
     for (const each of found) if (!own.has(keyOf(each))) holders.push(each);
     found = [];
-    for (const { dependent } of await deltasOn(packs, manifest, deltaBases)) await probe(dependent);
+    for (const { dependent } of await deltasOn(packs, manifest, deltaBases))
+      if (!seen.has(keyOf(dependent)) && (await layouts.at(dependent)).runs.some(isShared)) add(dependent);
   }
   return holders.sort((left, right) => left.path.localeCompare(right.path) || left.revision - right.revision);
 }
 
-async function* revisionsIn(packs: Packs, pack: ListedPack, isStrict = false) {
-  for await (const { changes } of packs.paths(pack, isStrict ? {} : { onDamage: () => undefined }))
+async function* revisionsIn(packs: Packs, pack: ListedPack) {
+  for await (const { changes } of packs.paths(pack, { onDamage: () => undefined }))
     for (const change of changes)
       for (const { path, revision, body } of heldIn(change))
         yield { id: { operation: change.record.operation, path, revision }, body };

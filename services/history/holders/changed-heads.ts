@@ -1,4 +1,5 @@
 import type { FilePath } from "../../model/paths/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { fromRow, headKeyOf, isTombstone, revisionOf } from "../heads/entry.js";
 import type { HeadTables } from "../heads/head-tables.js";
@@ -11,25 +12,31 @@ const HEADS_MAX = 100_000;
 export type Head = Pick<HeadEntry, "operation" | "revision" | "type" | "timeMs">;
 
 /**
- * The heads of the paths that have changed since their first revision, read by one scan of the head tables. Most paths
- * have not, and a lookup for each path of each pack would cost as much as reading the packs.
+ * The heads of the paths that have changed since their first revision, read by one scan of some trees in the head
+ * tables. Most paths have not, and a lookup for each path of each pack would cost as much as reading the packs.
  */
 export class ChangedHeads {
   private readonly heads = new Map<FilePath, Head>();
-  /** Set if they are too many: the key from which on heads are looked up. */
-  private unreadKey: string | undefined;
+  /** The trees that were read. If the heads are too many, the last has the key from which on they are looked up. */
+  private readonly scanned: { readonly tree: string; unreadKey?: string }[] = [];
 
   constructor(
     private readonly tables: HeadTables,
     private readonly manifest: Manifest,
   ) {}
 
-  async read(throttle: Throttle): Promise<void> {
-    for await (const rows of this.tables.rowsWithin(this.manifest, "", "", { throttle }))
+  async read(trees: readonly string[], throttle: Throttle): Promise<void> {
+    for (const tree of trees) if (this.heads.size < HEADS_MAX) await this.readTree(tree, throttle);
+  }
+
+  private async readTree(tree: string, throttle: Throttle): Promise<void> {
+    const scanned: (typeof this.scanned)[number] = { tree };
+    this.scanned.push(scanned);
+    for await (const rows of this.tables.rowsWithin(this.manifest, tree, "", { throttle }))
       for (const row of rows) {
         if (revisionOf(row) === 1 && !isTombstone(row)) continue;
         if (this.heads.size === HEADS_MAX) {
-          this.unreadKey = row.key;
+          scanned.unreadKey = row.key;
           return;
         }
         const { path, operation, revision, type, timeMs } = fromRow(row);
@@ -37,7 +44,7 @@ export class ChangedHeads {
       }
   }
 
-  /** Undefined if the path is live at its first revision, or has no packed revision. */
+  /** Undefined if the path has no packed revision. It may also be so for one that is live at its first revision. */
   async of(path: FilePath): Promise<Head | undefined> {
     const head = this.known(path);
     return head === "unread" ? await this.tables.find(this.manifest, path) : head;
@@ -45,6 +52,9 @@ export class ChangedHeads {
 
   /** As `of`, without a lookup. */
   known(path: FilePath): Head | "unread" | undefined {
-    return this.unreadKey === undefined || headKeyOf(path) < this.unreadKey ? this.heads.get(path) : "unread";
+    const isRead = this.scanned.some(
+      ({ tree, unreadKey }) => isWithin(path, tree) && (unreadKey === undefined || headKeyOf(path) < unreadKey),
+    );
+    return isRead ? this.heads.get(path) : "unread";
   }
 }

@@ -1,4 +1,3 @@
-import { allOf } from "../../model/async/each.js";
 import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { inPlace } from "../../model/delta.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
@@ -7,9 +6,10 @@ import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import type { Policy } from "../manifest/policy.js";
 import { withoutExpired } from "../manifest/snapshot-retention.js";
 import { isDelta } from "../packs/pack.js";
+import type { PackFile } from "../packs/pack-file.js";
 import { Throttle } from "../packs/throttle.js";
 import { Layouts, stepOf } from "../store/layouts.js";
-import { mayName, PackShares } from "../store/pack-shares.js";
+import { PackShares } from "../store/pack-shares.js";
 import { SharedBytes } from "../store/shared-bytes.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { DeltaReferences, type RankedRevision } from "./delta-references.js";
@@ -17,6 +17,7 @@ import type { Holder } from "./holders.js";
 import { Holdings } from "./holdings.js";
 import { JOURNALS, JournalChanges, type JournalContent } from "./journal-changes.js";
 import { type HolderOf, type InPack, PathHolders } from "./path-holders.js";
+import { ScanScope } from "./scan-scope.js";
 
 /** The memory of the scans that wait for the references of other packs, and what it takes for each of their parts. */
 const SCANNED_BYTES_MAX = 20 * 2 ** 20;
@@ -73,6 +74,8 @@ interface PackUse {
   readonly shares: PackShares<number>;
   readonly users: readonly (Placed | Outside)[];
   readonly placed: readonly Placed[];
+  /** The part of each revision in the bytes that are no contents. */
+  readonly eachBytes: number;
   readonly memoryBytes: number;
 }
 
@@ -89,6 +92,7 @@ class Measurement {
   private readonly paths: PathHolders;
   private readonly holdings: Holdings;
   private readonly throttle: Throttle;
+  private readonly scope: ScanScope;
   private readonly seesStore: boolean;
   private readonly shows: (path: string) => boolean;
 
@@ -103,6 +107,7 @@ class Measurement {
     const isFree = trees.every((tree) => rights.mayReadAll(tree));
     this.shows = (path) => trees.some((tree) => isWithin(path, tree)) && (isFree || rights.mayRead(path));
     this.throttle = new Throttle(0, signal);
+    this.scope = new ScanScope(dependencies.archive.packs, manifest, trees, this.throttle);
     this.unpacked = new JournalChanges(dependencies);
     const mayRead = (path: string): boolean => this.seesStore || rights.mayRead(path);
     this.paths = new PathHolders(dependencies, manifest, this.unpacked, { nowMs, throttle: this.throttle, mayRead });
@@ -112,12 +117,13 @@ class Measurement {
   async run(): Promise<Holdings> {
     const { manifest, request } = this;
     const { archive } = this.dependencies;
-    await allOf([this.unpacked.read(manifest, request.signal), this.paths.prepare()]);
+    await this.unpacked.read(manifest, request.signal);
     // Start over if the manifest has changed: a compaction may have moved records from the journals into a pack that
     // `manifest` lacks, and they would not be counted.
     if ((await archive.refresh()) !== manifest.generation) throw new OvertakenError();
-    const packs = new Map<string, ListedPack>();
-    for (const pack of manifest.packs) if (await this.mayHaveTrees(pack)) packs.set(pack.name, pack);
+    await this.scope.find(this.seesStore);
+    await this.paths.prepare(this.scope.isWhole ? [""] : request.trees);
+    const packs = new Map(this.scope.packs.map((pack) => [pack.name, pack]));
     const layouts = new Layouts(archive.packs, manifest);
     for (let left = [JOURNALS, ...packs.keys()]; left.length > 0; ) {
       const references = new DeltaReferences(
@@ -137,15 +143,8 @@ class Measurement {
     return this.holdings;
   }
 
-  private async mayHaveTrees(pack: ListedPack): Promise<boolean> {
-    const { trees, signal } = this.request;
-    for (const tree of trees) if (await mayName(this.dependencies.archive.packs, pack, tree, signal)) return true;
-    return false;
-  }
-
   /** Also returns the scans of some packs, which spares reading them twice. */
   private async findReferences(references: DeltaReferences): Promise<Map<string, PackUse>> {
-    const { packs } = this.dependencies.archive;
     const young: RankedRevision[] = [];
     for (const [path, { contents }] of this.unpacked.paths) {
       await this.throttle.spend(0);
@@ -158,7 +157,7 @@ class Measurement {
     // No packed delta has its base in a journal.
     for (const pack of references.targets.some((name) => name !== JOURNALS) ? this.manifest.packs.toReversed() : []) {
       const isKept = roomLeft > 0 && references.targets.includes(pack.name);
-      if (!isKept && !(pack.hasLoans ?? (await packs.hasDeltas(pack)))) continue;
+      if (!isKept && !(await this.scope.hasDependents(pack))) continue;
       const use = await this.scan(pack, isKept, references);
       if (isKept) roomLeft -= use.memoryBytes;
       if (isKept && roomLeft > 0) scanned.set(pack.name, use);
@@ -192,7 +191,9 @@ class Measurement {
   /** Reads the changes of a pack, for its use if `isUsed`, and for `references`. */
   private async scan(pack: ListedPack, isUsed = true, references?: DeltaReferences): Promise<PackUse> {
     const { packs } = this.dependencies.archive;
-    const shares = new PackShares<number>(pack, (await packs.file(pack)).blocks);
+    const file = await packs.file(pack);
+    const shares = new PackShares<number>(pack, file.blocks);
+    const selects = await this.scope.blocksOf(pack, isUsed);
     const users: (Placed | Outside)[] = [];
     const placed: Placed[] = [];
     /** By place and rank. */
@@ -203,13 +204,14 @@ class Measurement {
       return ranks[holder.rank]!;
     };
     let outside = 0;
-    for await (const batch of packs.storedBatches(pack, { throttle: this.throttle })) {
+    for await (const batch of packs.storedBatches(pack, { throttle: this.throttle, selects })) {
       for (const stored of batch) {
         const { changes } = stored;
         const path = changes[0]?.path;
         if (!path) continue;
         const isShown = isUsed && this.shows(path);
         const known = { pack, stored, changes };
+        const isDependent = this.scope.isDependent(path);
         let holderOf = isShown ? (this.paths.atOnce(path, changes) ?? (await this.holdersOf(path, known))) : undefined;
         // Dependents come before their bases.
         for (const change of changes.toReversed())
@@ -217,7 +219,7 @@ class Measurement {
             if (
               content &&
               body !== "lost" &&
-              references?.wants(path, revision, isDelta(body) ? body.deltaBase : undefined)
+              references?.wants(path, revision, isDependent && isDelta(body) ? body.deltaBase : undefined)
             ) {
               holderOf ??= this.paths.atOnce(path, changes) ?? (await this.holdersOf(path, known));
               const { runs, deltaBase } = stepOf(body, content);
@@ -241,7 +243,8 @@ class Measurement {
     }
     let memoryBytes = BYTES_OF.revision * users.length + BYTES_OF.user * (placed.length + outside);
     for (const shared of shares.sources.values()) memoryBytes += BYTES_OF.user + BYTES_OF.piece * shared.users.length;
-    return { shares, users, placed, memoryBytes };
+    const eachBytes = this.seesStore ? (restPerRevision(file) ?? shares.restBytes / users.length) : 0;
+    return { shares, users, placed, eachBytes, memoryBytes };
   }
 
   /** A path may take many lookups, and those in cached blocks do not yield. */
@@ -250,16 +253,17 @@ class Measurement {
     return await this.paths.of(path, known);
   }
 
-  private async addPack(pack: ListedPack, { shares, users, placed }: PackUse, references: DeltaReferences) {
-    const eachBytes = this.seesStore ? shares.restBytes / users.length : 0;
+  private async addPack(pack: ListedPack, use: PackUse, references: DeltaReferences) {
+    const { shares, users, placed, eachBytes } = use;
     await forEachInSlices(placed, ({ place, holder, revisions, revisionBytes }) =>
       this.holdings.add(place, holder, { revisions, revisionBytes, storedBytes: revisions * eachBytes }),
     );
     const isPlaced = (at: number): boolean => users[at]!.place !== undefined;
+    const mayBeOutranked = (at: number): boolean => isPlaced(at) && users[at]!.holder !== this.paths.holders.live;
     for (const [source, shared] of shares.sources) {
       await this.throttle.spend(0);
       if (!shared.users.some(isPlaced)) continue;
-      for (const at of shared.users.every(isPlaced) ? [] : shared.sharersWith(isPlaced)) {
+      for (const at of shared.users.every(isPlaced) ? [] : shared.sharersWith(mayBeOutranked)) {
         const user = users[at]!;
         if (user.place === undefined) user.holder ??= (await this.holdersOf(user.path))(user.revision);
       }
@@ -280,6 +284,13 @@ class Measurement {
     };
     shared.divide(storedBytes, charge, { rankOf: (at) => (users[at]!.holder ?? expired).rank, references });
   }
+}
+
+/** From the directory of a pack, the bytes beside its contents for each revision. Undefined if that does not tell. */
+function restPerRevision({ ref, blocks, revisionCount }: PackFile): number | undefined {
+  const used = new Set(blocks.flatMap(({ sources = [] }) => sources));
+  const contentBytes = blocks.reduce((sum, { number, length }) => sum + (used.has(number) ? length : 0), 0);
+  return revisionCount && (ref.sizeBytes - contentBytes) / revisionCount;
 }
 
 function ranked(

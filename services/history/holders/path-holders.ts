@@ -74,9 +74,9 @@ export class PathHolders {
     this.heads = new ChangedHeads(dependencies.archive.tables, manifest);
   }
 
-  /** Call this first. */
-  prepare(): Promise<void> {
-    return this.heads.read(this.view.throttle);
+  /** Call this first, with the trees about which most questions will be. */
+  prepare(trees: readonly string[]): Promise<void> {
+    return this.heads.read(trees, this.view.throttle);
   }
 
   /** Returns the holder of each revision of `path`; with `known`, only of those in that pack. */

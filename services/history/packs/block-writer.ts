@@ -44,6 +44,9 @@ const RUN_BLOCKS = 16;
 
 const NO_KEYS: KeyRange = { firstKey: "", lastKey: "" };
 
+/** What the directory says of a block's entries. */
+type BlockSummary = KeyRange & { readonly dueMs?: number; readonly sources?: number[] };
+
 export interface BlockOptions {
   readonly volumeId: string;
   /** The id from which the file's encryption key is derived. It must never be reused, not even after a failure. */
@@ -120,7 +123,7 @@ export class BlockWriter implements AsyncDisposable {
     return block;
   }
 
-  async addTable(kind: BlockKind, blocks: AsyncIterable<KeyRange & { raw: Buffer }>): Promise<void> {
+  async addTable(kind: BlockKind, blocks: AsyncIterable<BlockSummary & { raw: Buffer }>): Promise<void> {
     await this.endContents();
     let number = this.blocks.length;
     // A thread seals one run of blocks while the next is made.
@@ -133,10 +136,12 @@ export class BlockWriter implements AsyncDisposable {
   }
 
   /** Writes directory and trailer, and makes the file's content durable. */
-  async end(content?: { contentSha256: Uint8Array; repeats: number[] }): Promise<Omit<PackRef, "name">> {
+  async end(
+    summary?: { contentSha256: Uint8Array; repeats: number[] } | { revisionCount: number },
+  ): Promise<Omit<PackRef, "name">> {
     await this.endContents();
     await this.addParity();
-    const directory = create(PackDirectorySchema, { blocks: this.blocks, ...content });
+    const directory = create(PackDirectorySchema, { blocks: this.blocks, ...summary });
     const { stored } = await this.seal(BlockKind.directory, toBinary(PackDirectorySchema, directory));
     const offset = await this.append(stored);
     const sha256 = sha256Of(concatenated([this.header, stored]));
@@ -182,17 +187,17 @@ export class BlockWriter implements AsyncDisposable {
   }
 
   /** Adds a block that the directory lists. */
-  async add(kind: BlockKind, raw: Uint8Array, keys: KeyRange & { readonly dueMs?: number }): Promise<void> {
+  async add(kind: BlockKind, raw: Uint8Array, keys: BlockSummary): Promise<void> {
     await this.list(kind, await this.seal(kind, raw), keys);
   }
 
-  private async list(kind: BlockKind, { stored, sha256 }: Sealed, keys: KeyRange & { readonly dueMs?: number }) {
+  private async list(kind: BlockKind, { stored, sha256 }: Sealed, keys: BlockSummary) {
     const { length } = stored;
     const offset = BigInt(await this.append(stored));
     const firstKey = Buffer.from(keys.firstKey, "latin1");
     const lastKey = Buffer.from(keys.lastKey, "latin1");
-    const { dueMs = 0 } = keys;
-    this.blocks.push(create(PackBlockSchema, { offset, length, kind, sha256, firstKey, lastKey, dueMs }));
+    const { dueMs = 0, sources = [] } = keys;
+    this.blocks.push(create(PackBlockSchema, { offset, length, kind, sha256, firstKey, lastKey, dueMs, sources }));
     if (this.options.hasParity && kind === BlockKind.revisions)
       this.guarded.push({ block: this.blocks.at(-1)!, stored });
     if (kind === BlockKind.contents) this.spent.push(stored);

@@ -185,6 +185,8 @@ export interface Block extends KeyRange {
   readonly dueMs: number;
   /** The number of its block of parity; 0 or undefined for none. */
   readonly parity?: number;
+  /** For a block of revisions, if the directory has them: see block-sources.ts. */
+  readonly sources?: readonly number[] | undefined;
 }
 
 /** `unseal` for several blocks. Each result is a range of `raw`, so that a thread hands over only one buffer. */

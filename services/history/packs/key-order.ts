@@ -58,6 +58,16 @@ export function keysOf(order: KeyOrder, path: FilePath, first: number, last = Nu
   return { firstKey: revisionKey(prefix, first), lastKey: revisionKey(prefix, last) };
 }
 
+/** Sorted ranges that have the keys of all paths at and below `tree`. In hash order that is every key. */
+export function keysWithin(order: KeyOrder, tree: string): KeyRange[] {
+  const bytes = Buffer.from(tree).toString("latin1");
+  const starts = order === BY_PATH && tree !== "" ? [`${bytes}\0`, `${bytes}/`] : [""];
+  // No character of a key is above 0xff.
+  return starts
+    .map((start) => start.slice(0, PATH_BYTES_MAX))
+    .map((firstKey) => ({ firstKey, lastKey: `${firstKey}\u0100` }));
+}
+
 export const isPathKey = (key: string): boolean => key.endsWith("\0\0\0\0\0\0\0\0");
 
 /** Extracts the base's revision number from a key of a pack's delta table. That table is always in hash order. */

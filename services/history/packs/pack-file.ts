@@ -30,6 +30,8 @@ const PIECE_BYTES_MAX = 32 * 1024;
 
 interface PackDirectory {
   readonly blocks: readonly Block[];
+  /** Set if the blocks of revisions have their `sources`. */
+  readonly revisionCount?: number | undefined;
   /** Set if this is a content pack with a whole content, and its directory is intact. */
   readonly content?:
     | { readonly sha256: Uint8Array; readonly repeats: readonly number[]; readonly keyId?: number | undefined }
@@ -43,6 +45,7 @@ interface PackDirectory {
 export class PackFile {
   readonly blocks: readonly Block[];
   readonly content: PackDirectory["content"];
+  readonly revisionCount: PackDirectory["revisionCount"];
   private readonly byKind: Map<BlockKind, Block[]>;
 
   private constructor(
@@ -50,10 +53,11 @@ export class PackFile {
     readonly ref: PackRef,
     private readonly key: Uint8Array | undefined,
     readonly order: KeyOrder,
-    { blocks, content }: PackDirectory,
+    { blocks, content, revisionCount }: PackDirectory,
   ) {
     this.blocks = blocks;
     this.content = content;
+    this.revisionCount = revisionCount;
     this.byKind = Map.groupBy(this.blocks, ({ kind }) => kind);
   }
 
@@ -262,16 +266,18 @@ function directoryIn(
 ): PackDirectory {
   const raw = unseal({ stored, sha256: sha256Of(stored) }, { key, block: trailer.block });
   if (typeof raw === "string") throw newerPack(name);
-  const { contentSha256, repeats, blocks: listed } = fromBinary(PackDirectorySchema, raw);
+  const { contentSha256, repeats, revisionCount, blocks: listed } = fromBinary(PackDirectorySchema, raw);
   const blocks = listed.map((block, number): Block => {
     const { kind, length, sha256, dueMs, parity } = block;
     if (!(kind in BlockKind)) throw newerPack(name);
     const firstKey = asKey(block.firstKey);
     const lastKey = asKey(block.lastKey);
-    return { number, kind, offset: Number(block.offset), parity, length, sha256, dueMs, firstKey, lastKey };
+    const sources = revisionCount > 0 && kind === BlockKind.revisions ? block.sources : undefined;
+    return { number, kind, offset: Number(block.offset), parity, length, sha256, dueMs, firstKey, lastKey, sources };
   });
   return {
     blocks,
+    revisionCount: revisionCount || undefined,
     content: contentSha256.length > 0 ? { sha256: contentSha256, repeats, keyId: keyIdOf(header) } : undefined,
   };
 }

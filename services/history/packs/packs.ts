@@ -40,7 +40,7 @@ import {
 import { PackFile, runsOf } from "./pack-file.js";
 import { PackHints } from "./pack-hints.js";
 import { stamped } from "./stamp.js";
-import { StoredChange } from "./stored-change.js";
+import { changesInBlock, StoredChange } from "./stored-change.js";
 import { StoredPath } from "./stored-path.js";
 import { asKey, blocksWith, entriesInBlock, type KeyRange, type TableEntry } from "./table.js";
 import type { Throttle } from "./throttle.js";
@@ -67,6 +67,11 @@ export interface ScanOptions {
   /** If set, damaged blocks are reported here and skipped. A damaged directory still throws. */
   readonly onDamage?: ((error: PackDamagedError) => void) | undefined;
   readonly throttle?: Throttle | undefined;
+}
+
+export interface RevisionScan extends ScanOptions {
+  /** If set, only these blocks of revisions are read. A path that also lies in another one comes in part. */
+  readonly selects?: ((block: Block) => boolean) | undefined;
 }
 
 /** Reads packs. Each method may throw PackMissingError, PackDamagedError and PackRefusedError. */
@@ -190,7 +195,7 @@ export class Packs implements PackDependencies {
     const { order } = await this.file(ref);
     const entries = await this.entries(ref, BlockKind.revisions, keysOf(order, path, 0));
     const [head, ...changes] = entries.map(({ value }) => value);
-    return head && new StoredPath(ref, order.prefixOf(path), head, changes, true);
+    return head && new StoredPath(ref, head, changes, true);
   }
 
   /**
@@ -207,14 +212,17 @@ export class Packs implements PackDependencies {
   }
 
   /** As `storedPaths`, a batch for each block. It unpacks up to `blocksAheadMax` blocks at a time. */
-  async *storedBatches(ref: PackRef, scan: ScanOptions, blocksAheadMax?: number): AsyncGenerator<StoredPath[]> {
+  async *storedBatches(ref: PackRef, scan: RevisionScan, blocksAheadMax?: number): AsyncGenerator<StoredPath[]> {
     const file = await this.file(ref);
     const incomplete = new Set<string>();
     let open: { prefix: string; head: Buffer | undefined; changes: Buffer[] } | undefined;
     const closed = ({ prefix, head, changes }: NonNullable<typeof open>) =>
-      new StoredPath(ref, prefix, head, changes, !incomplete.has(prefix));
+      new StoredPath(ref, head, changes, !incomplete.has(prefix));
     for await (const [block, raw] of scannedInRuns(file, scan, blocksAheadMax)) {
       if (!raw) incomplete.add(file.order.prefixIn(block.firstKey));
+      const next = file.blocks[block.number + 1];
+      if (next?.kind === BlockKind.revisions && scan.selects?.(next) === false)
+        incomplete.add(file.order.prefixIn(next.firstKey));
       const batch: StoredPath[] = [];
       for (const { key, value } of raw ? entriesInBlock(raw) : []) {
         const prefix = file.order.prefixIn(key);
@@ -228,6 +236,12 @@ export class Packs implements PackDependencies {
       yield batch;
     }
     if (open) yield [closed(open)];
+  }
+
+  /** Yields the changes of each block of revisions, undecoded. */
+  async *changeBlocks(ref: PackRef, scan: RevisionScan): AsyncGenerator<[Block, StoredChange[]]> {
+    for await (const [block, raw] of scannedInRuns(await this.file(ref), scan, undefined))
+      if (raw) yield [block, changesInBlock(raw, ref)];
   }
 
   async hasDeltas(ref: PackRef): Promise<boolean> {
@@ -365,16 +379,20 @@ export function deltaBaseKeysOf(
 }
 
 const directoryBytesOf = (blocks: readonly Block[]): number =>
-  blocks.reduce((sum, { firstKey }) => sum + DIRECTORY_ENTRY_BYTES + 2 * firstKey.length, DIRECTORY_BYTES_MIN);
+  blocks.reduce(
+    (sum, { firstKey, sources }) => sum + DIRECTORY_ENTRY_BYTES + 2 * firstKey.length + 8 * (sources?.length ?? 0),
+    DIRECTORY_BYTES_MIN,
+  );
 
 /** A read takes several turns of the event loop, in each of which the scan has a slice. */
 const RUNS_AHEAD = 3;
 /** To unpack so many runs costs less than to start a thread. */
 const RUNS_INLINE_MAX = 32;
 
-/** `scanned` for all blocks of revisions. The next runs of blocks are unpacked while the caller works on this one. */
-async function* scannedInRuns(file: PackFile, scan: ScanOptions, blocksMax: number | undefined) {
-  const runs = runsOf(file.blocksOf(BlockKind.revisions), blocksMax);
+/** `scanned` for the blocks of revisions. The next runs of blocks are unpacked while the caller works on this one. */
+async function* scannedInRuns(file: PackFile, scan: RevisionScan, blocksMax: number | undefined) {
+  const all = file.blocksOf(BlockKind.revisions);
+  const runs = runsOf(scan.selects ? all.filter(scan.selects) : all, blocksMax);
   const isLarge = runs.length > RUNS_INLINE_MAX;
   // The blocks of a run that fails are read one by one, which uses their parity, and finds the one at fault.
   const read = (run: readonly Block[] = []) => (run.length > 1 ? asHint(file.readRun(run, isLarge)) : undefined);

@@ -10,8 +10,10 @@ import { decodeRecord } from "../../storage/journal/record-decoder.js";
 import { decodeRevisionId } from "../../storage/journal/stored-delta.js";
 import { piecesOfContentPack } from "./content-pack.js";
 import { decodeContentPack } from "./entries.js";
+import { isPathKey } from "./key-order.js";
 import type { PackedBody, PackedChange, PackRef, Piece } from "./pack.js";
 import { stampOf } from "./stamp.js";
+import { entriesInBlock } from "./table.js";
 
 const PACKED = PackedChangeSchema.field;
 const BODY = PackedBodySchema.field;
@@ -87,6 +89,15 @@ export class StoredChange {
     return this.change.has(CHANGE.captured);
   }
 
+  /** Whether its content was made from that of the revision before. */
+  get isEdit(): boolean {
+    return EDITS.includes(this.change.number(CHANGE.kind));
+  }
+
+  get movedFrom(): FilePath | undefined {
+    return this.change.message(CHANGE.movedFrom)?.text(stored.MoveEndSchema.field.path) as FilePath | undefined;
+  }
+
   get movedTo(): FilePath | undefined {
     return this.change.message(CHANGE.movedTo)?.text(stored.MoveEndSchema.field.path) as FilePath | undefined;
   }
@@ -101,6 +112,11 @@ export class StoredChange {
     const before = external && { revision: revision - 1, content, body: this.bodyIn(PACKED.externalBody) };
     this.knownRevisions = before ? [before, own] : [own];
     return this.knownRevisions;
+  }
+
+  /** The bodies of `revisions`, for less work. Some may be empty. */
+  get bodies(): PackedBody[] {
+    return [this.bodyIn(PACKED.body), this.bodyIn(PACKED.externalBody)];
   }
 
   /** Whether `revision` is one of `revisions`. */
@@ -128,6 +144,14 @@ export class StoredChange {
   }
 }
 
+/** The changes in a block of revisions. */
+export function changesInBlock(raw: Buffer, pack: PackRef): StoredChange[] {
+  const changes: StoredChange[] = [];
+  for (const { key, value } of entriesInBlock(raw)) if (!isPathKey(key)) changes.push(new StoredChange(value, pack));
+  return changes;
+}
+
+const EDITS = [stored.ChangeKind.APPEND, stored.ChangeKind.PATCH, stored.ChangeKind.ATTRIBUTES];
 const REMOVALS = [stored.ChangeKind.DELETE, stored.ChangeKind.MOVE, stored.ChangeKind.REMOVE_DIRECTORY];
 const OF_DIRECTORY = [stored.ChangeKind.MAKE_DIRECTORY, stored.ChangeKind.REMOVE_DIRECTORY];
 

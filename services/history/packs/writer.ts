@@ -12,6 +12,7 @@ import { toWire } from "../../model/wire.js";
 import { encodeOperation } from "../../storage/journal/record.js";
 import type { Handle, Name } from "../../volume/volume.js";
 import { BlockKind, type Compressed } from "./block.js";
+import { sourcesOf } from "./block-sources.js";
 import { type BlockOptions, BlockWriter } from "./block-writer.js";
 import { concatenated, sha256Of } from "./bytes.js";
 import { Chunker, WHOLE_BYTES_MAX } from "./chunker.js";
@@ -38,6 +39,7 @@ import {
 } from "./pack.js";
 import type { Packs } from "./packs.js";
 import { readBack, type WrittenBytes } from "./read-back.js";
+import { changesInBlock } from "./stored-change.js";
 import { asKey, TableBuilder } from "./table.js";
 import { Throttle } from "./throttle.js";
 
@@ -88,6 +90,7 @@ export class PackWriter implements AsyncDisposable {
   private readonly revisions = new TableBuilder();
   private readonly receipts = new TableBuilder();
   private readonly contents = new Map<string, AddedContent & Pick<WrittenBytes, "crc">>();
+  private revisionCount = 0;
   private state: "writing" | "closed" | "finished" = "writing";
 
   private constructor(
@@ -223,6 +226,7 @@ export class PackWriter implements AsyncDisposable {
       externalBody: this.stored(externalBody, change.external?.deleted ? undefined : change.external?.content),
     });
     assert(this.revisions.set(revisionKey(ofPath, change.revision), value), "a pack has each revision once");
+    this.revisionCount += change.external ? 2 : 1;
     return value.length;
   }
 
@@ -234,14 +238,14 @@ export class PackWriter implements AsyncDisposable {
   async finish(): Promise<{ ref: PackRef; order: KeyOrder }> {
     const { volume } = this.packs;
     await this.chunks.flush();
-    await this.blocks.addTable(BlockKind.revisions, this.revisions.blocks(this.throttle, REVISIONS_BLOCK_BYTES));
+    await this.blocks.addTable(BlockKind.revisions, this.revisionBlocks());
     await this.blocks.addTable(BlockKind.receipts, this.receipts.blocks(this.throttle));
     await this.blocks.addTable(BlockKind.loans, this.deltas.table.blocks(this.throttle));
     const index = new TableBuilder();
     for (const each of this.contentPacks.values())
       index.set(idOfContentPack(each), toWire(ContentPackSchema, encodeContentPack(each)));
     await this.blocks.addTable(BlockKind.contentPacks, index.blocks(this.throttle));
-    const ref = { name: this.options.name, ...(await this.blocks.end()) };
+    const ref = { name: this.options.name, ...(await this.blocks.end({ revisionCount: this.revisionCount })) };
     await this.close();
     using reader = this.packs.fresh();
     await readBack(await reader.file(ref), () => this.written(), this.throttle);
@@ -256,6 +260,17 @@ export class PackWriter implements AsyncDisposable {
     // stays.
     await this.close().catch(() => undefined);
     await this.packs.volume.unlink(this.name).catch(() => undefined);
+  }
+
+  /** The blocks of the revision table, each with its sources. They are taken from the entries as a reader sees them. */
+  private async *revisionBlocks() {
+    const ref = { name: this.options.name, sizeBytes: 0, sha256: new Uint8Array() };
+    for await (const block of this.revisions.blocks(this.throttle, REVISIONS_BLOCK_BYTES)) {
+      const sources = new Set<number>();
+      for (const change of changesInBlock(block.raw, ref))
+        for (const body of change.bodies) for (const source of sourcesOf(body)) sources.add(source);
+      yield { ...block, sources: [...sources] };
+    }
   }
 
   private async close(): Promise<void> {

@@ -28,7 +28,6 @@ import { isDelta, type PackedBody, type PackedChange, type Piece } from "../pack
 import { bodySeenOf, changeIn, heldIn, isListedIn, joinRanges, recordOf } from "../packs/packed-change.js";
 import { Packs, type ScanOptions } from "../packs/packs.js";
 import { contentFileAt } from "../packs/sealed-objects.js";
-import type { StoredPath } from "../packs/stored-path.js";
 import { EarlierPacks } from "./earlier-packs.js";
 import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt, withBlanks, withoutBlanks } from "./receipt.js";
@@ -258,11 +257,6 @@ export class Archive implements Packed, PackedContents {
     });
   }
 
-  /** Yields the encoded entries of each path in each pack. `onDamage` is called if damaged entries are skipped. */
-  storedPaths(onDamage: () => void): AsyncGenerator<StoredPath> {
-    return this.throughAll((pack, scan) => this.packs.storedPaths(pack, scan), undefined, onDamage);
-  }
-
   newest(): AsyncGenerator<OperationRecord> {
     const { packs } = this;
     return this.throughAll(async function* (pack, scan) {
@@ -404,8 +398,11 @@ export class Archive implements Packed, PackedContents {
     return error;
   }
 
-  /** Calls `read` for each pack, including those added meanwhile. After a concurrent merge, items may come twice. */
-  private async *throughAll<T>(
+  /**
+   * Calls `read` for each pack, including those added meanwhile. After a concurrent merge, items may come twice.
+   * `onDamage` is called if damaged entries are skipped.
+   */
+  async *throughAll<T>(
     read: (pack: ListedPack, scan: ScanOptions) => AsyncIterable<T>,
     sorted = (packs: readonly ListedPack[]) => packs,
     onDamage?: () => void,

@@ -5,22 +5,11 @@
 
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { ListedPack } from "../manifest/manifest.js";
-import { BlockKind, CONTENTS_BYTES_MAX } from "../packs/block.js";
+import { CONTENTS_BYTES_MAX } from "../packs/block.js";
 import { isContentPack } from "../packs/content-pack.js";
 import { isDelta, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 import { SharedBytes } from "./shared-bytes.js";
-
-/** Whether the pack may have a path of `tree`. Paths are stored verbatim, so a substring search is enough. */
-export async function mayName(packs: Packs, pack: ListedPack, tree: string, signal: AbortSignal): Promise<boolean> {
-  if (tree === "") return true;
-  const file = await packs.file(pack);
-  for (const block of file.blocksOf(BlockKind.revisions)) {
-    signal.throwIfAborted();
-    if ((await file.read(block)).includes(tree)) return true;
-  }
-  return false;
-}
 
 /**
  * The *source* of a piece, and its offset there. A source is a block of a listed pack, by its number, or a whole object or

@@ -3,12 +3,12 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { test } from "node:test";
 import { BlockKind } from "../../../services/history/packs/block.js";
-import { BY_HASH, BY_PATH } from "../../../services/history/packs/key-order.js";
+import { BY_HASH, BY_PATH, keysOf, keysWithin } from "../../../services/history/packs/key-order.js";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { PackDamagedError } from "../../../services/history/packs/pack.js";
 import { Packs } from "../../../services/history/packs/packs.js";
-import { recordFilterOf } from "../../../services/history/packs/stored-path.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
+import { ancestorsOf } from "../../../services/model/paths/path.js";
 import { listOf, packFixture, packOf, readOf } from "./fixture.js";
 
 const SHORT = ["a", "a b", "a.txt", "a/b", "secret-name", "é", "\uffee", "😀"];
@@ -29,10 +29,12 @@ for (const [name, order] of Object.entries({ hash: BY_HASH, path: BY_PATH }))
       assert.equal((await packs.path(ref, path))?.changes.length, 2);
       assert.deepEqual(await packs.ranges(ref, `${path}!` as FilePath), []);
       assert.deepEqual(packs.hints.candidates([ref], path), [ref]);
-      assert.deepEqual(
-        stored.filter((each) => each.mayMatch(recordFilterOf([path], []))).map((each) => each.path),
-        [path],
-      );
+      const { firstKey: key } = keysOf(order, path, 1);
+      for (const tree of [path, ...ancestorsOf(path)])
+        assert(
+          keysWithin(order, tree).some(({ firstKey, lastKey }) => firstKey <= key && key <= lastKey),
+          tree,
+        );
     }
     if (order === BY_HASH) return;
     assert.deepEqual(

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/storage/v1/pack.proto.
  */
 export const file_safefile_storage_v1_pack: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiaAoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jaxIWCg5jb250ZW50X3NoYTI1NhgCIAEoDBIPCgdyZXBlYXRzGAMgAygNIo4BCglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwSDgoGZHVlX21zGAcgASgBEg4KBnBhcml0eRgPIAEoDSJdCgpQYWNrZWRQYXRoEgwKBHBhdGgYASABKAkSMAoGcmFuZ2VzGAIgAygLMiAuc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrZWRSYW5nZRIPCgdwZXJpb2RzGAggAygDIooBCgtQYWNrZWRSYW5nZRINCgVmaXJzdBgBIAEoAxIMCgRsYXN0GAIgASgDEhUKDWZpcnN0X3RpbWVfbXMYAyABKAMSGQoRYmFzZV9vcGVyYXRpb25faWQYBCABKAkSEgoKaXNfcmVtb3ZlZBgFIAEoCBIYChBmaXJzdF9nZW5lcmF0aW9uGAYgASgEIpkBCgxQYWNrZWRDaGFuZ2USDgoGcmVjb3JkGAEgASgMEi0KBGJvZHkYAiABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZEJvZHkSNgoNZXh0ZXJuYWxfYm9keRgDIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRISCgpnZW5lcmF0aW9uGAQgASgEIs8BCgpQYWNrZWRCb2R5Eg4KBnBpZWNlcxgBIAMoDRIPCgdpc19sb3N0GAIgASgIEg4KBm9iamVjdBgDIAEoCRIZChFvYmplY3Rfc2l6ZV9ieXRlcxgEIAEoBBIvCgZsZW5kZXIYCCABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlJldmlzaW9uSWQSDAoEcnVucxgJIAMoBBI2Cgxjb250ZW50X3BhY2sYCiABKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLkNvbnRlbnRQYWNrIq0BCgtDb250ZW50UGFjaxIKCgJpZBgBIAEoCRISCgpzaXplX2J5dGVzGAIgASgEEg4KBnNoYTI1NhgDIAEoDBIVCg1jb250ZW50X2J5dGVzGAQgASgEEg8KB3JlcGVhdHMYBSADKA0SEwoGa2V5X2lkGAYgASgNSACIAQESEgoKd3JpdHRlbl9tcxgHIAEoBBISCgpnZW5lcmF0aW9uGAggASgEQgkKB19rZXlfaWRiBnByb3RvMw", [file_safefile_storage_v1_storage]);
+  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEigAEKDVBhY2tEaXJlY3RvcnkSLgoGYmxvY2tzGAEgAygLMh4uc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrQmxvY2sSFgoOY29udGVudF9zaGEyNTYYAiABKAwSDwoHcmVwZWF0cxgDIAMoDRIWCg5yZXZpc2lvbl9jb3VudBgEIAEoDSKfAQoJUGFja0Jsb2NrEg4KBm9mZnNldBgBIAEoBBIOCgZsZW5ndGgYAiABKA0SDAoEa2luZBgDIAEoDRIOCgZzaGEyNTYYBCABKAwSEQoJZmlyc3Rfa2V5GAUgASgMEhAKCGxhc3Rfa2V5GAYgASgMEg4KBmR1ZV9tcxgHIAEoARIPCgdzb3VyY2VzGAggAygREg4KBnBhcml0eRgPIAEoDSJdCgpQYWNrZWRQYXRoEgwKBHBhdGgYASABKAkSMAoGcmFuZ2VzGAIgAygLMiAuc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrZWRSYW5nZRIPCgdwZXJpb2RzGAggAygDIooBCgtQYWNrZWRSYW5nZRINCgVmaXJzdBgBIAEoAxIMCgRsYXN0GAIgASgDEhUKDWZpcnN0X3RpbWVfbXMYAyABKAMSGQoRYmFzZV9vcGVyYXRpb25faWQYBCABKAkSEgoKaXNfcmVtb3ZlZBgFIAEoCBIYChBmaXJzdF9nZW5lcmF0aW9uGAYgASgEIpkBCgxQYWNrZWRDaGFuZ2USDgoGcmVjb3JkGAEgASgMEi0KBGJvZHkYAiABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZEJvZHkSNgoNZXh0ZXJuYWxfYm9keRgDIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRISCgpnZW5lcmF0aW9uGAQgASgEIs8BCgpQYWNrZWRCb2R5Eg4KBnBpZWNlcxgBIAMoDRIPCgdpc19sb3N0GAIgASgIEg4KBm9iamVjdBgDIAEoCRIZChFvYmplY3Rfc2l6ZV9ieXRlcxgEIAEoBBIvCgZsZW5kZXIYCCABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlJldmlzaW9uSWQSDAoEcnVucxgJIAMoBBI2Cgxjb250ZW50X3BhY2sYCiABKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLkNvbnRlbnRQYWNrIq0BCgtDb250ZW50UGFjaxIKCgJpZBgBIAEoCRISCgpzaXplX2J5dGVzGAIgASgEEg4KBnNoYTI1NhgDIAEoDBIVCg1jb250ZW50X2J5dGVzGAQgASgEEg8KB3JlcGVhdHMYBSADKA0SEwoGa2V5X2lkGAYgASgNSACIAQESEgoKd3JpdHRlbl9tcxgHIAEoBBISCgpnZW5lcmF0aW9uGAggASgEQgkKB19rZXlfaWRiBnByb3RvMw", [file_safefile_storage_v1_storage]);
 
 /**
  * The last block of a pack.
@@ -42,6 +42,13 @@ export type PackDirectory = Message<"safefile.storage.v1.PackDirectory"> & {
    * @generated from field: repeated uint32 repeats = 3;
    */
   repeats: number[];
+
+  /**
+   * How many revisions the pack has. Zero in older packs, whose blocks have no `sources`.
+   *
+   * @generated from field: uint32 revision_count = 4;
+   */
+  revisionCount: number;
 };
 
 /**
@@ -106,6 +113,14 @@ export type PackBlock = Message<"safefile.storage.v1.PackBlock"> & {
    * @generated from field: double due_ms = 7;
    */
   dueMs: number;
+
+  /**
+   * For a block of revisions: the numbers of the blocks of contents in which its revisions have bytes of their own, and
+   * -1 if any has such bytes in an object or a content pack.
+   *
+   * @generated from field: repeated sint32 sources = 8;
+   */
+  sources: number[];
 
   /**
    * The number of the block of parity that can make this one again. Zero for none.
