@@ -34,6 +34,7 @@ import type { Packs } from "./packs/packs.js";
 import { mayHaveExpired, prune, type Retained, type RetentionRequest } from "./prune.js";
 import { Purge, type Purged } from "./purge/purge.js";
 import { PurgeNotes } from "./purge/purge-notes.js";
+import type { PurgeProgress } from "./purge/purge-progress.js";
 import type { PurgeTarget } from "./purge/selection.js";
 import { StoredDrops } from "./purge/stored-drops.js";
 import { isCarried } from "./retention/carried-policies.js";
@@ -61,6 +62,8 @@ export class History {
   readonly snapshotting: Snapshots;
   /** Asks the mirror for a pack. Without a mirror there is no answer. */
   readonly packWanted: PackWanted = new Emitter();
+  /** The purges in this replica whose callers ask for their progress, by the id that each has chosen. */
+  readonly purges = new Map<string, PurgeProgress>();
   private readonly damaged = new Set<string>();
   private readonly counted = new Map<string, PackCounts>();
   private readonly retention = new BackgroundRetention();
@@ -265,13 +268,14 @@ export class History {
   async purge({
     dryRun,
     signal,
+    progress,
     ...target
-  }: PurgeTarget & Pick<RetentionRequest, "dryRun" | "signal">): Promise<Purged> {
+  }: PurgeTarget & Pick<RetentionRequest, "dryRun" | "signal"> & { progress?: PurgeProgress }): Promise<Purged> {
     return await this.maintain("purge", signal, async (run) => {
       const settle = () => this.settle(signal);
       const retire = (hashes: readonly PathHash[]) => this.retire(hashes, signal);
       const notes = await PurgeNotes.of(this.dependencies, target);
-      await using purge = new Purge(this.dependencies, run, { settle, retire }, target, notes);
+      await using purge = new Purge(this.dependencies, run, { settle, retire }, target, notes, progress);
       return await (dryRun ? purge.plan() : purge.carryOut());
     });
   }

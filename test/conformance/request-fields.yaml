@@ -97,6 +97,9 @@ exceptions:
   - why: Only the command salvages a damaged tree. The client has no warnings after the end of a download.
     clients: [python]
     fields: [ExportTreeRequest.skip_damaged]
+  - why: Only the command shows the progress of a purge.
+    clients: [python]
+    fields: [PurgeRevisionsRequest.progress_id]
   - why: Only the service sets it, in the trailer of an export.
     clients: [go, python, java, rust]
     fields: [ContentTrailer.warnings]

@@ -18,6 +18,10 @@ export interface Counts {
   readonly bytesDone?: number;
   /** For work that has several phases, the name of the phase that these counts belong to, such as "send". */
   readonly phase?: string;
+  /** The job waits for its turn. */
+  readonly queued?: boolean;
+  /** What the work does now, in words for the bar. */
+  readonly doing?: string;
   /** The number of files seen so far. Set only while the totals are still unknown. */
   readonly filesExamined?: number;
   readonly filesPerSecond?: number;
@@ -26,7 +30,10 @@ export interface Counts {
 }
 
 /** Formats the rate and the remaining time for the bar, each preceded by " | ". Empty if neither is known. */
-export function paceText({ filesExamined, filesPerSecond, bytesPerSecond = 0, remainingMs }: Counts): string {
+export function paceText(counts: Counts): string {
+  const { queued, doing, filesExamined, filesPerSecond, bytesPerSecond = 0, remainingMs } = counts;
+  if (queued) return ` | ${QUEUED_LINE}`;
+  if (doing !== undefined) return ` | ${doing}`;
   if (filesExamined !== undefined) return ` | planning, ${filesExamined} examined`;
   const rate = filesPerSecond
     ? ` | ${Math.ceil(filesPerSecond)} files/s, ${sizeText(Math.round(bytesPerSecond))}/s`
@@ -35,6 +42,13 @@ export function paceText({ filesExamined, filesPerSecond, bytesPerSecond = 0, re
   const seconds = Math.ceil(remainingMs / 1_000);
   return `${rate} | ${seconds < 120 ? `${seconds}s` : `${Math.round(seconds / 60)}min`} left`;
 }
+
+/** What the command says of a job of any kind while its progress is `queued`. */
+export const QUEUED_LINE = "waiting for its turn behind other jobs";
+
+/** The state of a job for a person. The JSON has the service's state, and `queued` beside it. */
+export const shownState = ({ state = "", queued }: { state?: string; queued?: boolean }): string =>
+  queued ? "queued" : state;
 
 const BAR = "{label} [{bar}] {percentage}% | {files}{bytes} | {duration_formatted}{pace}";
 /** The maximum rate of progress updates. More frequent updates would only slow the work. */
@@ -50,9 +64,11 @@ export class Progress {
     private readonly output: Output,
     private readonly label: string,
     private readonly options: ProgressOptions,
+    /** What the bar calls the things that `filesDone` counts. */
+    private readonly unit = "files",
   ) {
     const { stderr } = output.streams;
-    if (output.json || !(options ?? stderr.isTTY === true)) return;
+    if (output.json || !Progress.isShown(output, options)) return;
     this.#bar = new (cliProgress().SingleBar)({
       format: BAR,
       stream: stderr,
@@ -64,6 +80,10 @@ export class Progress {
       notTTYSchedule: 1_000,
     });
     this.#bar.start(1, 0, this.#payload());
+  }
+
+  static isShown({ json, streams }: Output, options: ProgressOptions): boolean {
+    return options ?? (!json && streams.stderr.isTTY === true);
   }
 
   async update(counts: Counts): Promise<void> {
@@ -93,7 +113,7 @@ export class Progress {
     return {
       label: shownLine(this.label),
       pace: paceText(this.#counts),
-      files: filesTotal > 0 ? `${filesDone}/${filesTotal} files${bytes && " | "}` : "",
+      files: filesTotal > 0 ? `${filesDone}/${filesTotal} ${this.unit}${bytes && " | "}` : "",
       bytes,
     };
   }

@@ -2,6 +2,7 @@ import { type PurgeRevisionsResponse, RemainingReason, SafefileError } from "@sa
 import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
+import { withPurgeProgress } from "./purge-progress.js";
 import { agrees } from "./question.js";
 import { Reasons } from "./reasons.js";
 import { showRemoved } from "./retention.js";
@@ -39,8 +40,9 @@ export async function purge(context: CommandContext, typed: string, flags: Purge
   const path = filePath(typed);
   if (revision && recursive) throw new CliError("give --revision or -r, not both", EXIT.usage);
   if (revision && keepLive) throw new CliError("give --revision or --keep-live, not both", EXIT.usage);
+  const options = { revision, recursive, keepLive, rewriteSnapshots, deadlineMs: timeoutMs, signal };
   const call = (dry: boolean) =>
-    client.purge(path, { revision, recursive, keepLive, rewriteSnapshots, dryRun: dry, deadlineMs: timeoutMs, signal });
+    withPurgeProgress(context, (progressId) => client.purge(path, { ...options, dryRun: dry, progressId }));
   if (!dryRun && !flags.yes) {
     if (!output.isAttended)
       throw new CliError("A purge cannot be undone. Nothing was removed; try --dry-run, then give --yes.", EXIT.usage);

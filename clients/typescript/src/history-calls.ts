@@ -153,10 +153,20 @@ export abstract class HistoryCalls {
       keepLive,
       rewriteSnapshots,
       dryRun,
+      progressId,
       deadlineMs = MAINTENANCE_DEADLINE_MS,
     } = options;
     const { volume } = this.calling(options);
-    const request = { volume, path, revision: BigInt(revision), recursive, keepLive, rewriteSnapshots, dryRun };
+    const request = {
+      volume,
+      path,
+      revision: BigInt(revision),
+      recursive,
+      keepLive,
+      rewriteSnapshots,
+      dryRun,
+      progressId,
+    };
     return this.call(methods().purgeRevisions, request, { ...options, deadlineMs });
   }
 

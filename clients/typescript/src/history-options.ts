@@ -59,6 +59,8 @@ export interface PurgeOptions extends CallOptions {
   readonly rewriteSnapshots?: boolean;
   /** Remove nothing, and list what would be removed and what would remain. */
   readonly dryRun?: boolean;
+  /** An id of your choice. While the purge runs, GetReport gives its progress for it, as `purgeProgressId`. */
+  readonly progressId?: string;
 }
 
 export interface VerifyOptions extends Pick<CallOptions, "volume" | "signal"> {

@@ -11,11 +11,22 @@ import type { Handler } from "../grpc/services.js";
 import { toActivity, toCallers, toMembers } from "./activity.js";
 
 export const getReport =
-  ({ volumeName, reports }: ApiDependencies): Handler<"getReport"> =>
+  ({ volumeName, reports, history }: ApiDependencies): Handler<"getReport"> =>
   async (request, { signal }) => {
     checkVolume(request.volume, volumeName);
     const windowMs = request.window ? durationMs(request.window) : HOUR_MS;
     if (windowMs < MINUTE_MS || windowMs > WINDOW_MS_MAX) refuse("window", "must be from a minute to 7 days");
+    if (request.purgeProgressId !== "") {
+      const purge = history.purges.get(request.purgeProgressId);
+      return {
+        snapshotTime: timestampFromMs(Date.now()),
+        purgeProgress: purge && {
+          stage: v1.PurgeStage[purge.stage],
+          revisionsDone: BigInt(purge.done),
+          revisionsTotal: BigInt(purge.total),
+        },
+      };
+    }
     if (request.availabilityOnly)
       return {
         snapshotTime: timestampFromMs(Date.now()),

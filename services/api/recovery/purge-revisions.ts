@@ -2,13 +2,14 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { RemainingReason, RemainingRevisionSchema, RevisionRangeSchema } from "#gen/recovery_service_pb.js";
 import { ArgumentInvalidError, BackupVersionError, PathNotFoundError } from "../../errors/index.js";
 import { nothingToPurge, type Purged } from "../../history/purge/purge.js";
+import { PurgeProgress } from "../../history/purge/purge-progress.js";
 import { storedError } from "../../jobs/stored-error.js";
 import type { KeptName } from "../../model/paths/kept-name.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { AnswerBudget, fitting } from "../grpc/answer-size.js";
-import { canonicalPath, checkPosition, checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalPath, checkPosition, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { toRanges } from "./retention-policies.js";
 
@@ -33,11 +34,13 @@ export const purgeRevisions =
     const permitEdit = request.rewriteSnapshots ? mayDelete : undefined;
     const redact = () => redactJobs(on, dryRun || revision > 0 ? undefined : path, signal);
     const inMirror = mirror && { mirrorLeaveTime: timestampFromMs(mirror.leaveMs) };
+    const progress = new PurgeProgress();
+    using _shown = showAs(on.history.purges, checkRequestId(request.progressId, "progress_id"), progress);
     if (!dryRun) await on.mutations.uploads.removeAbandonedIn(path);
     let purged: Purged;
     try {
       if (!(await on.history.isPurgeOpen({ path, revision }))) await checkTarget(on, path, revision);
-      purged = await on.history.purge({ path, revision, isRecursive, keepsLive, permitEdit, dryRun, signal });
+      purged = await on.history.purge({ path, revision, isRecursive, keepsLive, permitEdit, dryRun, signal, progress });
     } catch (error) {
       // Retention or an interrupted purge may have forgotten the path, and left its name in jobs.
       const jobs = hasNoRevisions(error) ? await redact() : undefined;
@@ -103,6 +106,12 @@ export const purgeRevisions =
         isTruncated || purged.hasMoreRemaining || removed.length < ranges.length || remaining.length < left.length,
     };
   };
+
+/** Lets GetReport find `progress` until disposal. A repeated call takes the id over. */
+function showAs(purges: Map<string, PurgeProgress>, id: string, progress: PurgeProgress): Disposable {
+  if (id !== "") purges.set(id, progress);
+  return { [Symbol.dispose]: () => void (purges.get(id) === progress && purges.delete(id)) };
+}
 
 async function checkTarget({ restores, revisions }: ApiDependencies, path: FilePath, revision: number): Promise<void> {
   if (!(await restores.isKnown(path))) throw nothingToPurge(path);

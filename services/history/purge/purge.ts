@@ -26,6 +26,7 @@ import { keptNamesOf } from "./kept-names.js";
 import { asUncaptured, needsBelow } from "./live-paths.js";
 import { PurgeMemory, purgePartsOf } from "./purge-memory.js";
 import type { PurgeNotes } from "./purge-notes.js";
+import { PurgeProgress } from "./purge-progress.js";
 import { type Remaining, RemainingList } from "./remaining.js";
 import { type Named, type PurgeHead, PurgeSelection, type PurgeTarget, sortKeyOf, targetHeadsOf } from "./selection.js";
 import { SnapshotEdit } from "./snapshot-edit.js";
@@ -105,6 +106,7 @@ export class Purge implements AsyncDisposable {
     private readonly steps: PurgeSteps,
     private readonly target: PurgeTarget,
     private readonly notes: PurgeNotes,
+    private readonly progress = new PurgeProgress(),
   ) {
     this.spill = new Spill(dependencies.volume, this.memory.onHeld);
     this.remaining = new RemainingList(this.spill, target.path);
@@ -156,6 +158,7 @@ export class Purge implements AsyncDisposable {
     const edit = await this.editOf(heads);
     const survey = await this.survey(heads, edit);
     this.memory.isRemoving = true;
+    this.progress.enter("REMOVING", () => run.removed.revisions, survey.goingCount);
     await this.notes.write(repeatable(() => survey.sought()));
     await this.commit(edit);
     await this.erase(heads, survey);
@@ -165,6 +168,7 @@ export class Purge implements AsyncDisposable {
     const suspects = await suspectsOf(dependencies, survey.going);
     // The third barrier. It makes each replica read the new manifest, and so empty its caches. It also packs any copy
     // of the content that was made meanwhile, so that the report finds that copy.
+    this.progress.enter("WAITING");
     await steps.settle();
     const { left, isDoubtful } = await this.findLeft(heads);
     const gone = mapped(survey.named, async (each) => ((await left.has(sortKeyOf(each))) ? undefined : each));
@@ -293,6 +297,7 @@ export class Purge implements AsyncDisposable {
       const manifest = edit.applyTo(now);
       using onFailure = new DisposableStack();
       const survey = onFailure.use(new PurgeSurvey(this.dependencies, this.spill, manifest, this.run.throttle));
+      this.progress.enter("SELECTING", () => survey.named.length);
       await survey.run(this.target, heads);
       onFailure.move();
       return survey;
@@ -304,11 +309,14 @@ export class Purge implements AsyncDisposable {
     const { removed, gone, leftovers } = result;
     const copies = new CopySearch(dependencies.archive, this.spill);
     const { notes, target } = this;
+    const changes = (await this.run.manifest()).packs.reduce((sum, pack) => sum + pack.changes, 0);
+    this.progress.enter("SEARCHING", () => copies.examined, changes);
     if (notes.hasEarlier) await copies.include(notes.readEarlier(), target.revision > 0 ? target : undefined);
     for await (const copy of copies.run(named, later.found)) {
       await remaining.add(copy, copy.reason);
       if (copy.formerPath || copy.reason === "SAME_CONTENT") remaining.noteOrigin(copy.formerPath, copy.path);
     }
+    this.progress.enter("FINISHING");
     // `sharers` was computed before the removal, so it may name removed revisions. Exclude those first, since the first
     // entry for a revision wins. The copies above must not be excluded: a forgotten path starts again at revision 1, so
     // a new copy there may have the same path and number as a removed revision.

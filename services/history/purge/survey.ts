@@ -36,6 +36,8 @@ export class PurgeSurvey implements Disposable {
   /** Revisions that share stored bytes with purged ones. May include duplicates and purged revisions. */
   readonly sharers: SpillList<Numbered>;
   readonly selection: PurgeSelection;
+  /** How many of `named` can be removed. */
+  goingCount = 0;
   later: LaterHolders = { found: [], unsearched: 0 };
 
   constructor(
@@ -55,7 +57,10 @@ export class PurgeSurvey implements Disposable {
   }
 
   async run(target: PurgeTarget, heads: Items<PurgeHead>): Promise<void> {
-    await this.named.pushAll(this.selection.of(target, heads, this.deleted));
+    for await (const each of this.selection.of(target, heads, this.deleted)) {
+      await this.named.push(each);
+      if (!each.reason) this.goingCount += 1;
+    }
     // If a single revision is purged, search the file's later revisions for its content. A purge of all revisions needs
     // no such search, since it reports every revision that stays.
     const [only] = target.revision > 0 ? await Array.fromAsync(this.named) : [];
