@@ -103,9 +103,12 @@ export const QUOTAS = {
   eventWatches: { what: "watches of events", limit: "eventWatchesMax", share: "lent" },
   auditChecks: { what: "verification of the audit trail", limit: 1, share: "strict" },
   mirrorChecks: { what: "verification of the mirror", limit: 1, share: "strict" },
+  // A job beyond these three waits for its turn (jobs/job-queue.ts), and then counts in `waitingJobs`.
   restores: { what: "restores under way", limit: "restoresMax", share: "strict" },
   captures: { what: "captures under way", limit: "capturesMax", share: "strict" },
   treeJobs: { what: "tree jobs under way", limit: "treeJobsMax", share: "strict" },
+  // Each waiting restore has a hold in the manifest, and other replicas look at each waiting job at every heartbeat.
+  waitingJobs: { what: "jobs of one kind that wait for their turn", limit: 1_000, share: "strict" },
   locks: { what: "locks", limit: "locksMax", share: "strict", isOnVolume: true, retryAfterMs: 1_000 },
   uploads: { what: "unfinished uploads", limit: "uploadsKeptMax", share: "lent", isOnVolume: true },
   // Snapshots and pins are limited because every update of the manifest rewrites all of them.

@@ -1,8 +1,17 @@
 /** What the RPCs about restores, captures and tree jobs share. */
+
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Status } from "#rpc/status_pb.js";
-import { hasEnded, incompleteOf, type JobKind, type JobLogEntry, type JobRequest, type JobView } from "../jobs/job.js";
+import {
+  hasEnded,
+  incompleteOf,
+  type JobKind,
+  type JobLogEntry,
+  type JobRequest,
+  type JobStatus,
+  type JobView,
+} from "../jobs/job.js";
 import { isJobId } from "../jobs/job-store.js";
 import type { Jobs, MayFollow } from "../jobs/jobs.js";
 import { errorOf, type StoredError } from "../jobs/stored-error.js";
@@ -58,6 +67,9 @@ export const toJobFields = ({ job, status }: JobView<JobRequest, JobLogEntry>, r
   identity: job.request.identity,
   takeovers: status.takeovers,
 });
+
+/** Whether a job waits for its turn. */
+export const isQueued = (status: JobStatus): boolean => status.isQueued === true && !hasEnded(status);
 
 /** The progress fields, common to all kinds of job, that say whether the job completed all its work. */
 export function toCompletion<Request, Entry extends JobLogEntry>(

@@ -1,10 +1,14 @@
-import { type Permit, Shares } from "../admission/shares.js";
+import type { Permit } from "../admission/shares.js";
 import type { JobOrder } from "../jobs/job.js";
+import { JobQueue } from "../jobs/job-queue.js";
 import { Jobs } from "../jobs/jobs.js";
 import { isFull } from "../volume/reserve/reserve-use.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
 import { CaptureRunner } from "./runner.js";
+
+/** The lane of all scheduled captures. No identity has this name. */
+const SCHEDULES = "\0schedules";
 
 /** The jobs that capture trees, for callers and for schedules. */
 export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
@@ -12,7 +16,7 @@ export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
   private readonly judging = new Set<string>();
 
   constructor(private readonly dependencies: CaptureJobDependencies) {
-    super(dependencies, new Shares("captures", dependencies.limits));
+    super(dependencies, new JobQueue("captures", dependencies.limits));
   }
 
   /**
@@ -30,12 +34,21 @@ export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
 
   private async judge({ path: tree, exclude }: CaptureJobRequest): Promise<void> {
     const { captureGuard, warn } = this.dependencies;
-    if (this.judging.has(tree) || this.judging.size >= this.shares.limit) return;
+    if (this.judging.has(tree) || this.judging.size >= this.queue.slots.limit) return;
     this.judging.add(tree);
     await captureGuard
       .judge({ tree, exclude, signal: this.draining.signal })
       .catch((error: unknown) => warn("a tree on a full volume cannot be judged", "", error));
     this.judging.delete(tree);
+  }
+
+  /** All schedules together run as many captures as one caller may. One that is due beyond that stays due. */
+  get takesScheduled(): boolean {
+    return this.queue.sizeOf(SCHEDULES) < this.queue.slots.share;
+  }
+
+  protected override laneOf({ identity, isScheduled }: CaptureJobRequest): string {
+    return isScheduled ? SCHEDULES : identity;
   }
 
   protected newRunner(view: CaptureView): CaptureRunner {

@@ -19,7 +19,7 @@ const STALLED_SHARE = 0.05;
 
 export interface DueCapturesDependencies {
   readonly schedules: ScheduleStore;
-  readonly jobs: Pick<CaptureJobs, "active" | "shares" | "startAs">;
+  readonly jobs: Pick<CaptureJobs, "takesScheduled" | "startAs">;
   readonly incidents: Pick<Incidents, "open" | "close">;
   /** The wall clock, and a monotonic one. */
   readonly clocks: { wallMs(): number; monotonicMs(): number };
@@ -119,9 +119,7 @@ export class DueCaptures {
     const run = runs.at(-1) ?? 0;
     const last = await schedules.capture(name, runs.at(-1));
     if (last && !hasEnded(last.status)) return this.checkStall(name, last);
-    // All schedules together may run only as many captures as one API caller may (`share`), so that callers still find
-    // a free slot. A later poll tries again.
-    if (jobs.active >= jobs.shares.share) return;
+    if (!jobs.takesScheduled) return;
     const startMs = clocks.monotonicMs();
     try {
       await schedules.prune(stored);

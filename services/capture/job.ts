@@ -67,8 +67,8 @@ export const CAPTURES: jobs.JobKind<CaptureJobRequest, CaptureEntry> = {
   smaller: "capture smaller trees",
   whereIds: "use an id from `safefile jobs`. Captures are kept for 30 days, and of a schedule only the newest ones",
   // Nobody watches the progress of a scheduled capture, so it skips counting the totals.
-  firstEntry: ({ creator, request }) => ({
-    status: { ...begunBy(creator), progress: { ...NO_COUNTS, state: "RUNNING", counting: !request.isScheduled } },
+  firstEntry: (job) => ({
+    status: { ...begunBy(job), progress: { ...NO_COUNTS, state: "RUNNING", counting: !job.request.isScheduled } },
   }),
   unfinished: () => "What was captured stays. A new capture stores the rest.",
   incomplete({ status: { progress } }) {

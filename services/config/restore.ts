@@ -2,7 +2,7 @@
 import { number } from "./fields.js";
 
 export const restoreSettings = {
-  restoresMax: number(16, 1, 1_000, "Concurrent restore jobs in one replica."),
+  restoresMax: number(16, 1, 1_000, "Concurrent restore jobs in one replica. Further ones wait for their turn."),
   restoreParallel: number(
     8,
     1,
@@ -19,7 +19,7 @@ export const restoreSettings = {
     8,
     1,
     100,
-    "Concurrent capture jobs in one replica, and concurrent calls of `status`. A schedule starts one only while fewer than half of them run.",
+    "Concurrent capture jobs in one replica, and concurrent calls of `status`. Further jobs wait for their turn. All schedules together use at most half.",
   ),
   alarmPercent: number(
     20,
@@ -33,7 +33,12 @@ export const restoreSettings = {
     1_000_000_000,
     "Fewer deleted or rewritten files open no alarm, unless the tree is gone or emptied.",
   ),
-  treeJobsMax: number(4, 1, 100, "Concurrent jobs in one replica that move, delete or copy a tree in batches."),
+  treeJobsMax: number(
+    4,
+    1,
+    100,
+    "Concurrent jobs in one replica that move, delete or copy a tree in batches. Further ones wait for their turn.",
+  ),
   treeBatchEntriesMax: number(
     10_000,
     1,

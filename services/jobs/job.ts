@@ -67,10 +67,12 @@ export interface Job<Request = JobRequest> extends JobOrder<Request> {
   readonly creator: IncarnationId;
   /** The idempotency key, by which a retried request finds the job; undefined without a request id. */
   readonly key: string | undefined;
+  /** Set if the job had to wait for its turn when it was created. */
+  readonly isQueued?: true | undefined;
 }
 
 /**
- *     RUNNING           a replica works on it, or it waits for a takeover
+ *     RUNNING           a replica works on it, or it waits for its turn or for a takeover
  *     SUCCEEDED         it has reached every path; `incompleteOf` says whether all is done
  *     PARTIALLY_FAILED  as SUCCEEDED, except for some paths
  *     CANCELLED         a caller stopped it
@@ -93,6 +95,8 @@ export interface JobStatus {
   readonly isHandedOver?: boolean;
   /** A runner that has stopped working on the job. If it equals `runner`, any replica may take over at once. */
   readonly releasedBy?: IncarnationId | undefined;
+  /** Set if the job waits for its turn in the queue of `runner`. That runner's death does not count in `fruitless`. */
+  readonly isQueued?: true | undefined;
   readonly progress: { state: JobState; counting: boolean };
   readonly error?: StoredError | undefined;
   readonly endTimeMs?: number;
@@ -164,7 +168,13 @@ export class JobError extends SafeOperationError {
 }
 
 /** The fields that the initial status of every kind of job shares. */
-export const begunBy = (runner: IncarnationId) => ({ entry: 0, runner, takeovers: 0, fruitless: 0 });
+export const begunBy = ({ creator, isQueued }: Pick<Job, "creator" | "isQueued">) => ({
+  entry: 0,
+  runner: creator,
+  takeovers: 0,
+  fruitless: 0,
+  ...(isQueued && { isQueued }),
+});
 
 export const hasEnded = ({ progress }: JobStatus): boolean => progress.state !== "RUNNING";
 

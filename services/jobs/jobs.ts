@@ -7,7 +7,7 @@ import { hash } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import { monotonicFactory } from "ulid";
-import type { Permit, Shares } from "../admission/shares.js";
+import type { Permit } from "../admission/shares.js";
 import { DrainingError, RequestIdReusedError } from "../errors/index.js";
 import { pause, waitFor } from "../model/async/waiting.js";
 import { ownedId } from "../model/owned-id.js";
@@ -27,9 +27,11 @@ import {
   type JobView,
 } from "./job.js";
 import { ignoreDamagedJob } from "./job-files.js";
+import type { JobQueue, JobTurn } from "./job-queue.js";
 import { SupersededError } from "./recorder.js";
 import { type Purged, Redaction } from "./redaction.js";
 import type { Runner } from "./runner.js";
+import { QUEUED_TICK_MS } from "./runner.js";
 
 /** How often `watch` polls the log of a job, which another replica may be writing. */
 const POLL_MS = 200;
@@ -41,8 +43,8 @@ export type MayFollow<Request = JobRequest> = (request: Request) => boolean;
 type Started<Request, Entry extends JobLogEntry> = JobView<Request, Entry> & { readonly isRepeated?: true };
 
 /**
- * Starts the jobs of one kind, and takes over those whose replica has ended. It can find, list, cancel and watch any
- * job of that kind on the volume, whichever replica runs it.
+ * Starts the jobs of one kind, and takes over those whose replica has ended. Both wait in `queue` for their turn. It
+ * can find, list, cancel and watch any job of that kind on the volume, whichever replica runs it.
  */
 export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry> {
   protected readonly runners = new Map<string, Runner<Request, Entry>>();
@@ -56,8 +58,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
 
   constructor(
     private readonly parts: JobsDependencies<Request, Entry>,
-    /** The quota of concurrent jobs of this kind in this replica, which callers share. */
-    readonly shares: Shares,
+    protected readonly queue: JobQueue,
   ) {
     // Every runner adds an abort listener, so disable Node's warning about too many listeners.
     setMaxListeners(0, this.draining.signal);
@@ -81,13 +82,14 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   /** Releases the resources of an ended job. Must be idempotent: any replica retries it until it succeeds. */
   protected async release(_job: Job<Request>): Promise<void> {}
 
-  /** How many jobs run in this replica. */
-  get active(): number {
-    return this.running.length;
+  /** The lane of the queue in which a job waits. */
+  protected laneOf({ identity }: Request): string {
+    return identity;
   }
 
-  private get running(): Job<Request>[] {
-    return [...this.runners.values()].flatMap(({ job, isEnding }) => (isEnding ? [] : job));
+  /** How many jobs run in this replica, without those that wait for their turn. */
+  get active(): number {
+    return this.queue.running;
   }
 
   private get noun(): TaskName {
@@ -122,9 +124,10 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     // Register this incarnation as a member before storing the job. Other replicas take a runner that is not a member
     // for dead, and would take the job over.
     await incarnation.enter();
-    const own = this.running.filter(({ request }) => request.identity === permit.identity).length;
-    this.shares.admit(permit, { total: this.active, own });
-    const job: Job<Request> = { ...order, id: this.nextId(), createTimeMs: Date.now(), creator: incarnation.id, key };
+    this.queue.admit(permit, this.laneOf(order.request));
+    const turn = this.turnOf(order.request, false);
+    const made = { id: this.nextId(), createTimeMs: Date.now(), creator: incarnation.id, key };
+    const job: Job<Request> = { ...order, ...made, ...(!turn.granted.aborted && { isQueued: true }) };
     const runner = this.runnerOf({ job, status: jobs.kind.firstEntry(job).status }, false);
     let first: Job<Request> | undefined;
     try {
@@ -135,10 +138,10 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
       await jobs.remove(job.id);
       throw error;
     } finally {
-      if (first?.id !== job.id) this.runners.delete(job.id);
+      if (first?.id !== job.id) this.drop(job, turn);
     }
     if (first.id !== job.id) return { job: first, isNew: false };
-    void this.run(runner, true);
+    void this.run(runner, turn, true);
     return { job, isNew: true };
   }
 
@@ -164,27 +167,38 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     return { job, status: await this.parts.jobs.status(job), isRepeated: true };
   }
 
+  /** Others may wait for the lock of a job, and for a tree that it has left half changed. So such a job is urgent. */
+  private turnOf(request: Request, hasBegun: boolean): JobTurn {
+    return this.queue.enter(this.laneOf(request), hasBegun || request.lockId !== undefined);
+  }
+
   private runnerOf(view: JobView<Request, Entry>, isResumed: boolean): Runner<Request, Entry> {
     const runner = this.newRunner(view, isResumed);
     this.runners.set(view.job.id, runner);
     return runner;
   }
 
-  private async run(runner: Runner<Request, Entry>, isNew = false): Promise<void> {
+  private async run(runner: Runner<Request, Entry>, turn: JobTurn, isNew = false): Promise<void> {
     const { job } = runner;
+    const outcome = () => this.outcomeOf(runner, turn);
     try {
-      await this.parts.scheduler.start(this.noun, () => tracedJob(this.noun, job, isNew, () => this.outcomeOf(runner)));
+      await this.parts.scheduler.start(this.noun, () => tracedJob(this.noun, job, isNew, outcome));
       await this.retire(job);
     } catch (error) {
       const isExpected = error instanceof SupersededError || this.draining.signal.aborted;
       if (!isExpected) this.parts.warn(`a ${this.noun} was interrupted; it is taken up again`, job.id, error);
     } finally {
-      this.runners.delete(job.id);
+      this.drop(job, turn);
     }
   }
 
-  private async outcomeOf(runner: Runner<Request, Entry>): Promise<JobOutcome> {
-    await runner.run();
+  private drop({ id }: Job<Request>, turn: JobTurn): void {
+    this.runners.delete(id);
+    turn.leave();
+  }
+
+  private async outcomeOf(runner: Runner<Request, Entry>, turn: JobTurn): Promise<JobOutcome> {
+    await runner.run(turn);
     const { job, status } = runner.recorder;
     const cause = incompleteOf(this.parts.jobs.kind, { job, status })?.cause;
     return { state: status.progress.state, takeovers: status.takeovers, cause, reason: status.error?.reason };
@@ -219,8 +233,8 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     if (!isFree && (await isMember(volume, status.runner))) return;
     await incarnation.enter();
     if (status.entry === 0 && (await jobs.claimKey(job)).id !== id) return;
-    if (this.active < this.shares.limit && !this.draining.signal.aborted && !this.runners.has(id))
-      void this.run(this.runnerOf({ job, status }, true));
+    if (!this.draining.signal.aborted && !this.runners.has(id))
+      void this.run(this.runnerOf({ job, status }, true), this.turnOf(job.request, !status.isQueued));
   }
 
   /** Throws NOT_FOUND when there is no such job, or the caller may not see it. */
@@ -281,7 +295,9 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   async *watch(job: Job<Request>, from: number, signal: AbortSignal): AsyncGenerator<Entry> {
     const { jobs } = this.parts;
     for (let number = from; !signal.aborted; ) {
-      const next = this.runners.get(job.id)?.recorder.next.promise;
+      const recorder = this.runners.get(job.id)?.recorder;
+      const next = recorder?.next.promise;
+      const pollMs = recorder?.status.isQueued ? QUEUED_TICK_MS : POLL_MS;
       const length = await jobs.length(job);
       // The job was removed meanwhile, so no further entry will come.
       if (length === 0 && !(await jobs.files.has(`jobs/${job.id}/job`))) throw this.notFound(job.id);
@@ -292,7 +308,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
       }
       // Try a takeover now, so that the watcher need not wait for the next `poll`. `poll` reports any failure.
       if (!next) await this.takeUp(job.id).catch(() => undefined);
-      await (next ? waitFor(next, POLL_MS) : pause(POLL_MS));
+      await (next ? waitFor(next, pollMs, signal) : pause(pollMs));
     }
     throw new JobError(jobs.kind, job.id, "UNAVAILABLE", `The watch was ended; the ${this.noun} goes on.`);
   }

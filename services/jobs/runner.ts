@@ -3,16 +3,20 @@ import { IndexUnavailableError, LockUnavailableError } from "../errors/index.js"
 import { inQueue } from "../model/async/queue-waits.js";
 import { pause, retry } from "../model/async/waiting.js";
 import { annotateStage, nextStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
+import { waitInTask } from "../scheduler/waits.js";
 import { cancellingLeaseWaits } from "../volume/kernel-lease.js";
 import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { JobsDependencies } from "./dependencies.js";
 import { type Job, JobError, type JobLogEntry, type JobRequest, type JobState } from "./job.js";
+import type { JobTurn } from "./job-queue.js";
 import type { JobAction } from "./job-rights.js";
 import { type ProgressOf, type Recorder, SupersededError } from "./recorder.js";
 import { storedError } from "./stored-error.js";
 
 /** How often a running job checks for a cancellation, rechecks its caller's permissions, and may log its progress. */
 const TICK_MS = 200;
+/** The same checks for a job that waits for its turn. They are rarer, since many jobs may wait. */
+export const QUEUED_TICK_MS = 1_000;
 /**
  * The interval between log entries, as a fraction of the time that the job has run. Each entry is a file, and a job
  * that runs for a day writes about 1,000.
@@ -48,6 +52,7 @@ export interface Summary<Entry extends JobLogEntry> {
  * a frozen runner that wakes up after a takeover can commit nothing.
  *
  * - Take over: append an entry that names this incarnation.
+ * - Wait: without a free slot, wait for the job's turn. Entries say when the wait begins and ends.
  * - Work: call `attempt`, and retry as `retryAfterMs` says. A timer logs the progress, and halts the job if it is
  *   cancelled or its caller loses permission.
  * - Hand over: when the replica drains or loses Redis, an entry says so. The change in flight finishes, and a last
@@ -60,11 +65,6 @@ export interface Summary<Entry extends JobLogEntry> {
  */
 export abstract class Runner<Request extends JobRequest, Entry extends JobLogEntry> {
   readonly job: Job<Request>;
-  /**
-   * Once set, this job no longer counts against the limit of concurrent jobs. It is set before the final log entry, so
-   * that a caller who sees the end can start its next job at once.
-   */
-  isEnding = false;
   private readonly halting = new AbortController();
   /**
    * Aborted when the job is cancelled, its caller loses permission, or its log cannot be written. This also aborts the
@@ -111,6 +111,9 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     return (await this.settle().catch(() => false)) ? "SUCCEEDED" : state;
   }
 
+  /** Protects what the job will need, before it waits for its turn. An error fails the job. */
+  protected async beforeWaiting(): Promise<void> {}
+
   /** The permissions, as pairs of action and tree, that the job's caller must keep while the job runs. */
   protected needs(): readonly (readonly [JobAction, tree: string])[] {
     return [];
@@ -122,11 +125,11 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     this.halting.abort(new JobError(kind, this.job.id, "CANCELLED", `The ${kind.noun} was cancelled.`));
   }
 
-  /** Resolves when the job has ended, and rejects when it has to be taken up again. */
-  async run(): Promise<void> {
+  /** Resolves when the job has ended, and rejects when it has to be taken up again. Only with `turn` may it wait. */
+  async run(turn?: JobTurn): Promise<void> {
     await this.takeOver();
     const over = new AbortController();
-    const beside = [this.tick(over.signal)];
+    const beside: Promise<void>[] = [];
     // When the replica starts draining, log the handover at once. The replica may exit before the change in flight
     // finishes, and without this entry the next runner would count that exit as a crash.
     const handOver = () => beside.push(this.announce({ isHandedOver: true }).catch(() => undefined));
@@ -135,6 +138,8 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     let state: JobState;
     let failure: unknown;
     try {
+      if (turn) await this.awaitTurn(turn);
+      beside.push(this.tick(over.signal));
       state = await this.work();
     } catch (error) {
       failure = this.halt.aborted && !this.isCancelled ? this.halt.reason : error;
@@ -144,7 +149,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
       over.abort();
       await Promise.all(beside);
     }
-    if (state !== "RUNNING") return await tracedStage("job.end", () => this.end(state, failure));
+    if (state !== "RUNNING") return await tracedStage("job.end", () => this.end(state, failure, turn));
     await (this.draining.aborted ? this.announce({ releasedBy: this.parts.incarnation.id }) : this.recorder.flush());
     throw failure;
   }
@@ -155,10 +160,10 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
   }
 
   private async takeOver(): Promise<void> {
-    const { runner, takeovers, fruitless, isHandedOver } = this.recorder.status;
+    const { runner, takeovers, fruitless, isHandedOver, isQueued } = this.recorder.status;
     const { id } = this.parts.incarnation;
     if (runner === id && !isHandedOver) return;
-    const died = isHandedOver ? 0 : 1;
+    const died = isHandedOver || isQueued ? 0 : 1;
     await nextStage("job.takeover", () => {
       annotateStage({
         "safefile.job.id": this.job.id,
@@ -173,6 +178,23 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
         releasedBy: undefined,
       });
     });
+  }
+
+  /** A job that is halted goes on without a slot, since its work then only finds out how to end. */
+  private async awaitTurn({ granted }: JobTurn): Promise<void> {
+    if (!granted.aborted) {
+      await this.beforeWaiting();
+      if (!this.recorder.status.isQueued) await this.announce({ isQueued: true });
+      const over = AbortSignal.any([granted, this.stop]);
+      await waitInTask("turn", async () => {
+        do await this.checkWanted();
+        while (await pause(QUEUED_TICK_MS, over));
+      });
+    }
+    if (!this.recorder.status.isQueued) return;
+    this.draining.throwIfAborted();
+    // From here on the job may be what kills its replica, so the log must say so before any work.
+    await this.announce({ isQueued: undefined });
   }
 
   private async tick(over: AbortSignal): Promise<void> {
@@ -232,12 +254,13 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     throw new JobError(kind, this.job.id, "UNAVAILABLE", sentence);
   }
 
-  private async end(state: JobState, failure: unknown): Promise<void> {
+  private async end(state: JobState, failure: unknown, turn: JobTurn | undefined): Promise<void> {
     const { job, parts } = this;
     const { status, progress } = await this.summary(state);
     const error = state === "FAILED" ? storedError(failure) : undefined;
     const last = { ...progress, state, counting: false } as Partial<ProgressOf<Entry>>;
-    this.isEnding = true;
+    // The slot is free before the final entry, so that a caller who sees the end can start its next job at once.
+    turn?.leave();
     if (error) parts.rights.failed(job, error);
     // A runner that takes over would not know the progress since the last entry, so one error does not end this one.
     await retry(

@@ -103,8 +103,8 @@ const LOST_RECORDS =
 
 export const FAILURES_MAX = 100;
 
-export const firstStatus = ({ creator }: RestoreJob): RestoreStatus => ({
-  ...begunBy(creator),
+export const firstStatus = (job: RestoreJob): RestoreStatus => ({
+  ...begunBy(job),
   failedIn: [],
   progress: { ...NO_COUNTS, state: "RUNNING", currentPath: "", counting: true },
 });

@@ -1,5 +1,5 @@
-import { Shares } from "../admission/shares.js";
 import { ArgumentInvalidError } from "../errors/index.js";
+import { JobQueue } from "../jobs/job-queue.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { OperationRecord } from "../model/record.js";
@@ -17,7 +17,7 @@ export class Restores extends Jobs<RestoreRequest, RestoreLogEntry> {
   readonly managed: ManagedPaths;
 
   constructor(private readonly dependencies: RestoreDependencies) {
-    super(dependencies, new Shares("restores", dependencies.limits));
+    super(dependencies, new JobQueue("restores", dependencies.limits));
     this.managed = dependencies.managed;
   }
 
@@ -66,7 +66,7 @@ export class Restores extends Jobs<RestoreRequest, RestoreLogEntry> {
 
   protected newRunner(view: RestoreView, isResumed: boolean): RestoreRunner {
     // All restores together use at most a quarter of the replica's concurrent operations.
-    const share = () => Math.ceil(this.dependencies.limits.operationsMax / 4 / this.runners.size);
+    const share = () => Math.ceil(this.dependencies.limits.operationsMax / 4 / Math.max(1, this.active));
     return new RestoreRunner(this.dependencies, view, isResumed, this.draining.signal, share);
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { inQueue } from "../model/async/queue-waits.js";
 import { PriorityMutex } from "./priority-mutex.js";
-import { TASKS, type TaskName } from "./table.js";
+import { TASKS, type TaskName, WAITS } from "./table.js";
 import { context, Task } from "./task.js";
 
 /** The most tasks that `Scheduler.list` returns for a status report. */
@@ -54,10 +54,15 @@ export class Scheduler {
     return [...this.tasks].some((task) => task.name === name);
   }
 
-  /** What runs and what waits, the oldest first. Periodic work is left out in its first second. */
+  /**
+   * What runs and what waits, the oldest first. Jobs that wait for their turn come last, since they may be many.
+   * Periodic work is left out in its first second.
+   */
   list(): TaskStatus[] {
     const nowMs = performance.now();
     const shown = [...this.tasks].filter(({ name, beganMs }) => !TASKS[name].every || nowMs - beganMs >= 1_000);
+    const rankOf = ({ awaited }: Task): number => Number(awaited?.what === WAITS.turn.for);
+    shown.sort((left, right) => rankOf(left) - rankOf(right));
     return shown.slice(0, LISTED_MAX).map(({ name, beganMs, awaited }) => {
       const holder = awaited?.what === "the history" && this.history.holder?.name;
       const detail = holder ? `, which "${holder}" has` : awaited?.incarnation ? ` (${awaited.incarnation})` : "";

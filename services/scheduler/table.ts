@@ -304,6 +304,11 @@ export const WAITS = {
     who: "a task that has met a damaged pack. On a full volume it keeps the history",
     limit: "the time limits of the mirror's store; then it saves what it can",
   },
+  turn: {
+    for: "its turn",
+    who: "a restore, a capture or a tree job, while its replica or its caller has no free slot",
+    limit: "none; the job can be cancelled, and the queue has a limit",
+  },
   shipping: { for: "shipping to the mirror", who: "a mirror wait", limit: "the deadline of the call" },
 } as const satisfies Record<string, Wait>;
 export type WaitName = keyof typeof WAITS;

@@ -133,7 +133,7 @@ test("without any setting, an identity gets half of a replica, and a caller with
   const [held] = [await lock(modest, "busy"), await lock(modest, "second")];
   assert.equal(await limitOf(lock(modest, "third")), "locksMax");
   await greedy.startRestore("second", { asOf });
-  assert.equal(await limitOf(greedy.startRestore("second", { asOf })), "restoresMax");
+  assert((await greedy.startRestore("second", { asOf })).restore?.progress?.queued);
   // Writes that wait for a lock take nobody's share of `operationsMax`.
   const writes = times(12, () => greedy.write("busy", DATA, { lockWaitMs: WAIT_MS }));
   for (const each of [greedy, modest]) await each.write("free", DATA);

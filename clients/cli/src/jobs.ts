@@ -2,6 +2,7 @@
  * The `jobs` command. The service has separate APIs for restores, captures and batched tree changes. This module
  * presents all three as one list of jobs.
  */
+
 import { SafefileError } from "@safefile/client";
 import { watchCapture } from "./capture/capture.js";
 import { cancelCapture, showCapture } from "./capture/jobs.js";
@@ -9,13 +10,21 @@ import { captureDocument } from "./capture/shown.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
+import { shownState } from "./progress.js";
 import { cancelRestore, restoreDocument, showRestore } from "./restore/jobs.js";
 import { watchRestore } from "./restore/restore.js";
 import { cancelTreeJob, showTreeJob, treeJobDocument, watchTreeJob } from "./tree-jobs.js";
 
 /** A job in the list. `document` also has the fields that are specific to its kind. */
 interface Listed {
-  readonly document: { jobId: string; kind: string; state?: string; createTime: string | null; path?: string };
+  readonly document: {
+    jobId: string;
+    kind: string;
+    state?: string;
+    queued?: boolean;
+    createTime: string | null;
+    path?: string;
+  };
   readonly done: bigint | undefined;
   readonly total: bigint | undefined;
   readonly remark: string;
@@ -102,9 +111,9 @@ export async function jobs(context: CommandContext, jobId: string | undefined, f
 }
 
 function lineOf({ document, done = 0n, total = 0n, remark }: Listed): string {
-  const { jobId, createTime, state = "", kind, path } = document;
+  const { jobId, createTime, kind, path } = document;
   const counts = `${done}/${total}`.padStart(15);
-  return `${jobId}  ${createTime}  ${state.padEnd(16)}${counts}  ${kind} ${shownName(path || ".")}${remark}`;
+  return `${jobId}  ${createTime}  ${shownState(document).padEnd(16)}${counts}  ${kind} ${shownName(path || ".")}${remark}`;
 }
 
 /** `jobs watch JOB_ID` and `jobs cancel JOB_ID`. An id does not reveal the kind of job, so each kind is tried. */

@@ -181,6 +181,7 @@ export function progressDocument(progress: RestoreProgress) {
     bytesDone: Number(progress.bytesDone),
     currentPath: progress.currentPath,
     counting: progress.counting,
+    ...(progress.queued && { queued: true }),
     ...(progress.waitingForLock && { waitingForLock: true }),
   };
 }

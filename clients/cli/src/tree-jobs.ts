@@ -5,7 +5,7 @@ import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import type { Output } from "./output.js";
-import { Progress } from "./progress.js";
+import { Progress, QUEUED_LINE, shownState } from "./progress.js";
 import { nameOf, ownersDocument, timeText } from "./shown.js";
 
 export interface BatchFlags extends Pick<ChangeFlags, "requestId" | "label" | "lockId"> {
@@ -55,7 +55,9 @@ async function follow(context: CommandContext, jobId: string): Promise<TreeJob> 
   let bar: Progress | undefined;
   let last: TreeJob | undefined;
   try {
-    for await (last of client.treeJobs.watch(jobId, { signal })) {
+    for await (const job of client.treeJobs.watch(jobId, { signal })) {
+      if (job.progress?.queued && !last?.progress?.queued) output.note(QUEUED_LINE);
+      last = job;
       const { state, counting, entriesTotal, entriesDone } = last.progress ?? {};
       if (state === TreeJobState.RUNNING && !counting) bar ??= new Progress(output, actionOf(last), context.progress);
       await bar?.update({ filesTotal: Number(entriesTotal), filesDone: Number(entriesDone) });
@@ -89,6 +91,7 @@ export function treeJobDocument(job: TreeJob) {
     path: request?.path,
     target: request?.targetPath || null,
     state: nameOf(TreeJobState, progress?.state ?? 0),
+    ...(progress?.queued && { queued: true }),
     entriesTotal: Number(progress?.entriesTotal),
     entriesDone: Number(progress?.entriesDone),
     batchesDone: Number(progress?.batchesDone),
@@ -103,9 +106,9 @@ export function treeJobDocument(job: TreeJob) {
 }
 
 function lineOf(job: TreeJob): string {
-  const { jobId, createTime, state, entriesDone, entriesTotal, action, path = "", target } = treeJobDocument(job);
+  const { jobId, createTime, entriesDone, entriesTotal, action, path = "", target, ...rest } = treeJobDocument(job);
   const what = `${action} ${shownName(path)}${target ? ` to ${shownName(target)}` : ""}`;
-  return `${jobId}  ${createTime}  ${state.padEnd(10)}${`${entriesDone}/${entriesTotal}`.padStart(17)}  ${what}`;
+  return `${jobId}  ${createTime}  ${shownState(rest).padEnd(10)}${`${entriesDone}/${entriesTotal}`.padStart(17)}  ${what}`;
 }
 
 /** The result of a finished job, with the commands that continue or undo it. */

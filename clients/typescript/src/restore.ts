@@ -81,7 +81,10 @@ export interface WatchRestoreOptions extends WatchOptions {
 }
 
 export interface RestoreWaitOptions extends CallOptions {
-  /** Called with each progress of the job, also the last. For a bar, use `filesProcessed` or `bytesProcessed`. */
+  /**
+   * Called with each progress of the job, also the last. For a bar, use `filesProcessed` or `bytesProcessed`. While
+   * `counting`, only `filesExamined` moves, and while `queued` nothing does.
+   */
   readonly onProgress?: (progress: RestoreProgress) => void | Promise<void>;
   /** Called for each path with an error or a note, which includes all that failed or were left alone. */
   readonly onItem?: (item: RestoreItem) => void | Promise<void>;

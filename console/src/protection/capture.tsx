@@ -67,9 +67,11 @@ export function CaptureJob({ captureId, onEnd }: { captureId: string; onEnd(): v
         max={Number(progress?.entriesTotal || 1)}
         value={Number(progress?.entriesDone ?? 0)}
       />
-      {!progress || progress.counting
-        ? `Capturing: ${count(progress?.entriesExamined ?? 0)} entries examined.`
-        : `Capturing: ${count(progress.entriesDone)} of ${count(progress.entriesTotal)} entries.`}{" "}
+      {progress?.queued
+        ? "The capture waits for its turn behind other jobs."
+        : !progress || progress.counting
+          ? `Capturing: ${count(progress?.entriesExamined ?? 0)} entries examined.`
+          : `Capturing: ${count(progress.entriesDone)} of ${count(progress.entriesTotal)} entries.`}{" "}
       <button type="button" class="link" aria-busy={cancel.isBusy} onClick={cancel.run}>
         Cancel
       </button>

@@ -13,9 +13,9 @@ export function Progress({ progress, isPreview }: { progress: RestoreProgress; i
     <>
       {!isOver && (
         <div class="card padded">
-          <progress aria-label="Progress" max={Number(filesTotal)} value={Number(filesDone)} />
+          <progress aria-label="Progress" max={Number(filesTotal)} value={Number(filesProcessed)} />
           <Stage progress={progress} />
-          {filesProcessed > filesDone && ` · ${count(filesProcessed - filesDone)} more are being prepared`}
+          {filesProcessed > filesDone && ` · ${count(filesProcessed - filesDone)} of them are not in place yet`}
           {remainingDuration && ` · about ${duration(durationMs(remainingDuration))} left`}
           <small>{visible(progress.currentPath)}</small>
         </div>
@@ -35,7 +35,8 @@ export function Progress({ progress, isPreview }: { progress: RestoreProgress; i
 }
 
 function Stage({ progress }: { progress: RestoreProgress }) {
-  const { filesExamined, filesDone, filesTotal, bytesDone, bytesTotal } = progress;
+  const { filesExamined, filesProcessed, filesTotal, bytesProcessed, bytesTotal } = progress;
+  if (progress.queued) return <>It waits for its turn behind other jobs.</>;
   if (progress.waitingForLock)
     return (
       <>
@@ -43,5 +44,7 @@ function Stage({ progress }: { progress: RestoreProgress }) {
       </>
     );
   if (progress.counting) return <>Selecting files: {count(filesExamined)} examined</>;
-  return <>{`${count(filesDone)} of ${counted(filesTotal, "path")} · ${bytes(bytesDone)} of ${bytes(bytesTotal)}`}</>;
+  return (
+    <>{`${count(filesProcessed)} of ${counted(filesTotal, "path")} · ${bytes(bytesProcessed)} of ${bytes(bytesTotal)}`}</>
+  );
 }

@@ -18,6 +18,7 @@ export const isThrough = ({ progress }: Restore): boolean =>
 export function State({ restore }: { restore: Restore }) {
   const { request, progress, appliedRestoreId } = restore;
   const state = progress?.state ?? RestoreState.PENDING;
+  if (progress?.queued) return <Badge>Queued</Badge>;
   if (progress?.waitingForLock) return <Badge tone="warn">Waits for a lock</Badge>;
   if (appliedRestoreId) return <Badge>Applied</Badge>;
   if (isThrough(restore) && request?.dryRun)

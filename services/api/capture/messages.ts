@@ -9,7 +9,7 @@ import type { MayFollow } from "../../jobs/jobs.js";
 import { shownExclude, splitExclude } from "../../model/patterns/exclude.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
-import { followedBy, toCompletion, toJobFields } from "../jobs.js";
+import { followedBy, isQueued, toCompletion, toJobFields } from "../jobs.js";
 
 /**
  * Returns a test for whether the caller may see a capture, which is a job that records a tree's current files in the
@@ -62,7 +62,11 @@ export function toCapture(volume: string, { job, status }: CaptureView, rights: 
   return create(v1.CaptureSchema, {
     captureId: job.id,
     request: { volume, path, exclude: shownExcludes(exclude, rights), labels, requestId: job.requestId || job.id },
-    progress: { ...toProgress(status.progress), ...toCompletion(CAPTURES, { job, status }, rights) },
+    progress: {
+      ...toProgress(status.progress),
+      queued: isQueued(status),
+      ...toCompletion(CAPTURES, { job, status }, rights),
+    },
     problems: status.problems?.filter(mayRead).map(toProblem),
     unsteadyPaths: status.unsteadyPaths?.filter((each) => rights.mayRead(each)),
     ...toJobFields({ job, status }, rights),

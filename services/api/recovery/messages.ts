@@ -15,7 +15,7 @@ import { fits } from "../../restore/space/refusal.js";
 import type { Drop, RestoreItem } from "../../restore/step.js";
 import { TYPES } from "../grpc/messages.js";
 import type { Rights } from "../grpc/rights.js";
-import { toCompletion, toJobFields, toShownError } from "../jobs.js";
+import { isQueued, toCompletion, toJobFields, toShownError } from "../jobs.js";
 
 export const askedOf = ({ asked }: RestoreJob): v1.StartRestoreRequest =>
   fromJson(StartRestoreRequestSchema, asked as JsonValue, { ignoreUnknownFields: true });
@@ -71,6 +71,7 @@ export function toProgress(view: RestoreView, rights: Rights, drops: readonly Dr
     bytesDone: BigInt(progress.bytesDone),
     currentPath: rights.mayRead(progress.currentPath) ? progress.currentPath : "",
     counting: progress.counting,
+    queued: isQueued(view.status),
     waitingForLock: progress.isWaiting === true && !hasEnded(view.status),
     room: room && {
       neededBytes: BigInt(room.neededBytes),

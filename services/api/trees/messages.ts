@@ -3,7 +3,7 @@ import * as v1 from "#gen/tree_service_pb.js";
 import { Warnings } from "../../model/warnings.js";
 import { TREE_JOBS, type TreeJobView } from "../../trees/jobs/job.js";
 import type { Rights } from "../grpc/rights.js";
-import { toCompletion, toJobFields } from "../jobs.js";
+import { isQueued, toCompletion, toJobFields } from "../jobs.js";
 
 export const TREE_JOB_ACTIONS = {
   move: v1.TreeJobAction.MOVE,
@@ -23,6 +23,7 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
       // is mapped here just to satisfy the type checker.
       state: v1.TreeJobState[state === "PARTIALLY_FAILED" ? "FAILED" : state],
       counting,
+      queued: isQueued(status),
       ...toCompletion(TREE_JOBS, { job, status }, rights),
       entriesTotal: BigInt(entriesTotal),
       entriesDone: BigInt(entriesDone),

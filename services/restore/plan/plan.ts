@@ -86,7 +86,7 @@ export class Planner {
     private readonly job: RestoreJob,
     private readonly spill: Spill,
     private readonly stop: AbortSignal,
-    /** Called with the number of paths examined so far. */
+    /** Called with the number of paths examined so far. A further pass counts from the beginning. */
     private readonly onExamined: (count: number) => void,
   ) {
     this.intents = new RestoreIntents(dependencies, job);
@@ -199,7 +199,16 @@ export class Planner {
     await jobs.assertUnredacted(id);
     const { filesExtra, extraPaths, pointNote, alarm } = (await jobs.statusOf(id)).progress;
     this.remarks = { filesExtra, extraPaths, pointNote, alarm };
-    return await jobs.readPlan(id);
+    const { steps, after, drops } = await jobs.readPlan(id);
+    const { onExamined } = this;
+    const counted = repeatable(async function* () {
+      let count = 0;
+      for await (const step of steps) {
+        onExamined(++count);
+        yield step;
+      }
+    });
+    return { steps: counted, after, drops };
   }
 
   private async ofPoint(plansMissing = MissingTree.suits(this.dependencies, this.job.request)): Promise<Outline> {

@@ -2,6 +2,7 @@ import { drawFor } from "../../admission/call-memory.js";
 import { permitOf } from "../../admission/shares.js";
 import { LimitExceededError, SnapshotEditedError, SnapshotNotFoundError } from "../../errors/index.js";
 import { JobDamagedError } from "../../jobs/job-files.js";
+import type { JobTurn } from "../../jobs/job-queue.js";
 import { isLockOver, mayPassAfterMs } from "../../jobs/obstacles.js";
 import { CRASHES_WITHOUT_PROGRESS_MAX, Runner, type Summary } from "../../jobs/runner.js";
 import type { TreeLease } from "../../locks/leases/tree-lease.js";
@@ -91,10 +92,10 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     this.reclaiming = new Reclaiming(dependencies, this.recorder, this.spill, this.stop);
   }
 
-  override async run(): Promise<void> {
+  override async run(turn?: JobTurn): Promise<void> {
     using _drawn = this.spillMemory;
     await using _spill = this.spill;
-    await super.run();
+    await super.run(turn);
   }
 
   protected async attempt() {
@@ -105,7 +106,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       await this.reconcile();
       this.stop.throwIfAborted();
       await recorder.keepUp();
-      await this.hold();
+      if (!job.request.dryRun) await this.hold();
     });
     using lease = await this.claimAndPlan();
     enterPhase("restore.apply");
@@ -129,6 +130,11 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     const { filesFailed, filesLeft } = recorder.progress;
     // `filesLeft` counts files that were deliberately not restored, for example because they changed meanwhile.
     return filesFailed > 0 || (kindOf(job.request).failsIfLeft && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
+  }
+
+  /** A dry run takes a hold, too. Otherwise its snapshot could lose revisions during the wait, and the plan omit them. */
+  protected override beforeWaiting(): Promise<void> {
+    return this.hold();
   }
 
   protected override async windDown(state: "CANCELLED" | "FAILED", error: unknown): Promise<RestoreState> {
@@ -173,12 +179,13 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   private async hold(): Promise<void> {
     const { id, request } = this.job;
     const { history, warn } = this.dependencies;
-    if (request.dryRun || !kindOf(request).readsHistory) return;
+    const { plan } = this.recorder.status;
+    if (!kindOf(request).readsHistory) return;
     await history.hold(id, request.path, request.snapshot ?? request.asOfMs).catch((error: unknown) => {
       // Do not plan from a deleted snapshot. The histories of its deleted files may have expired, and the plan would
       // silently omit those files.
-      if (error instanceof SnapshotNotFoundError && !this.plan && !request.planId) throw error;
-      if (error instanceof SnapshotEditedError && !this.plan) throw error;
+      if (error instanceof SnapshotNotFoundError && !plan && !request.planId) throw error;
+      if (error instanceof SnapshotEditedError && !plan) throw error;
       warn("a restore goes on without a hold on its revisions", id, error);
     });
   }

@@ -65,9 +65,9 @@ export const TREE_JOBS: jobs.JobKind<TreeJobRequest, TreeJobEntry> = {
   kept: "Its committed batches stay",
   smaller: "lower treeBatchEntriesMax",
   whereIds: "use an id from `safefile jobs`. Jobs are kept for 30 days",
-  firstEntry: ({ creator }) => ({
+  firstEntry: (job) => ({
     status: {
-      ...begunBy(creator),
+      ...begunBy(job),
       progress: { state: "RUNNING", counting: true, entriesTotal: 0, entriesDone: 0, batchesDone: 0 },
     },
   }),

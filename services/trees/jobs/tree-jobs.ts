@@ -1,4 +1,4 @@
-import { Shares } from "../../admission/shares.js";
+import { JobQueue } from "../../jobs/job-queue.js";
 import { Jobs } from "../../jobs/jobs.js";
 import type { TreeJobDependencies } from "./dependencies.js";
 import type { TreeJobEntry, TreeJobRequest, TreeJobView } from "./job.js";
@@ -8,7 +8,7 @@ import { TreeJobRunner } from "./runner.js";
 /** The jobs that move, delete and copy trees in batches. */
 export class TreeJobs extends Jobs<TreeJobRequest, TreeJobEntry> {
   constructor(private readonly dependencies: TreeJobDependencies) {
-    super(dependencies, new Shares("treeJobs", dependencies.limits));
+    super(dependencies, new JobQueue("treeJobs", dependencies.limits));
   }
 
   protected newRunner(view: TreeJobView): TreeJobRunner {

@@ -2,7 +2,7 @@ import { type Capture, type CaptureProgress, CaptureState, SafefileError } from 
 import { type CommandContext, volumePath } from "../command-context.js";
 import type { ExcludeFlags } from "../excludes.js";
 import { CliError, EXIT } from "../failure.js";
-import { type Counts, Progress } from "../progress.js";
+import { type Counts, Progress, QUEUED_LINE } from "../progress.js";
 import { noteStored, treeExcludes } from "../tree-excludes.js";
 import { noteAlarms, notingAlarms } from "./open-alarms.js";
 import { type KeepFlags, keepOf, schedule } from "./schedules.js";
@@ -70,6 +70,7 @@ async function follow(context: CommandContext, captureId: string): Promise<Captu
     for await (const capture of client.captures.watch(captureId, { signal })) {
       const { progress } = capture;
       const room = last?.progress?.room ? undefined : progress?.room;
+      if (progress?.queued && !last?.progress?.queued) output.note(QUEUED_LINE);
       last = capture;
       if (!progress) continue;
       if (room && progress.entriesTotal > 0n) {

@@ -1,8 +1,10 @@
 /** Formats captures, their problems and their disk space, as text and as JSON. */
+
 import { type Capture, type CaptureProblem, type CaptureRoom, CaptureState } from "@safefile/client";
 import { spelled } from "#services/model/paths/spelling.js";
 import { sizeText } from "#services/model/size-text.js";
 import { shownName, textOfName } from "../names.js";
+import { shownState } from "../progress.js";
 import { nameOf, timeText } from "../shown.js";
 import { unsteadyLines } from "../unsteady.js";
 
@@ -43,6 +45,7 @@ export function captureDocument(capture: Capture) {
     path: request?.path,
     exclude: request?.exclude,
     state: nameOf(CaptureState, progress?.state ?? 0),
+    ...(progress?.queued && { queued: true }),
     ...Object.fromEntries(counts.map(([name, value]) => [name, Number(value)])),
     room: spaceDocument(progress?.room),
     scheduled,
@@ -58,7 +61,7 @@ export function captureDocument(capture: Capture) {
 }
 
 export function captureLine({ captureId, request, progress, createTime, scheduled }: Capture): string {
-  const state = nameOf(CaptureState, progress?.state ?? 0).padEnd(16);
+  const state = shownState({ state: nameOf(CaptureState, progress?.state ?? 0), queued: progress?.queued }).padEnd(16);
   const done = `${progress?.entriesDone}/${progress?.entriesTotal}`.padStart(15);
   return `${captureId}  ${timeText(createTime)}  ${state}${done}  ${shownName(request?.path || ".")}${scheduled ? " (scheduled)" : ""}`;
 }

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Restore, RestoreState } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { shownName } from "../names.js";
-import { paceText } from "../progress.js";
+import { paceText, shownState } from "../progress.js";
 import { itemDocument, nameOf, progressDocument, timeText } from "../shown.js";
 import { finishLines, isStopped } from "./finish.js";
 import { failureLine, remarksOn, summary } from "./restore.js";
@@ -78,7 +78,10 @@ function lineOf(restore: Restore): string {
   const isShort =
     progress?.incompleteError &&
     (progress.state === RestoreState.SUCCEEDED || (request?.dryRun && !isStopped(progress)));
-  const state = (isShort ? "incomplete" : nameOf(RestoreState, progress?.state ?? 0)).padEnd(16);
+  const state = shownState({
+    state: isShort ? "incomplete" : nameOf(RestoreState, progress?.state ?? 0),
+    queued: progress?.queued,
+  }).padEnd(16);
   const changed = progress ? progress.filesRestored + progress.filesDeleted : 0n;
   const files = `${changed}/${progress?.filesTotal}`.padStart(13);
   const target = request?.targetPath ? ` to ${shownName(request.targetPath)}` : "";

@@ -2,7 +2,7 @@ import { type RestoreItem, type RestoreProgress, RestoreState, restoreError, Saf
 import type { CommandContext } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
-import { type Counts, Progress } from "../progress.js";
+import { type Counts, Progress, QUEUED_LINE } from "../progress.js";
 import { msOf } from "../shown.js";
 import { DropReport } from "./space.js";
 
@@ -32,6 +32,7 @@ export async function followJob(
     for await (const { event, cursor: seen } of client.watchRestore(restoreId, { ...options, signal })) {
       if (event.case === "item") await onItem(event.value, seen);
       if (event.case !== "progress") continue;
+      if (event.value.queued && !last?.queued) output.note(QUEUED_LINE);
       if (event.value.waitingForLock && !last?.waitingForLock) output.note(waitLine(output, event.value));
       last = event.value;
       await drops.add(last);
@@ -90,6 +91,7 @@ export const countsOf = (progress: RestoreProgress): Counts => ({
   filesDone: Number(progress.filesDone),
   bytesTotal: Number(progress.bytesTotal),
   bytesDone: Number(progress.bytesDone),
+  ...(progress.queued && { queued: true }),
   ...(progress.counting && { filesExamined: Number(progress.filesExamined) }),
   filesPerSecond: progress.filesPerSecond,
   bytesPerSecond: progress.bytesPerSecond,
