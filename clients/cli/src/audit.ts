@@ -46,7 +46,7 @@ async function list(context: CommandContext, flags: AuditFlags, volume: string):
   const { client, output, signal } = context;
   const { identity, method, since, until } = flags;
   // A malformed identity would match no event, which would wrongly suggest that the caller did nothing.
-  if (identity !== undefined && !identity.includes(":"))
+  if (identity !== undefined && identity !== "anonymous" && !identity.includes(":"))
     throw new CliError(`${shellWord(identity)} is no identity: one is written as cn:alice or token:backup`, EXIT.usage);
   const path = await literalPath(context, flags.path ?? "");
   output.onlyPrints();

@@ -1,8 +1,10 @@
 import { hash } from "node:crypto";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import { type AuditEvent, AuditEventSchema } from "#gen/admin_service_pb.js";
+import { AuditCalls, type AuditEvent, AuditEventSchema } from "#gen/admin_service_pb.js";
+import { ANONYMOUS } from "../../access/policy-schema.js";
+import { rpcsWhere } from "../../access/rpc-table.js";
 import { isWithin } from "../../model/paths/path.js";
-import { CHAIN } from "../../monitoring/audit/entry.js";
+import { type CallEntry, CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
 import { pathMatchOf } from "../../monitoring/audit/path-match.js";
 import { shownName } from "../../volume/store/history-root.js";
@@ -21,6 +23,17 @@ const DAMAGED_MAX = 100;
 /** Form of a page token: a digest of the filter, then the key of the last entry that was searched. */
 const PAGE = new RegExp(`^([0-9a-f]{8}) (\\d{1,15}) (${CHAIN}) (\\d{1,15})$`);
 
+const READING = new Set<string>(rpcsWhere(({ reads }) => reads !== undefined));
+const LOOKUPS = new Set<string>(rpcsWhere(({ audit, reads }) => audit === "read" && !reads));
+const REFUSALS = ["PERMISSION_DENIED", "UNAUTHENTICATED"];
+const rpcOf = ({ method }: CallEntry): string => method.slice(method.indexOf("/") + 1);
+
+const KINDS: Readonly<Record<AuditCalls, (call: CallEntry) => boolean>> = {
+  [AuditCalls.UNSPECIFIED]: () => true,
+  [AuditCalls.CONTENT_READS]: (call) => call.method === "" || READING.has(rpcOf(call)),
+  [AuditCalls.WITHOUT_LOOKUPS]: (call) => REFUSALS.includes(call.status ?? "") || !LOOKUPS.has(rpcOf(call)),
+};
+
 export const listAuditEvents =
   ({ volumeName, limits, audit: { catalog, trail } }: ApiDependencies): Handler<"listAuditEvents"> =>
   async (request, { signal }) => {
@@ -28,11 +41,12 @@ export const listAuditEvents =
     const { identity } = request;
     const path = canonicalDirectory(request.path);
     const method = checkMethod(request.method);
+    const isOfKind = KINDS[request.calls] ?? refuse("calls", "is a value that this server does not know");
     const startMs = msOf(request.startTime, "start_time") ?? 0;
     const endMs = msOf(request.endTime, "end_time") ?? Number.MAX_SAFE_INTEGER;
     if (endMs < startMs) refuse("end_time", "must not be before start_time");
     const size = checkPageSize(request.pageSize);
-    const filter = hash("sha256", JSON.stringify([path, identity, method, startMs, endMs])).slice(0, 8);
+    const filter = hash("sha256", JSON.stringify([path, identity, method, startMs, endMs, request.calls])).slice(0, 8);
     let last = keyOf(request.pageToken, filter) ?? { timeMs: endMs, chain: "", sequence: 0 };
     // Flush this replica's buffered audit entries, so that the listing includes them. If that fails, as on a full
     // volume, still list the entries that are already stored.
@@ -46,7 +60,7 @@ export const listAuditEvents =
     for await (const recorded of callsBefore(catalog, last, startMs, damaged)) {
       signal.throwIfAborted();
       const { call } = recorded;
-      const isWanted = isCaller(call.identity, identity) && (method === "" || call.method === method);
+      const isWanted = isCaller(call.identity, identity) && (method === "" || call.method === method) && isOfKind(call);
       const match = isWanted && (path === "" ? "named" : pathMatchOf(call, path));
       const event =
         match === "possible read"
@@ -66,7 +80,7 @@ export const listAuditEvents =
 
 /** "ron" also finds "token:ron", because an empty result would wrongly suggest that he has done nothing. */
 const isCaller = (identity: string, wanted: string): boolean =>
-  wanted === "" || identity === wanted || identity.slice(identity.indexOf(":") + 1) === wanted;
+  wanted === "" || (identity || ANONYMOUS) === wanted || identity.slice(identity.indexOf(":") + 1) === wanted;
 
 /**
  * Validates the RPC name of the filter. A misspelled name is an error, because an empty result would wrongly suggest
