@@ -119,6 +119,7 @@ export interface Incomplete {
     | "paths_in_doubt"
     | "hard_links_not_kept"
     | "link_only"
+    | "parts_missing"
     | "nothing_selected"
     | "no_room";
   /**

@@ -18,6 +18,12 @@ export interface Deletion {
   readonly isOutside: boolean;
 }
 
+/** The files that a restore to `timeMs` adds to those of the later parts of a deletion. */
+export interface DeletionPart {
+  readonly timeMs: number;
+  readonly files: number;
+}
+
 /** The state of a tree that complete captures found from `timeMs` until `lastMs`. */
 interface Capture {
   readonly path: string;
@@ -34,7 +40,7 @@ export function deletedBefore(
   pointMs: number,
   deletions: readonly Deletion[],
   captures: readonly Capture[],
-): { files: number; pointsMs: number[] } {
+): { files: number; parts: DeletionPart[] } {
   const captureAt = (ms: number) => captures.findLast(({ timeMs }) => timeMs <= ms);
   // A restore to just before a deletion through the service uses no capture (`ownDeletionMs`).
   const ownMs = deletions[0]?.isOutside === false ? deletions[0].firstMs - 1 : undefined;
@@ -54,5 +60,10 @@ export function deletedBefore(
   }
   // When shortening the list, keep the oldest point: it precedes the whole deletion.
   pointsMs.splice(POINTS_MAX - 1, Math.max(0, pointsMs.length - POINTS_MAX));
-  return { files: earlier.reduce((sum, { files }) => sum + files, 0), pointsMs };
+  const lackingAt = (ms: number) => earlier.reduce((sum, each) => sum + (isBefore(each, ms) ? each.files : 0), 0);
+  const parts = pointsMs.map((timeMs, at) => ({
+    timeMs,
+    files: lackingAt(pointsMs[at - 1] ?? pointMs) - lackingAt(timeMs),
+  }));
+  return { files: lackingAt(pointMs), parts };
 }

@@ -2,6 +2,7 @@
 
 import type * as jobs from "../jobs/job.js";
 import { begunBy } from "../jobs/job.js";
+import type { DeletionPart } from "../past/last-deletion.js";
 import { kindOf } from "./kinds.js";
 import type { RestoreRequest } from "./request.js";
 import { fits, noSpaceForRestore, type RestoreSpace } from "./space/refusal.js";
@@ -40,6 +41,8 @@ export interface Remarks {
   alarm?: string | undefined;
   /** Nothing was selected, and the history has lost records, which may have been those of the point. */
   hasLostRecords?: boolean | undefined;
+  /** The earlier parts of a deleted directory, which the point lacks. Newest first. */
+  missingParts?: readonly DeletionPart[] | undefined;
   room?: RestoreSpace | undefined;
   /** At how many paths the plan drops a content whose `signs` are 0. Undefined if it drops nothing. */
   filesPossibleWork?: number | undefined;
@@ -64,6 +67,8 @@ export type RestoreProgress = typeof NO_COUNTS &
     filesUnsteady?: number;
     /** The restored files with `mayLoseWork`. */
     filesInDoubt?: number;
+    /** The files with `isPartial`. */
+    filesPartial?: number;
     hardLinksNotKept?: number;
     directoryTimesNotKept?: number;
     /** Examples of the directories that `directoryTimesNotKept` counts. */
@@ -115,7 +120,7 @@ export const RESTORES: jobs.JobKind<RestoreRequest, RestoreLogEntry> = {
   idKey: "restore_id",
   kept: "Restored files stay restored",
   smaller: "restore smaller trees",
-  whereIds: "use the id that StartRestore returned. Restores are kept for 30 days",
+  whereIds: "use an id from `safefile jobs`. Restores are kept for 30 days",
   firstEntry: (job) => ({ status: firstStatus(job), done: [], items: [] }),
   unfinished,
   incomplete,
@@ -135,13 +140,25 @@ function unfinished({ job: { request }, status: { plan, progress } }: RestoreVie
  * Why the job counts as incomplete; undefined if it does not. Owners and directory mtimes that could not be restored
  * are ignored here: without root, a second run could not restore them either.
  */
-function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
+function incomplete(view: RestoreView): jobs.Incomplete | undefined {
+  const found = flawOf(view);
+  const missing = view.status.progress.missingParts?.reduce((sum, { files }) => sum + files, 0);
+  if (!missing) return found;
+  const verb = view.job.request.dryRun ? "would still be" : missing === 1 ? "is still" : "are still";
+  const sentence = `${files(missing)} of the directory ${verb} missing: a capture may have run in the middle of its deletion, and this point has only what was left then.`;
+  // The last part of a deletion may have no file at all.
+  if (!found || found.cause === "nothing_selected") return { cause: "parts_missing", sentence };
+  return { ...found, sentence: `${found.sentence} ${sentence}` };
+}
+
+const files = (count: number) => `${count} ${count === 1 ? "file" : "files"}`;
+
+function flawOf({ job, status }: RestoreView): jobs.Incomplete | undefined {
   const { filesTotal, filesFailed, filesLeft, filesInDoubt = 0, hardLinksNotKept = 0, room } = status.progress;
   if (room && !fits(room)) return { cause: "no_room", sentence: noSpaceForRestore(job.request, room).message };
-  const files = (count: number) => `${count} ${count === 1 ? "file" : "files"}`;
   if (filesFailed > 0) {
     const sentence = job.request.dryRun
-      ? `${files(filesFailed)} would fail. Remove the causes, or apply the plan to restore the others.`
+      ? `${files(filesFailed)} would fail. Remove the causes${hasChanges(status) ? ", or apply the plan to restore the others" : ", and try again"}.`
       : `${files(filesFailed)} could not be restored and did not change. Remove the causes, then run it again to do what is left.`;
     return { cause: "paths_failed", sentence };
   }
@@ -151,10 +168,13 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
     const sentence = `The point has the damage of the open alarm ${status.progress.alarm}. ${advice}${rest}`;
     return { cause: "inside_damage", sentence };
   }
-  if (filesLeft > 0) {
-    const verb = job.request.dryRun ? "would be" : filesLeft === 1 ? "was" : "were";
-    return { cause: "paths_left", sentence: `${files(filesLeft)} ${verb} left alone; the job names the reasons.` };
-  }
+  const partly = Object.entries({ "left alone": filesLeft, "taken back only in part": status.progress.filesPartial })
+    .flatMap(([what, count]) => {
+      const verb = job.request.dryRun ? "would be" : count === 1 ? "was" : "were";
+      return count ? `${files(count)} ${verb} ${what}` : [];
+    })
+    .join(", and ");
+  if (partly) return { cause: "paths_left", sentence: `${partly}; the job names the reasons.` };
   if (filesInDoubt > 0) {
     const verb = job.request.dryRun ? "would take" : "took";
     const finding = `The rescue ${verb} back changes of ${files(filesInDoubt)} that may be work`;
@@ -173,6 +193,9 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
   if (status.progress.hasLostRecords) return { cause: "nothing_selected", sentence: LOST_RECORDS };
   return { cause: "nothing_selected", sentence: kindOf(job.request).says.nothingSelected };
 }
+
+/** Whether the job has changed, or as a dry run would change, any path. */
+export const hasChanges = ({ progress }: RestoreStatus): boolean => progress.filesRestored + progress.filesDeleted > 0;
 
 /** The prefix of the request ids of a job's changes. The position of the step or transaction in the plan follows. */
 export const requestPrefixOf = (id: string): string => `${id}:`;

@@ -2,6 +2,7 @@ import type { AlarmScope } from "../model/alarm-scope.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Snapshot } from "../model/snapshot.js";
+import type { DeletionPart } from "../past/last-deletion.js";
 
 export type Overwrite = "always" | "never" | "if-changed" | "if-newer";
 
@@ -46,6 +47,12 @@ export interface RestoreRequest {
   readonly releases?: FilePath | undefined;
   /** The id of a dry run whose plan this job carries out. The other fields are copied from the dry run's request. */
   readonly planId?: string;
+  /** The id of the job whose remaining work this one takes up. */
+  readonly finishes?: string | undefined;
+  /** The job is to bring back a deleted directory as a whole, and so looks for `missingParts`. */
+  readonly undelete?: boolean | undefined;
+  /** The parts of a deleted directory that are left after this job, as the job that it finishes has found them. */
+  readonly missingParts?: readonly DeletionPart[] | undefined;
   /** Makes the job an import into `path`. `name` is the file below `.safefile/` that holds the archive. */
   readonly archive?: {
     readonly name: string;

@@ -1,3 +1,4 @@
+import { incompleteOf } from "../jobs/job.js";
 import { ignoreDamagedJob } from "../jobs/job-files.js";
 import { JobStore } from "../jobs/job-store.js";
 import { asHint } from "../model/async/hint.js";
@@ -6,6 +7,7 @@ import { isFull, orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { Volume } from "../volume/volume.js";
 import {
   FAILURES_MAX,
+  hasChanges,
   hasEnded,
   RESTORES,
   type RestoreJob,
@@ -21,6 +23,8 @@ import { StoredPlan } from "./stored-plan.js";
 
 /** Begins the name of a mark in the directory of a dry run. The id of a job that applies its plan follows. */
 const APPLIED = "applied.";
+/** Likewise in the directory of a job that has left work. The id of a job that takes it up follows. */
+const FINISHED = "finished.";
 
 /**
  * Runs `write`, which stores one of the job's files. If the volume is full and the job has `makeRoom`, it may use the
@@ -34,6 +38,8 @@ const beforeChanges = <T>(job: RestoreJob, write: () => Promise<T>): Promise<T> 
   withReserve(job, write).catch((error: unknown) =>
     Promise.reject(isFull(error) ? noSpaceForRestore(job.request, undefined, error) : error),
   );
+
+const hasBegun = ({ status }: RestoreView): boolean => status.plan !== undefined || !hasEnded(status);
 
 /** The restore jobs on the volume, with their plans. */
 export class RestoreStore extends JobStore<RestoreRequest, RestoreLogEntry> {
@@ -52,16 +58,30 @@ export class RestoreStore extends JobStore<RestoreRequest, RestoreLogEntry> {
     await beforeChanges(job, () => super.create(job));
     // Without the mark, a second job can start with the plan. That job leaves alone what this one has changed.
     if (job.request.planId) await asHint(this.files.mark(`jobs/${job.request.planId}/${APPLIED}${job.id}`));
+    // Without this one, the earlier job goes on offering to be finished.
+    if (job.request.finishes) await asHint(this.files.mark(`jobs/${job.request.finishes}/${FINISHED}${job.id}`));
   }
 
   /** The latest job that carries out the plan of the dry run `id`. A job that ended before its first step is ignored. */
-  async applierOf(id: string): Promise<RestoreView | undefined> {
-    const marks = (await this.files.list(`jobs/${id}`)).filter((name) => name.startsWith(APPLIED));
+  applierOf(id: string): Promise<RestoreView | undefined> {
+    return this.latestMarked(id, APPLIED, hasBegun);
+  }
+
+  /** The latest job that has taken up what the job `id` has left. A dry run counts if it has found nothing to do. */
+  finisherOf(id: string): Promise<RestoreView | undefined> {
+    return this.latestMarked(id, FINISHED, (view) =>
+      view.job.request.dryRun
+        ? hasEnded(view.status) && !hasChanges(view.status) && !incompleteOf(RESTORES, view)
+        : hasBegun(view),
+    );
+  }
+
+  private async latestMarked(id: string, prefix: string, counts: (view: RestoreView) => boolean) {
+    const marks = (await this.files.list(`jobs/${id}`)).filter((name) => name.startsWith(prefix));
     for (const mark of marks.sort().reverse()) {
-      const job = await this.find(mark.slice(APPLIED.length)).catch(ignoreDamagedJob);
-      if (!job) continue;
-      const status = await this.status(job);
-      if (status.plan || !hasEnded(status)) return { job, status };
+      const job = await this.find(mark.slice(prefix.length)).catch(ignoreDamagedJob);
+      const view = job && { job, status: await this.status(job) };
+      if (view && counts(view)) return view;
     }
     return undefined;
   }

@@ -7,6 +7,7 @@ import type { ManagedPaths } from "../past/managed-paths.js";
 import { checkPath, findRecord, isGone, isKnown } from "./admission.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreJob, RestoreLogEntry, RestoreStatus, RestoreView } from "./job.js";
+import { type Remainder, remainderOf } from "./remainder.js";
 import type { RestoreRequest } from "./request.js";
 import { RestoreRunner } from "./run/runner.js";
 import { RestoreStateError } from "./state-error.js";
@@ -51,6 +52,21 @@ export class Restores extends Jobs<RestoreRequest, RestoreLogEntry> {
   /** For a dry run: the latest job that carries out its plan. */
   async applierOf({ id, request }: RestoreJob): Promise<RestoreView | undefined> {
     return request.dryRun ? await this.dependencies.jobs.applierOf(id) : undefined;
+  }
+
+  remainderOf(view: RestoreView): Promise<Remainder | undefined> {
+    return remainderOf(this.dependencies.jobs, view);
+  }
+
+  finisherOf(id: string): Promise<RestoreView | undefined> {
+    return this.dependencies.jobs.finisherOf(id);
+  }
+
+  /** Refuses to finish a job twice, which would replace the work since. The job of `requestId` may be a retry. */
+  async assertUnfinished(id: string, requestId: string): Promise<void> {
+    const { job } = (await this.finisherOf(id)) ?? {};
+    if (job && (requestId === "" || job.requestId !== requestId))
+      throw new RestoreStateError(id, `was taken up by job ${job.id}`, "see what that job has left");
   }
 
   /** Refuses a plan with which a second job could do nothing. The job of `requestId` may be a retry at another replica. */

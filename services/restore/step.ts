@@ -34,6 +34,8 @@ export interface RestoreItem {
   readonly isUnlinked?: true;
   /** A rescue takes back a change that may be work. */
   readonly mayLoseWork?: true;
+  /** An undo takes back the path's newest changes, and leaves older ones, which lie below somebody else's. */
+  readonly isPartial?: true;
   /** The entry gets a narrower mode, because its directory is more open than the one that kept it private. */
   readonly isNarrowed?: true | undefined;
   /** The entry existed, and gets permissions that admit more users. */
@@ -161,8 +163,12 @@ export const itemOf = ({
   closedAbove: _closedAbove,
   ...item
 }: RestoreStep): RestoreItem => item;
-const undoneItemOf = ({ isNarrowed: _isNarrowed, isOpened: _isOpened, ...step }: RestoreStep): RestoreItem =>
-  itemOf(step);
+const undoneItemOf = ({
+  isPartial: _isPartial,
+  isNarrowed: _isNarrowed,
+  isOpened: _isOpened,
+  ...step
+}: RestoreStep): RestoreItem => itemOf(step);
 
 export const left = (step: RestoreStep, note: string): RestoreStep => ({ ...undoneItemOf(step), action: "LEFT", note });
 /** Adds a warning to a step if its `source` changed while it was captured. */

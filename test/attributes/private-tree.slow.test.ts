@@ -27,7 +27,7 @@ const STEPS = [
  * Each row is a command line. `volume` is a script that another program runs before it, and `makes` a path that must
  * exist afterwards. ID stands for the last id that a row with `--json` has printed.
  */
-const ROWS: readonly (string | { words: string; volume?: string; stdin?: string; makes?: string })[] = [
+const ROWS: readonly (string | { words: string; volume?: string; stdin?: string; makes?: string; code?: number })[] = [
   "capture tree",
   "snapshot create tree first",
   "put tree/in/key put/one/key",
@@ -72,6 +72,9 @@ const ROWS: readonly (string | { words: string; volume?: string; stdin?: string;
   { words: "undo --operation ID", makes: "put/two/tree/in/key" },
   { words: "restore tree --snapshot first --dry-run --json", volume: "rm -r tree" },
   { words: "apply-plan ID", makes: "tree/in/key" },
+  "restore tree --snapshot first --dry-run --json",
+  { words: "apply-plan ID --json", volume: "echo later >tree/in/key", code: 7 },
+  { words: "jobs finish ID", volume: "rm -r tree", makes: "tree/in/key" },
   "token create app --identity-file identities.yaml -o token",
   "token revoke app --identity-file identities.yaml",
   "doctor tree",
@@ -108,11 +111,11 @@ test("no command leaves anything that another user can read", async (t) => {
     for (const path of found.match(/.+/g) ?? []) if (seen.size < seen.add(path).size) opened.push(`${after}: ${path}`);
   };
   let id = "";
-  for (const { words, volume: script, stdin, makes } of rows) {
+  for (const { words, volume: script, stdin, makes, code = 0 } of rows) {
     if (script) shell(volume, script);
     const env: Record<string, string> = words.startsWith("edit") ? { VISUAL: "echo secret >" } : {};
     const options = { address: replica.address, cwd: local, env, ...(stdin && { stdin }) };
-    const { stdout } = await exitsWith(0, words.replace("ID", id).split(" "), options);
+    const { stdout } = await exitsWith(code, words.replace("ID", id).split(" "), options);
     if (words.endsWith("--json")) id = /"(?:restoreId|operationId)": ?"([^"]+)"/.exec(stdout)?.[1] ?? "";
     if (makes) shell(volume, `test -f ${makes}`);
     look(words);

@@ -168,7 +168,7 @@ test("restore brings back the files of a deleted directory that no capture has s
   }
 });
 
-test("restore of a deletion that several captures have found is partial, and names the commands for the rest", async () => {
+test("restore of a deletion that several captures have found is partial, and names the command for the rest", async () => {
   for (const [tree, isCaptured, options] of [
     ["spans", true, ""],
     ["spans-unseen", false, " --to spans-copy"],
@@ -183,7 +183,8 @@ test("restore of a deletion that several captures have found is partial, and nam
     const said = await ends(7, `restore ${tree}${options}`);
     const target = options ? "spans-copy" : tree;
     assert.deepEqual(await names(target), ["c"]);
-    for (const [, command] of said.matchAll(/`safefile (restore [^`]*)`/g)) await ends(0, command!);
+    assert.match(said, /2 files of the directory are still missing/);
+    await ends(0, /`safefile (jobs finish \w+)`/.exec(said)![1]!);
     assert.deepEqual(await names(target), ["a", "b", "c"]);
   }
 });

@@ -69,6 +69,9 @@ exceptions:
   - why: A person starts a rescue, in the command or the console. Programs set it through the generated stubs.
     clients: [go, python, java, rust]
     fields: [StartRestoreRequest.rescue]
+  - why: A person finishes a job, in the command or the console. Programs set them through the generated stubs.
+    clients: [go, python, java, rust]
+    fields: [StartRestoreRequest.finish_id, StartRestoreRequest.undelete]
   - why: The service resolves a deployed path in each call. Only the command asks beforehand, to print the release.
     fields: [StatFileRequest.resolve, PathQuery]
   - why: These clients have no function for the two questions. Programs ask them through the generated stubs.
@@ -145,7 +148,7 @@ builders:
     AcquireLockRequest: ["async #acquire("]
     ContentChunk: [interface UploadChunk]
     CopyFileRequest: [function copyOf, function moveOf]
-    StartRestoreRequest: [function pointOf, 'case: "undo"', 'case: "planId"']
+    StartRestoreRequest: [function pointOf, 'case: "undo"', 'case: "planId"', 'case: "finishId"']
     ExportTreeRequest: [function pointOf]
     UndoSelector: [type UndoChanges, 'case: "undo"']
     ImportTreeRequest: ['case: "header"', 'case: "trailer"']

@@ -8,7 +8,9 @@ const MINUTE_MS = 60_000;
 function pointsOf(found: number[], point: number, ...states: [number, number][]): number[] {
   const captures = states.map(([from, to]) => ({ path: "", timeMs: from * MINUTE_MS, lastMs: to * MINUTE_MS }));
   const deletions = found.map((at) => ({ firstMs: at * MINUTE_MS, lastMs: at * MINUTE_MS, files: 1, isOutside: true }));
-  return deletedBefore("tree", point * MINUTE_MS, deletions, captures).pointsMs.map((ms) => (ms + 1) / MINUTE_MS);
+  return deletedBefore("tree", point * MINUTE_MS, deletions, captures).parts.map(
+    ({ timeMs }) => (timeMs + 1) / MINUTE_MS,
+  );
 }
 
 test("each earlier capture of a deletion gets one point, however late the next one came", () => {

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import path from "node:path";
 import { after, test } from "node:test";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
-import { AdminService, SafefileClient } from "@safefile/client";
+import { AdminService, RestoreAction, SafefileClient } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile, tempDir } from "../support/cli.js";
 import { eventually } from "../support/eventually.js";
@@ -74,10 +74,12 @@ test("random stories of several callers: the undo of one agrees with a model", {
 
     const request = ofWorker(path.join(top, folder), since, until);
     const plan = await run(admin, { ...request, dryRun: true });
-    const { id, lines } = await run(admin, seen.stories % 2 ? request : planOf(plan.id));
+    const { id, lines, items } = await run(admin, seen.stories % 2 ? request : planOf(plan.id));
     assert.deepEqual([lines, lines.filter((line) => line.startsWith("FAILED"))], [plan.lines, []]);
     const files = filesIn(top);
-    const named = lines.flatMap((line) => (line.startsWith("LEFT") ? line.slice(`LEFT ${top}/`.length) : []));
+    const named = items.flatMap(({ action, partial, path }) =>
+      action === RestoreAction.LEFT || partial ? path.slice(`${top}/`.length) : [],
+    );
     const changed = assertUndone(story, folder, files, named);
     seen.back += changed.length;
     seen.named += named.length;

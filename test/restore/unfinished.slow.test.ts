@@ -1,9 +1,9 @@
 /** What a job says that it replaces, waits for, and has not done. */
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, test } from "node:test";
-import { LockService } from "@safefile/client";
+import { LockService, type RestoreItem } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
 import { until } from "../support/eventually.js";
@@ -68,10 +68,14 @@ test("a cancelled job counts what it has not restored, and prints the command fo
   const { stdout } = await command(`jobs cancel ${restoreId}`);
   assert.match(stdout, /1 not reached[\s\S]*1 of \d paths was not restored/);
   await release();
-  const [, rest] =
-    /`safefile (restore half --snapshot half .*--keep-times.*)` does the rest/.exec(stdout) ?? assert.fail(stdout);
-  assert.equal((await command(rest!)).code, 0);
+  assert.match(stdout, new RegExp(`jobs finish ${restoreId}\` does the rest`));
+  assert.equal((await command(`jobs finish ${restoreId} --dry-run`)).code, 0);
+  assert.equal((await command(`jobs finish ${restoreId}`)).code, 0);
   assert.equal(await readFile(path.join(volume, "half/c"), "utf8"), "good");
+  const { finishable, finishingRestoreId } = await client.getRestore(restoreId);
+  assert.deepEqual([finishable, (await client.getRestore(finishingRestoreId)).request?.keepTimes], [false, true]);
+  await assert.rejects(client.finishRestore(restoreId), { reason: "RECOVERY_RESTORE", message: /was taken up/ });
+  await assert.rejects(client.finishRestore(finishingRestoreId), { message: /has left nothing/ });
 });
 
 test("the command for the rest of a program's restore selects no more than its globs did", async () => {
@@ -84,8 +88,39 @@ test("the command for the rest of a program's restore selects no more than its g
   await until(async () => (await progressOf(restoreId)).filesRestored === 1n);
   const { stdout } = await command(`jobs cancel ${restoreId}`);
   await release();
-  const [, rest] = /`safefile (restore .*)` does the rest/.exec(stdout) ?? assert.fail(stdout);
+  const [, rest] = /`safefile (jobs finish .*)` does the rest/.exec(stdout) ?? assert.fail(stdout);
   assert.equal((await command(rest!)).code, 0);
   const texts = await Promise.all(["c", "deep/b"].map((name) => readFile(path.join(volume, "part", name), "utf8")));
   assert.deepEqual(texts, ["good", "work"]);
+});
+
+test("a plan that deletes extra files names those that came after it, and no list says that it has succeeded", async () => {
+  await ruined("extra");
+  const { id } = await planOf("restore extra --snapshot extra --delete-extra");
+  await client.write("extra/in/own", "new");
+  await writeFile(path.join(volume, "extra/other"), "new");
+  const { code, stdout } = await command(`apply-plan ${id}`);
+  assert.deepEqual(
+    [code, stdout.match(/^left alone [^\s:]+/gm)],
+    [7, ["left alone extra/in/own", "left alone extra/other"]],
+  );
+  const { appliedRestoreId } = await client.getRestore(id);
+  assert.match((await command("jobs")).stdout, new RegExp(`^${appliedRestoreId} .* incomplete .*jobs finish`, "m"));
+  assert.equal((await command(`jobs finish ${appliedRestoreId}`)).code, 0);
+  await assert.rejects(readFile(path.join(volume, "extra/other")), { code: "ENOENT" });
+});
+
+test("an undo that takes back only the newest changes of a file has one item for it, and is incomplete", async () => {
+  const labels = { by: "worker" };
+  await client.write("turns/a", "first", { labels });
+  await client.write("turns/a", "person");
+  await client.write("turns/a", "second", { labels });
+  const items: RestoreItem[] = [];
+  const undone = client.runUndo("turns", { labels }, { onItem: (item) => void items.push(item) });
+  await assert.rejects(undone, { reason: "JOB_INCOMPLETE", message: /^1 file was taken back only in part/ });
+  assert.deepEqual(
+    items.map(({ path, partial }) => [path, partial]),
+    [["turns/a", true]],
+  );
+  assert.equal(await readFile(path.join(volume, "turns/a"), "utf8"), "person");
 });

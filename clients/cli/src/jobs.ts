@@ -9,7 +9,8 @@ import { captureDocument } from "./capture/shown.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
-import { cancelRestore, restoreDocument, showRestore } from "./restore/jobs.js";
+import { finishLines } from "./restore/finish.js";
+import { cancelRestore, restoreDocument, showRestore, stateText } from "./restore/jobs.js";
 import { watchRestore } from "./restore/restore.js";
 import { cancelTreeJob, showTreeJob, treeJobDocument, watchTreeJob } from "./tree-jobs.js";
 
@@ -19,6 +20,8 @@ interface Listed {
   readonly done: bigint | undefined;
   readonly total: bigint | undefined;
   readonly remark: string;
+  /** Takes the place of the document's state in the text. */
+  readonly state?: string;
 }
 
 type OfJob = (context: CommandContext, jobId: string) => Promise<unknown>;
@@ -34,11 +37,17 @@ interface Kind {
 
 const KINDS: readonly Kind[] = [
   {
-    async *list({ client, signal }, activeOnly) {
+    async *list({ client, output, signal }, activeOnly) {
       for await (const job of client.restores({ activeOnly, signal })) {
         const document = { jobId: job.restoreId, ...restoreDocument(job) };
-        const remark = document.dryRun ? " (dry run)" : "";
-        yield { document, done: job.progress?.filesDone, total: job.progress?.filesTotal, remark };
+        const remark = [document.dryRun ? " (dry run)" : "", ...finishLines(output, job)].join("; ");
+        yield {
+          document,
+          done: job.progress?.filesDone,
+          total: job.progress?.filesTotal,
+          remark,
+          state: stateText(job),
+        };
       }
     },
     get: ({ client, signal }, id) => client.getRestore(id, { signal }),
@@ -101,8 +110,8 @@ export async function jobs(context: CommandContext, jobId: string | undefined, f
   }
 }
 
-function lineOf({ document, done = 0n, total = 0n, remark }: Listed): string {
-  const { jobId, createTime, state = "", kind, path } = document;
+function lineOf({ document, done = 0n, total = 0n, remark, state = document.state ?? "" }: Listed): string {
+  const { jobId, createTime, kind, path } = document;
   const counts = `${done}/${total}`.padStart(15);
   return `${jobId}  ${createTime}  ${state.padEnd(16)}${counts}  ${kind} ${shownName(path || ".")}${remark}`;
 }

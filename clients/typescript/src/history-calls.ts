@@ -283,6 +283,14 @@ export abstract class HistoryCalls {
     return this.#start("", { case: "planId", value: planId }, options);
   }
 
+  /** Starts a job that takes up what the `finishable` job with this id has left. */
+  finishRestore(
+    restoreId: string,
+    options: CallOptions & Pick<RestoreOptions, "requestId" | "lockId" | "dryRun"> = {},
+  ): Promise<v1.StartRestoreResponse> {
+    return this.#start("", { case: "finishId", value: restoreId }, options);
+  }
+
   async #start(path: string, point: Point, options: Omit<RestoreOptions, "asOf">): Promise<v1.StartRestoreResponse> {
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
     const request = restoreRequest(path, volume, point, options, channel);

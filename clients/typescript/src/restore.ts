@@ -50,6 +50,11 @@ export interface RestoreOptions extends CallOptions {
    * in doubt are left alone and reported.
    */
   readonly rescue?: boolean;
+  /**
+   * With a time as `asOf`: the deleted directory is to come back as a whole. If captures have split its deletion, the job
+   * is not complete, and `finishRestore` adds the next part.
+   */
+  readonly undelete?: boolean;
   /** Give the files the modification times they had. */
   readonly keepTimes?: boolean;
   /** Restore to this path and leave the original one alone. */
@@ -141,6 +146,7 @@ export function restoreRequest(
     exclude: [...(options.exclude ?? [])],
     deleteExtra: options.deleteExtra ?? false,
     rescue: options.rescue ?? false,
+    undelete: options.undelete ?? false,
     keepTimes: options.keepTimes ?? false,
     targetPath: options.targetPath ?? "",
     dryRun: options.dryRun ?? false,

@@ -136,6 +136,8 @@ export function restore({ path, targetPath, tree, deleteExtra, makeRoom, point }
   // A restore may carry out an earlier dry run (`planId`), or undo earlier changes. In both cases the request does not
   // say which paths will change, so the restore job authorizes each change when it makes it.
   if (point?.case === "planId") return [];
+  // The handler authorizes the request that it derives from the earlier job.
+  if (point?.case === "finishId") return [];
   if (point?.case === "undo") {
     const { labels = {}, identity } = point.value as { readonly labels?: object; readonly identity?: string };
     return identity || Object.keys(labels).length > 0 ? [need("read", path, "path", extent)] : [];

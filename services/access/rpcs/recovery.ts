@@ -88,7 +88,7 @@ export const RECOVERY_RPCS = {
   },
   StartRestore: {
     needs: restore,
-    uses: { ...CHANGE, restore_id: "own", plan_id: "own", operation_id: "filter" },
+    uses: { ...CHANGE, restore_id: "own", plan_id: "own", finish_id: "own", operation_id: "filter" },
     quotas: ["calls"],
     traffic: "plain",
     audit: "change",

@@ -1,11 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { FileType } from "#gen/common_pb.js";
 import { type DeletedEntry, DeletedEntrySchema } from "#gen/history_service_pb.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { type DeletedPath, DeletedPaths } from "../../past/deleted.js";
 import { readerWalk } from "../../past/reader-walk.js";
+import { summaryOf } from "../../restore/deletion-summary.js";
 import type { EntryType } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { AnswerBudget } from "../grpc/answer-size.js";
@@ -15,7 +17,6 @@ import { refuseToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
 import { wayBeforeDamage } from "../recovery/alarm-damage.js";
 import { markPinned } from "../recovery/pins.js";
-import { summaryOf } from "./deletion-summary.js";
 import { checkPagePosition, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 
 /** A page token: the id of the listing, and the last path that was scanned. */
@@ -41,7 +42,13 @@ export const listDeleted =
         refuse("path", "exists, so it has no deletion to take back");
       const captured = (await history.captures()).filter(({ path }) => context.rights.mayReadAll(path));
       const found = await summaryOf(tree, deleted.scan(true, undefined, true), captured);
-      const summary = found.file ? { file: entryOf(tree, found.file) } : found;
+      const summary = found.file
+        ? { file: entryOf(tree, found.file) }
+        : {
+            restoreTime: timestampFromMs(found.pointMs),
+            filesDeletedEarlier: BigInt(found.files),
+            earlierTimes: found.parts.map(({ timeMs }) => timestampFromMs(timeMs)),
+          };
       return { summary: { ...summary, ...(await wayBeforeDamage({ alarms, past, history }, tree, summary, context)) } };
     }
 

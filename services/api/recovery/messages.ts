@@ -25,11 +25,15 @@ export const askedOf = ({ asked }: RestoreJob): v1.StartRestoreRequest =>
  */
 export async function toRestore(view: RestoreView, restores: Restores, rights: Rights): Promise<v1.Restore> {
   const { job } = view;
+  const remainder = await restores.remainderOf(view);
+  const finisher = remainder && (await restores.finisherOf(job.id));
   return create(RestoreSchema, {
     restoreId: job.id,
     request: { ...askedOf(job), requestId: job.requestId || job.id },
     progress: toProgress(view, rights),
     appliedRestoreId: (await restores.applierOf(job))?.job.id ?? "",
+    finishable: remainder !== undefined && !finisher,
+    finishingRestoreId: finisher?.job.id ?? "",
     warnings: [...(job.request.warnings ?? [])],
     failures: (await restores.failures(view))
       .filter(({ path }) => rights.mayRead(path))
@@ -55,6 +59,7 @@ export function toProgress(view: RestoreView, rights: Rights, drops: readonly Dr
     filesDeleted: BigInt(progress.filesDeleted),
     filesFailed: BigInt(progress.filesFailed),
     filesLeft: BigInt(progress.filesLeft),
+    filesPartial: BigInt(progress.filesPartial ?? 0),
     ownersNotKept: BigInt(progress.ownersNotKept ?? 0),
     attributesNotKept: BigInt(progress.attributesNotKept ?? 0),
     modesWidened: BigInt(progress.modesWidened ?? 0),
@@ -108,6 +113,7 @@ export const toItem = (item: RestoreItem, rights: Rights): v1.RestoreItem =>
     type: TYPES[item.type],
     note: item.note ?? "",
     unsteady: item.action === "RESTORED" && item.isUnsteady === true,
+    partial: item.isPartial ?? false,
     narrowed: item.isNarrowed ?? false,
     opened: item.action === "RESTORED" && item.type === "directory" && item.isOpened === true,
     ...(item.error ? { error: toShownError(item.error, rights) } : {}),

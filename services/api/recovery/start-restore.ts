@@ -1,4 +1,5 @@
 import { isFieldSet, toJson } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import {
   OverwritePolicy,
   type StartRestoreRequest,
@@ -60,10 +61,7 @@ export const startRestore =
     // `read` is the parsed request that the job runs. If its path leads through the symlink of a deploy, it is resolved
     // into the *release* directory behind that symlink. `shown` keeps the path as it was sent. Retries are compared
     // with `shown`, so that they still match after a deploy has switched the symlink.
-    const { shown, read } =
-      sent.point.case === "planId"
-        ? await readPlan(on, sent, sent.point.value, context)
-        : { shown: sent, read: await readResolved(on, sent, context) };
+    const { shown, read } = await readRequest(on, sent, context);
     const lockId = readLockId(sent.lockId, "lock_id");
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
     const releasableLocks = readFencingLocks(sent.releasableLockIds, "releasable_lock_ids");
@@ -87,6 +85,7 @@ export const startRestore =
       rights.permit(caller),
       async () => {
         if (request.planId) await restores.assertUnapplied(request.planId, requestId);
+        if (sent.point.case === "finishId") await restores.assertUnfinished(sent.point.value, requestId);
         await mutations.assertLocksOfJob({ lockId, fencingLocks, releasableLocks }, context);
       },
     );
@@ -100,9 +99,19 @@ export const startRestore =
     };
   };
 
+async function readRequest(
+  on: ApiDependencies,
+  sent: StartRestoreRequest,
+  context: CallContext,
+): Promise<{ shown: StartRestoreRequest; read: Omit<RestoreRequest, "identity"> }> {
+  if (sent.point.case === "planId") return await readPlan(on, sent, sent.point.value, context);
+  if (sent.point.case === "finishId") return await readRemainder(on, sent, sent.point.value, context);
+  return { shown: sent, read: await readResolved(on, sent, context) };
+}
+
 /** Applies `tree_if_directory`. */
 async function withTree(on: ApiDependencies, sent: StartRestoreRequest, context: CallContext) {
-  if (!sent.treeIfDirectory || sent.tree || sent.point.case === "planId" || sent.point.case === "undo") return sent;
+  if (!sent.treeIfDirectory || sent.tree || !sent.point.case?.startsWith("asOf")) return sent;
   try {
     await on.restores.check({ ...(await readResolved(on, sent, context)), identity: context.caller.identity });
     return sent;
@@ -142,25 +151,20 @@ async function readRescue({ alarms }: ApiDependencies, read: Omit<RestoreRequest
   return scope ?? refuse("rescue", "needs the good state of an alarm as as_of_snapshot; the incident names it");
 }
 
-async function readPlan(on: ApiDependencies, sent: StartRestoreRequest, planId: string, context: CallContext) {
-  // The fields that may accompany `plan_id`. The overwrite policy ALWAYS is tolerated, because clients send it by
-  // default.
-  const allowed = [
-    "volume",
-    "request_id",
-    "plan_id",
-    "lock_id",
-    "fencing_lock_ids",
-    "releasable_lock_ids",
-    "umask",
-    "make_room",
-    "unsaved_paths",
-    sent.overwritePolicy === OverwritePolicy.ALWAYS && "overwrite_policy",
-  ];
+/** Refuses the options of a request whose `point` names a job, since `owner` has them already. */
+function refuseOthers(sent: StartRestoreRequest, point: string, others: readonly string[], owner: string): void {
+  // The overwrite policy ALWAYS is tolerated, because clients send it by default.
+  const policy = sent.overwritePolicy === OverwritePolicy.ALWAYS && "overwrite_policy";
+  const locks = ["lock_id", "fencing_lock_ids", "releasable_lock_ids"];
+  const allowed = ["volume", "request_id", "umask", ...locks, policy, point, ...others];
   const extra = StartRestoreRequestSchema.fields.find(
     (field) => !allowed.includes(field.name) && isFieldSet(sent, field),
   );
-  if (extra) refuse(extra.name, "is not allowed with plan_id: the plan has its own options");
+  if (extra) refuse(extra.name, `is not allowed with ${point}: ${owner} has its own options`);
+}
+
+async function readPlan(on: ApiDependencies, sent: StartRestoreRequest, planId: string, context: CallContext) {
+  refuseOthers(sent, "plan_id", ["make_room", "unsaved_paths"], "the plan");
   const unsaved = readUnsaved(sent);
   const { job, status } = await on.restores.find(planId, followedBy(context));
   if (!job.request.dryRun) throw new RestoreStateError(planId, "is no dry run", "give the id of one");
@@ -174,7 +178,29 @@ async function readPlan(on: ApiDependencies, sent: StartRestoreRequest, planId: 
   const read = isPlannedAnew(job.request)
     ? await readResolved(on, { ...planned, dryRun: false }, context)
     : job.request;
-  return { shown, read: { ...read, dryRun: false, planId, unsaved } };
+  return { shown, read: { ...read, dryRun: false, planId, unsaved, finishes: job.request.finishes } };
+}
+
+/** The request that takes up what the job `id` has left. */
+async function readRemainder(on: ApiDependencies, sent: StartRestoreRequest, id: string, context: CallContext) {
+  refuseOthers(sent, "finish_id", ["dry_run"], "the job");
+  const view = await on.restores.find(id, followedBy(context));
+  const remainder = await on.restores.remainderOf(view);
+  if (!remainder) throw new RestoreStateError(id, "has left nothing that another job can take up", "see what it says");
+  const { origin, part, missingParts } = remainder;
+  const earlier = view.job.request;
+  const asked = askedOf(origin);
+  const dryRun = sent.dryRun || earlier.dryRun;
+  // Nothing is dropped unless somebody has seen it in a dry run.
+  const shown = { ...asked, requestId: sent.requestId, dryRun, makeRoom: dryRun && asked.makeRoom };
+  if (part) {
+    shown.point = { case: "asOfTime", value: timestampFromMs(part.timeMs) };
+    shown.overwritePolicy = OverwritePolicy.NEVER;
+    shown.deleteExtra = false;
+  }
+  context.rights.admit(shown);
+  const finishes = earlier.dryRun ? earlier.finishes : id;
+  return { shown, read: { ...(await readResolved(on, shown, context)), finishes, missingParts } };
 }
 
 function readUnsaved({ unsavedPaths, makeRoom }: StartRestoreRequest): FilePath[] | undefined {
@@ -227,6 +253,7 @@ async function readRestore(
     allowWriters: request.allowWriters,
     makeRoom: request.makeRoom,
     deleteExtra: request.deleteExtra,
+    undelete: (request.undelete && tree && request.point.case === "asOfTime") || undefined,
     keepTimes: request.keepTimes,
     target,
     dryRun: request.dryRun,
@@ -246,7 +273,7 @@ async function readPoint(request: StartRestoreRequest, path: FilePath | "", part
   if (point.case === "undo") return await readUndo(request, point.value, restores, context);
   if (point.case === "asOfOperation") return { asOfMs: await restores.timeOf(point.value), asOfOperation: point.value };
   if (point.case !== "asOfTime")
-    refuse("point", "is needed: as_of_time, as_of_operation, as_of_snapshot, undo or plan_id");
+    refuse("point", "is needed: as_of_time, as_of_operation, as_of_snapshot, undo, plan_id or finish_id");
   return { asOfMs: readTime(point.value, "as_of_time") };
 }
 

@@ -40,8 +40,10 @@ import { erasedSince } from "./erased-since.js";
 import { HardLinks } from "./hard-links.js";
 import { type LayoutRules, type Parent, TreeLayout } from "./layout.js";
 import { LogSteps } from "./log-steps.js";
+import { missingPartsOf } from "./missing-parts.js";
 import { MissingTree } from "./missing-tree.js";
 import { leavingMovedIn } from "./moved-in.js";
+import { newExtras } from "./new-extras.js";
 import { Parents } from "./parents.js";
 import type { SelectedPath } from "./selection.js";
 import { Selection } from "./selection.js";
@@ -100,6 +102,7 @@ export class Planner {
     const { spill } = this;
     const { dryRun, tree, allowWriters } = this.job.request;
     this.demandRead();
+    const missingParts = this.planId ? undefined : await missingPartsOf(this.dependencies, this.job, this.stop);
     const {
       steps,
       after,
@@ -109,7 +112,7 @@ export class Planner {
     this.demandRead();
     const fitting = new Fitting(this.dependencies, this.job, spill, this.stop);
     const { room, batches, drops, filesPossibleWork } = await fitting.run(steps, this.stepless, listed);
-    Object.assign(this.remarks, { room, filesPossibleWork });
+    Object.assign(this.remarks, { room, filesPossibleWork }, missingParts?.length && { missingParts });
     if (dryRun)
       return { steps: chained(unchanged, await withoutListingErrors(spill, steps)), after, drops, before: [] };
     if (room && !fits(room)) throw noSpaceForRestore(this.job.request, room);
@@ -195,11 +198,18 @@ export class Planner {
   };
 
   private async ofDryRun(id: string): Promise<Outline> {
-    const { jobs } = this.dependencies;
+    const { dependencies, spill } = this;
+    const { jobs } = dependencies;
+    const { request, createTimeMs } = this.job;
     await jobs.assertUnredacted(id);
-    const { filesExtra, extraPaths, pointNote, alarm } = (await jobs.statusOf(id)).progress;
-    this.remarks = { filesExtra, extraPaths, pointNote, alarm };
-    return await jobs.readPlan(id);
+    const { filesExtra, extraPaths, pointNote, alarm, missingParts } = (await jobs.statusOf(id)).progress;
+    this.remarks = { filesExtra, extraPaths, pointNote, alarm, missingParts };
+    const plan = await jobs.readPlan(id);
+    if (!request.deleteExtra || !kindOf(request).isInPlace) return plan;
+    const point = await restorePointOf(dependencies, request, createTimeMs);
+    const past = new PastTree(dependencies, point, true, this.directories);
+    const extras = await newExtras(new Selection(past, request), plan, spill, this.onPath);
+    return { steps: chained(extras, plan.steps), after: plan.after, drops: plan.drops };
   }
 
   private async ofPoint(plansMissing = MissingTree.suits(this.dependencies, this.job.request)): Promise<Outline> {

@@ -60,6 +60,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
       progress.timesNotKept = (progress.timesNotKept ?? 0) + 1;
     if (result.isUnsteady && result.action === "RESTORED") progress.filesUnsteady = (progress.filesUnsteady ?? 0) + 1;
     if (result.mayLoseWork && result.action === "RESTORED") progress.filesInDoubt = (progress.filesInDoubt ?? 0) + 1;
+    if (result.isPartial) progress.filesPartial = (progress.filesPartial ?? 0) + 1;
     if (result.isUnlinked) progress.hardLinksNotKept = (progress.hardLinksNotKept ?? 0) + 1;
     if (result.isOpened && result.action === "RESTORED" && result.type === "file")
       progress.modesWidened = (progress.modesWidened ?? 0) + 1;

@@ -126,9 +126,11 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
         Object.assign(recorder.progress, await dateDirectories(dependencies, after));
       });
     }
-    const { filesFailed, filesLeft } = recorder.progress;
+    const { filesFailed, filesLeft, filesPartial = 0 } = recorder.progress;
     // `filesLeft` counts files that were deliberately not restored, for example because they changed meanwhile.
-    return filesFailed > 0 || (kindOf(job.request).failsIfLeft && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
+    return filesFailed > 0 || (kindOf(job.request).failsIfLeft && filesLeft + filesPartial > 0)
+      ? "PARTIALLY_FAILED"
+      : "SUCCEEDED";
   }
 
   protected override async windDown(state: "CANCELLED" | "FAILED", error: unknown): Promise<RestoreState> {

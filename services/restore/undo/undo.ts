@@ -312,7 +312,9 @@ export class Undo {
     const own = { steps: step ? [step] : [], fromRevision: oldest?.revision };
     if (!isBuried || step?.action === "LEFT" || (step && isLastOnly)) return own;
     const why = `${other.author} changed it afterwards, in revision ${other.revision}`;
-    return { ...own, steps: [...own.steps, left(idle(path), step ? `older changes stay: ${why}` : why)] };
+    if (!step) return { ...own, steps: [left(idle(path), why)] };
+    const note = `${step.note ? `${step.note} ` : ""}Older changes stay: ${why}.`;
+    return { ...own, steps: [{ ...step, isPartial: true, note }] };
   }
 
   /** The step to the state before `oldest`; undefined when the path has that state. */

@@ -50,7 +50,7 @@ const FILTERED = [
   ["audit", `${ID}r?`],
   [`audit/${ID}r?`, "\\d+\\.\\d+\\.log"],
   ["lifted", "[0-9a-f-]+"],
-  [`${JOBS}/jobs/${ID}`, `job|cancel|redacted|applied\\.${ID}|\\d+|plan\\..+|${DRAFT}`],
+  [`${JOBS}/jobs/${ID}`, `job|cancel|redacted|(applied|finished)\\.${ID}|\\d+|plan\\..+|${DRAFT}`],
 ] as const;
 
 /** As FILTERED, but listings are not filtered: the readers of these directories skip unknown names themselves. */

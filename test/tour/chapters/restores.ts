@@ -30,7 +30,7 @@ export const restores: Chapter = {
     assert.match((await run("help restore")).stdout, /--revision/);
   },
 
-  "a restore that waits for a lock is cancelled": async ({ run, shows, outside }) => {
+  "a restore that waits for a lock is cancelled, and finished later": async ({ run, shows, outside }) => {
     const { operationId } = (await run("put - drafts/plan --json", { stdin: "old\n" })).json;
     const tree = await outside("drafts", "echo new > plan");
     const { lockId } = (await run("lock drafts --tree --ttl 600 --json")).json;
@@ -43,5 +43,6 @@ export const restores: Chapter = {
     await run(`unlock ${lockId}`);
     assert.equal((await run("jobs list --json")).lines.find((job) => job.jobId === restoreId).state, "cancelled");
     await shows("drafts", tree);
+    assert.equal((await run(`jobs finish ${restoreId} --json`)).last.filesRestored, 1);
   },
 };

@@ -14,6 +14,7 @@ const KINDS = {
   asOfSnapshot: "restore",
   undo: "undo",
   planId: "apply-plan",
+  finishId: "restore",
 };
 const POLL_MS = 200;
 
@@ -35,7 +36,7 @@ export async function cancelRestore(context: CommandContext, restoreId: string):
 async function show(context: CommandContext, restore: Restore): Promise<void> {
   if (!restore.progress) return;
   const { output } = context;
-  const { restoreId, progress, request, appliedRestoreId, failures } = restore;
+  const { progress, request, appliedRestoreId, failures } = restore;
   const sums = `${summary(progress, request?.dryRun ?? false)}${paceText(countsOf(progress))}`;
   await output.result(
     restoreDocument(restore),
@@ -45,7 +46,7 @@ async function show(context: CommandContext, restore: Restore): Promise<void> {
     ...(progress.waitingForLock ? [waitLine(output, progress)] : []),
     ...(appliedRestoreId ? [`Its plan was applied by job ${appliedRestoreId}.`] : []),
     ...(progress.incompleteError ? [progress.incompleteError.message] : []),
-    ...(isStopped(progress) ? await finishLines(context, restoreId) : []),
+    ...finishLines(output, restore),
     ...failures.map(failureLine),
   );
 }
@@ -61,6 +62,8 @@ export function restoreDocument(restore: Restore) {
     ...(request?.targetPath && { target: request.targetPath }),
     dryRun: request?.dryRun,
     ...(restore.appliedRestoreId && { appliedRestoreId: restore.appliedRestoreId }),
+    ...(restore.finishable && { finishable: true }),
+    ...(restore.finishingRestoreId && { finishingRestoreId: restore.finishingRestoreId }),
     ...(progress && { ...progressDocument(progress), ...countsOf(progress) }),
     createTime: timeText(restore.createTime),
     endTime: timeText(restore.endTime),
@@ -72,13 +75,17 @@ export function restoreDocument(restore: Restore) {
   };
 }
 
-function lineOf(restore: Restore): string {
-  const { restoreId, request, progress, createTime } = restore;
-  // Nothing fails in a dry run.
+/** The state for people. A job that has left work has not succeeded, and nothing fails in a dry run. */
+export function stateText({ request, progress }: Restore): string {
   const isShort =
     progress?.incompleteError &&
     (progress.state === RestoreState.SUCCEEDED || (request?.dryRun && !isStopped(progress)));
-  const state = (isShort ? "incomplete" : nameOf(RestoreState, progress?.state ?? 0)).padEnd(16);
+  return isShort ? "incomplete" : nameOf(RestoreState, progress?.state ?? 0);
+}
+
+function lineOf(restore: Restore): string {
+  const { restoreId, request, progress, createTime } = restore;
+  const state = stateText(restore).padEnd(16);
   const changed = progress ? progress.filesRestored + progress.filesDeleted : 0n;
   const files = `${changed}/${progress?.filesTotal}`.padStart(13);
   const target = request?.targetPath ? ` to ${shownName(request.targetPath)}` : "";

@@ -4,9 +4,11 @@ import {
   type RestoreOptions,
   type RestoreProgress,
   RestoreState,
+  restoreError,
   SafefileError,
   type StartRestoreResponse,
 } from "@safefile/client";
+import { asHint } from "#services/model/async/hint.js";
 import { sizeText } from "#services/model/size-text.js";
 import { type CommandContext, count, volumePath } from "../command-context.js";
 import { asOfFrom, type PointFlags } from "../commands/point.js";
@@ -15,7 +17,7 @@ import { shownName } from "../names.js";
 import { Reasons } from "../reasons.js";
 import { itemDocument, nameOf, progressDocument } from "../shown.js";
 import { treeExcludes, treeIncludes, withoutRepeats } from "../tree-excludes.js";
-import { finishLines, isStopped } from "./finish.js";
+import { finishLines } from "./finish.js";
 import { checkSaveTo, saveDrops } from "./save-drops.js";
 import { confirmDrops, proposeMakeRoom, savingLine, spaceLines } from "./space.js";
 import { checkComplete, checkFinished, followJob } from "./watch.js";
@@ -28,6 +30,7 @@ export interface RestoreFlags extends PointFlags {
   readonly excludeFrom?: string[];
   readonly deleteExtra?: boolean;
   readonly rescue?: boolean;
+  readonly undelete?: boolean;
   readonly keepTimes?: boolean;
   readonly overwrite: RestoreOptions["overwrite"];
   readonly allowWriters?: boolean;
@@ -141,6 +144,19 @@ export async function applyPlan(
   await showStarted(context, await startPlan(context, planId, flags), flags);
 }
 
+/** `jobs finish JOB_ID`. Each part of a deleted directory is a job, and the service keeps at most five. */
+export async function finishRestore(
+  context: CommandContext,
+  jobId: string,
+  { dryRun = false, lockId }: Pick<RestoreFlags, "dryRun" | "lockId">,
+): Promise<void> {
+  const { client, signal } = context;
+  const started = await client.finishRestore(jobId, { dryRun, lockId, signal });
+  const isDryRun = started.restore?.request?.dryRun ?? dryRun;
+  const last = await showStarted(context, started, { dryRun: isDryRun, watch: true, goesOn: !isDryRun });
+  if (!last?.complete) await finishRestore(context, started.restoreId, { lockId });
+}
+
 /** Starts the job of a plan. With `saveTo`, it first saves what the plan drops. */
 async function startPlan(
   context: CommandContext,
@@ -155,8 +171,8 @@ async function startPlan(
 async function showStarted(
   context: CommandContext,
   { restoreId, restore: started }: StartRestoreResponse,
-  flags: Pick<RestoreFlags, "dryRun" | "watch" | "saveTo">,
-): Promise<void> {
+  flags: Pick<RestoreFlags, "dryRun" | "watch" | "saveTo"> & { readonly goesOn?: boolean },
+): Promise<RestoreProgress | undefined> {
   const { output } = context;
   for (const warning of withoutRepeats(started?.warnings)) output.doubt(started?.request?.path ?? "", warning);
   if (!flags.watch) {
@@ -165,13 +181,13 @@ async function showStarted(
       { restoreId, state },
       `restore ${restoreId} is ${state}; see ${output.proposal`jobs watch ${restoreId}`}`,
     );
-    return;
+    return undefined;
   }
   await output.item({ event: "started", restoreId });
   output.note(`restore ${restoreId}${flags.dryRun ? " (dry run: nothing is changed)" : ""}`);
-  const { dryRun = false, saveTo } = flags;
+  const { dryRun = false, saveTo, goesOn } = flags;
   const isPlannedAnew = started?.request?.rescue === true && !started.request.makeRoom;
-  await watchRestore(context, restoreId, { dryRun, isPlan: dryRun, isOwn: true, isPlannedAnew, saveTo });
+  return await watchRestore(context, restoreId, { dryRun, isPlan: dryRun, isOwn: true, isPlannedAnew, saveTo, goesOn });
 }
 
 /** Follows a restore to its end, and throws unless it is complete. */
@@ -186,8 +202,10 @@ export async function watchRestore(
     /** Whether `apply-plan` compares the tree again, as for a rescue. */
     readonly isPlannedAnew?: boolean;
     readonly saveTo?: string;
+    /** Whether the command adds the missing parts of a deleted directory by itself. */
+    readonly goesOn?: boolean | undefined;
   },
-): Promise<void> {
+): Promise<RestoreProgress> {
   const { output } = context;
   const { dryRun, isPlan, saveTo } = flags;
   const notes = new Reasons();
@@ -222,17 +240,25 @@ export async function watchRestore(
         ? `${output.proposal`undo PATH --restore ${restoreId}`} brings back what the history has kept of the replaced and deleted files at PATH`
         : `${output.proposal`undo --restore ${restoreId}`} takes this back`,
     );
-  if (!dryRun && isStopped(last)) for (const line of await finishLines(context, restoreId)) output.note(line);
+  if (!dryRun && last.incompleteError && !(flags.goesOn && lacksOnlyParts(restoreId, last))) {
+    const ended = await asHint(context.client.getRestore(restoreId, { signal: context.signal }));
+    for (const line of finishLines(output, ended)) output.note(line);
+  }
   checkFinished(restoreId, last);
   if (isPlan && hasDrops) output.note(savingLine(context, restoreId, last, saveTo));
   const effect = flags.isPlannedAnew ? "compares the tree again, and takes back the damage" : "does exactly this";
   if (hasChanges && isPlan && last.room?.fits !== false && !(hasDrops && saveTo))
     output.note(`${output.proposal`apply-plan ${restoreId}`} ${effect}`);
+  if (flags.goesOn && lacksOnlyParts(restoreId, last)) return last;
   checkComplete(restoreId, last, {
     nothing_selected:
       "`safefile log` shows since when a file has revisions; --include takes names relative to the path.",
   });
+  return last;
 }
+
+const lacksOnlyParts = (restoreId: string, last: RestoreProgress): boolean =>
+  restoreError(restoreId, last)?.metadata.cause === "parts_missing";
 
 export const HIDDEN = "Paths that you may not read are not named; the audit trail has those that were refused.";
 

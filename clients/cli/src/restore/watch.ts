@@ -70,6 +70,7 @@ const EXITS: Readonly<Record<string, (typeof EXIT)[keyof typeof EXIT]>> = {
   paths_in_doubt: EXIT.partial,
   hard_links_not_kept: EXIT.partial,
   link_only: EXIT.partial,
+  parts_missing: EXIT.partial,
   nothing_selected: EXIT.notFound,
 };
 

@@ -77,41 +77,14 @@ async function restoreDirectory(
     return await rescue(context, path, gone.goodSnapshot, { ...flags, tree: true });
   const pointMs = msOf(gone.restoreTime!);
   output.note(`${shownName(path)} was a directory. It comes back as it was before its deletion.`);
-  const failure = await restoreAt(context, path, { ...flags, asOf: new Date(pointMs), tree: true }).catch(
-    (error: unknown) => {
-      // Return a "not found" or "partial" error instead of throwing it. Successive captures may each have recorded a
-      // part of the directory's deletion. This restore brings back only the last part, which may contain no file at
-      // all. The code below then prints the commands that restore the earlier parts, and otherwise rethrows the error.
-      if (error instanceof CliError && (error.exitCode === EXIT.notFound || error.exitCode === EXIT.partial))
-        return error;
-      throw error;
-    },
-  );
   const files = Number(gone.filesDeletedEarlier);
+  const undelete = gone.earlierTimes.length > 0;
   if (files > 0)
     output.doubt(
       path,
       `${count(files, "file")} had been deleted earlier; ${output.proposal`ls ${path} -r -l --deleted`} lists what is still gone`,
     );
-  const details = gone.earlierTimes.map((time) => commandOf(context, path, msOf(time), flags));
-  if (details.length === 0 && !failure) return;
-  if (details.length === 0) throw failure;
-  if (failure?.exitCode === EXIT.partial) output.note(`safefile: ${failure.message}`);
-  const sentence = `Earlier captures had already found files of ${shownName(path)} deleted, so this may be only the last part of it. To add the rest, run:`;
-  throw new CliError(sentence, EXIT.partial, { details });
-}
-
-function commandOf({ output }: CommandContext, path: string, pointMs: number, flags: RestoreFlags): string {
-  const options = Object.entries({
-    "as-of": new Date(pointMs).toISOString(),
-    to: flags.to,
-    include: flags.include,
-    exclude: flags.exclude,
-    "exclude-from": flags.excludeFrom,
-  }).flatMap(([name, given = []]) => [given].flat().map((value) => ({ name, value })));
-  const end = ` --overwrite never${flags.keepTimes ? " --keep-times" : ""}${flags.dryRun ? " --dry-run" : ""}`;
-  const texts = ["restore ", ...options.map(({ name }) => ` --${name} `), end];
-  return output.proposal(Object.assign(texts, { raw: texts }), path, ...options.map(({ value }) => value));
+  await restoreAt(context, path, { ...flags, asOf: new Date(pointMs), tree: true, undelete });
 }
 
 async function restoreFile(

@@ -26,7 +26,8 @@ export class Report {
     else if (action === RestoreAction.FAILED) this.#open.push({ path, action: "failed", reason: error?.message ?? "" });
     else if (action === RestoreAction.DELETED) await this.#done(item, "deleted", "delete");
     else if (item.narrowed) await this.output.item({ event: "item", path, action: "kept", narrowed: true, note });
-    if (note && (action === RestoreAction.RESTORED || item.narrowed)) this.#notes.add(path, shownName(note));
+    if (note && (action === RestoreAction.RESTORED || item.narrowed || item.partial))
+      this.#notes.add(path, shownName(note));
   }
 
   #done(item: RestoreItem, action: "restored" | "deleted", verb: string): Promise<void> {
@@ -36,7 +37,15 @@ export class Report {
     const sourceRevision = Number(item.sourceRevision);
     const name = `${shownName(path)}${type === "directory" ? "/" : ""}`;
     return this.output.item(
-      { event: "item", path, action, type, sourceRevision, ...permissionsDocument(item) },
+      {
+        event: "item",
+        path,
+        action,
+        type,
+        sourceRevision,
+        ...(item.partial && { partial: true }),
+        ...permissionsDocument(item),
+      },
       `${this.isDryRun ? `would ${verb}` : action} ${name}${sourceRevision > 0 ? ` ${this.isDryRun && item.replaces ? "with" : "to"} revision ${sourceRevision}` : ""}`,
     );
   }

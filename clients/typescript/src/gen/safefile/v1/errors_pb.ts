@@ -253,8 +253,8 @@ export enum ErrorReason {
    * `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `no_room` (a dry
    * run that does not fit), `paths_failed`, `inside_damage` (the point has the damage of an open alarm),
    * `paths_left`, `paths_in_doubt` (a rescue took back changes that may be work), `hard_links_not_kept`,
-   * `link_only` (the snapshot lacks the release of a deployed path), `nothing_selected`. The last six
-   * apply only to restores, undos and imports.
+   * `link_only` (the snapshot lacks the release of a deployed path), `parts_missing` (of a deleted directory, with
+   * `undelete`), `nothing_selected`. The last seven apply only to restores, undos and imports.
    *
    * @generated from enum value: ERROR_REASON_JOB_INCOMPLETE = 66;
    */

@@ -978,7 +978,7 @@ export type DeletionSummary = Message<"safefile.v1.DeletionSummary"> & {
 
   /**
    * Set if captures may have split the deletion, so that `restore_time` gives only its last part. To add the rest,
-   * restore each of these times in this order, with the policy NEVER. At most five.
+   * restore each of these times in this order, with the policy NEVER. At most five. A restore with `undelete` keeps them.
    *
    * @generated from field: repeated google.protobuf.Timestamp earlier_times = 4;
    */

@@ -1,16 +1,21 @@
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { CapturedTree } from "../../model/captured-state.js";
-import { isWithin } from "../../model/paths/path.js";
-import type { DeletedPath, ScannedPath } from "../../past/deleted.js";
-import { type Deletion, deletedBefore } from "../../past/last-deletion.js";
-import { isOutside } from "../../read/query/timeline.js";
-import { jobOf } from "../../restore/own-deletion.js";
+import type { CapturedTree } from "../model/captured-state.js";
+import { isWithin } from "../model/paths/path.js";
+import type { DeletedPath, ScannedPath } from "../past/deleted.js";
+import { type Deletion, deletedBefore } from "../past/last-deletion.js";
+import { isOutside } from "../read/query/timeline.js";
+import { jobOf } from "./own-deletion.js";
 
 /**
  * Finds the time to restore from in order to undo the deletion of `path`. `entries` are the deleted entries at and
- * below `path`. `captured` has the results of captures, the scans that record other programs' changes.
+ * below `path`. `captured` has the results of captures, the scans that record other programs' changes. Only the files
+ * that `selects` accepts are counted.
  */
-export async function summaryOf(path: string, entries: AsyncIterable<ScannedPath>, captured: readonly CapturedTree[]) {
+export async function summaryOf(
+  path: string,
+  entries: AsyncIterable<ScannedPath>,
+  captured: readonly CapturedTree[],
+  selects: (path: string) => boolean | Promise<boolean> = () => true,
+) {
   const deletions = new Map<string, Deletion>();
   let file: DeletedPath | undefined;
   let isUncaptured = false;
@@ -30,7 +35,7 @@ export async function summaryOf(path: string, entries: AsyncIterable<ScannedPath
     deletions.set(key, {
       firstMs: Math.min(firstMs, ms),
       lastMs: Math.max(lastMs, ms),
-      files: files + (type === "directory" ? 0 : 1),
+      files: files + (type !== "directory" && (await selects(at)) ? 1 : 0),
       isOutside: !job && isOutside(deletion),
     });
   }
@@ -45,10 +50,5 @@ export async function summaryOf(path: string, entries: AsyncIterable<ScannedPath
     .filter((tree) => isWithin(path, tree.path) || isWithin(tree.path, path))
     .flatMap((tree) => tree.states.flatMap((state) => (state.counts ? { ...state, path: tree.path } : [])))
     .sort((left, right) => left.timeMs - right.timeMs);
-  const { files, pointsMs } = deletedBefore(path, pointMs, newestFirst, captures);
-  return {
-    restoreTime: timestampFromMs(pointMs),
-    filesDeletedEarlier: BigInt(files),
-    earlierTimes: pointsMs.map(timestampFromMs),
-  };
+  return { pointMs, ...deletedBefore(path, pointMs, newestFirst, captures) };
 }
