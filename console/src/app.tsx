@@ -2,7 +2,7 @@ import { Code } from "@connectrpc/connect";
 import { useEffect, useState } from "preact/hooks";
 import { hasCode, SIGNED_OUT, token } from "./data/api.js";
 import { useQuery } from "./data/query.js";
-import { linkTo } from "./data/route.js";
+import { showTo } from "./data/route.js";
 import { readSession, SessionContext } from "./data/session.js";
 import { SignIn } from "./pages/sign-in.js";
 import { Loaded } from "./parts/status.js";
@@ -26,13 +26,14 @@ export function App() {
     setAttempt(attempt + 1);
   };
   const signOut = (): void => {
-    // The next person at this browser must not find the last path in the address or the title.
-    location.replace(linkTo("overview"));
+    showTo("");
     document.title = "Safefile";
     signIn("");
   };
-  if (wantsName || hasCode(session.error, Code.Unauthenticated))
-    return <SignIn error={session.error} onToken={signIn} />;
+  const isRefused = hasCode(session.error, Code.Unauthenticated);
+  // Before any page reads the address.
+  if (isRefused || session.data) showTo(session.data?.identity ?? "");
+  if (wantsName || isRefused) return <SignIn error={session.error} onToken={signIn} />;
   if (session.data)
     return (
       <SessionContext.Provider value={{ ...session.data, error: session.error }}>

@@ -23,9 +23,9 @@ test("on the way back, a person", { skip: whyNoBrowser, timeout: 300_000 }, asyn
     for (const name of NAMES) await writeFile(at(`${directory}/${name}`), `${directory} ${name}\n`);
   }
   const capture = () => ops.captures.run("co");
-  const apply = async () => {
+  const apply = async (state = "Succeeded") => {
     await page.getByRole("button", { name: /^Apply/ }).click();
-    await tab.sees("Succeeded");
+    await tab.sees(state);
   };
   await capture();
   await tab.visit("files");
@@ -64,12 +64,12 @@ test("on the way back, a person", { skip: whyNoBrowser, timeout: 300_000 }, asyn
     await tab.visit("files?path=co/split");
     await tab.sees("2 files deleted earlier");
     await tab.press("Bring it back…");
-    await apply();
+    await apply("Incomplete");
     assert.deepEqual(await readdir(at("co/split")), ["c", "d"]);
-    await tab.press("Add the rest…");
+    await tab.press("Finish…");
     await apply();
     assert.deepEqual(await readdir(at("co/split")), NAMES);
-    assert.equal(await page.getByText("only a part").count(), 0);
+    assert.equal(await page.getByText("still missing").count(), 0);
   });
 
   await step("restores to the snapshot that is chosen, and finds the form as it was after Back", async () => {

@@ -211,7 +211,7 @@ test("in the history of a tree, a person", { skip: whyNoBrowser, timeout: 600_00
     await tab.press("Restore revision 1 of draft");
     await tab.sees("first", dialog.getByRole("insertion"));
     await tab.press("Restore");
-    await tab.sees("Revision 1 is back, as revision 2");
+    await tab.sees("Revision 1 of draft is back, as revision 2");
     assert.equal(await onVolume("final"), "first draft");
   });
 

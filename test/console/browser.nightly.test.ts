@@ -205,8 +205,7 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     const { acquireLock, releaseLock } = LockService.method;
     await open("web", "&view=operations");
     await tab.follow("Deleted files");
-    await tab.row("prices.csv").getByRole("link", { name: "the tree before this…" }).click();
-    await page.getByLabel("only deleted files").check();
+    await tab.row("prices.csv").getByRole("link", { name: "all files deleted since…" }).click();
     await tab.press("Preview");
     await tab.sees("Restore", tab.row("prices.csv"));
     const { lock } = await ci.call(acquireLock, { targets: [{ path: "web/prices.csv" }], ttl: { seconds: 300n } });
@@ -241,7 +240,7 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     await tab.sees("let it use Safefile", page.getByRole("article").filter({ hasText: "runbook.md" }));
     await tab.inspect("incidents", "light");
     await tab.follow("Audit");
-    await page.getByLabel("Path").fill("/config/features.json");
+    await page.getByLabel("Path", { exact: true }).fill("/config/features.json");
     await tab.press("Search");
     await tab.row("BreakLock").first().waitFor({ state: "detached" });
     await tab.row(/RollbackFile.*features.json.*token:ops/).waitFor();

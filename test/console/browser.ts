@@ -6,6 +6,7 @@ import type { TestContext } from "node:test";
 import axe from "axe-core";
 import { chromium, type Locator, type Page } from "playwright-core";
 import type { Cleanup } from "../support/cleanup.js";
+import { fieldNamesIn } from "./api-names.js";
 
 export const CHROMIUM = (process.env.PATH ?? "")
   .split(":")
@@ -69,8 +70,8 @@ export class Tab {
   }
 
   /**
-   * Makes subtests that fail on any of `faults`, and that tell what the page showed when they fail. Each step begins
-   * where the last one ended, so the first failure ends the parent test, too.
+   * Makes subtests that fail on any of `faults` and on a field name of the API in their last page, and that tell what the
+   * page showed when they fail. Each step begins where the last one ended, so the first failure ends the parent test, too.
    */
   stepsOf(parent: TestContext): (name: string, act: () => Promise<void>) => Promise<void> {
     return async (name, act) => {
@@ -79,6 +80,7 @@ export class Tab {
         try {
           await act();
           assert.deepEqual(this.faults.splice(0), []);
+          assert.deepEqual(fieldNamesIn(await this.page.locator("body").ariaSnapshot()), []);
           failure = undefined;
         } catch (error) {
           failure = error;

@@ -1,10 +1,4 @@
-import {
-  type GetReportResponse,
-  type ReplicaReport,
-  ReplicaState,
-  type ResultSummary,
-  type VolumeReport,
-} from "#gen/admin_service_pb.js";
+import { type GetReportResponse, ReplicaState, type ResultSummary, type VolumeReport } from "#gen/admin_service_pb.js";
 import { admin } from "../data/api.js";
 import { useQuery } from "../data/query.js";
 import { type Arguments, linkTo } from "../data/route.js";
@@ -63,7 +57,7 @@ export function Cluster({ args }: { args: Arguments }) {
             <MirrorCard />
             <Charts report={report} />
             <Callers report={report} />
-            <Replicas replicas={report.replicas} />
+            <Replicas report={report} />
             <div class="pair">
               <RedisServers report={report} />
               {report.volume && <Volume volume={report.volume} />}
@@ -112,7 +106,7 @@ function Figures({ report: { activity, incidents, locksHeld, locksWaiting } }: {
   );
 }
 
-const Replicas = ({ replicas }: { replicas: readonly ReplicaReport[] }) => (
+const Replicas = ({ report: { replicas, availability } }: { report: GetReportResponse }) => (
   <Card title="Replicas">
     <Table
       rows={replicas}
@@ -126,8 +120,12 @@ const Replicas = ({ replicas }: { replicas: readonly ReplicaReport[] }) => (
             </small>
           </div>
         ),
-        State: ({ state, silent }) =>
-          silent ? <Badge tone="bad">Silent</Badge> : <Badge tone={TONES[state]}>{words(ReplicaState[state])}</Badge>,
+        State: ({ state, silent, incarnation }) => {
+          if (silent) return <Badge tone="bad">Silent</Badge>;
+          const isMissed = availability?.outages.some((outage) => outage.incarnation === incarnation);
+          if (state === ReplicaState.DEAD && !isMissed) return <Badge>Replaced or given up</Badge>;
+          return <Badge tone={TONES[state]}>{words(ReplicaState[state])}</Badge>;
+        },
         Started: (replica) => <Time at={replica.startTime} />,
         "Calls/s": (replica) => rounded(replica.callsPerSecond),
         Success: (replica) => percent(replica.activity?.calls?.successRate),

@@ -39,7 +39,10 @@ export function MirrorCard() {
             <Facts mirror={mirror} />
           ) : (
             <p class="padded muted">
-              This replica keeps no second copy of the history. The setting <code>mirrorUrl</code> turns that on.
+              This replica keeps no second copy of the history. To get one, add a line such as{" "}
+              <code>mirrorUrl: file:///mnt/backup/safefile</code> (a directory on another disk) or{" "}
+              <code>mirrorUrl: s3://BUCKET/PREFIX</code> to <code>safefile.yaml</code> of each replica, and restart
+              them.
             </p>
           )
         }

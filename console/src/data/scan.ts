@@ -5,6 +5,8 @@ export interface Scan<Found> {
   /** What has arrived so far. It is a whole answer only when `isDone`. */
   readonly found: Found;
   readonly isDone: boolean;
+  /** When it began. Later changes may be missing from `found`. */
+  readonly startMs: number;
   readonly error?: unknown;
   restart(): void;
 }
@@ -17,14 +19,15 @@ export function useScan<Found>(
   begin: () => Found,
   read: (found: Found, signal: AbortSignal, show: () => void) => Promise<void>,
 ): Scan<Found> {
-  const [state, setState] = useState<Omit<Scan<Found>, "restart">>(() => ({ found: begin(), isDone: false }));
+  const fresh = () => ({ found: begin(), isDone: false, startMs: Date.now() });
+  const [state, setState] = useState<Omit<Scan<Found>, "restart">>(fresh);
   const latest = useRef({ read, show: useRedraw() });
   latest.current.read = read;
   const { found } = state;
   useEffect(() => {
     const ended = new AbortController();
     const end = (result: { isDone: boolean; error?: unknown }): void => {
-      if (!ended.signal.aborted) setState((now) => (now.found === found ? { found, ...result } : now));
+      if (!ended.signal.aborted) setState((now) => (now.found === found ? { ...now, ...result } : now));
       // `read` may have stopped before the end of its stream.
       ended.abort();
     };
@@ -34,5 +37,5 @@ export function useScan<Found>(
     );
     return () => ended.abort();
   }, [found]);
-  return { ...state, restart: () => setState({ found: begin(), isDone: false }) };
+  return { ...state, restart: () => setState(fresh()) };
 }

@@ -66,7 +66,7 @@ function Present({ path, args }: { path: string; args: Arguments }) {
       <Loaded query={type}>
         {(found) => {
           if (found === "file") return <FileHistory path={path} args={args} />;
-          if (view === "protection") return <Protection path={path} />;
+          if (view === "protection") return <Protection path={path} started={args.capture} />;
           if (view === "sizes") return <Sizes key={tab} path={path} hasFiles={tab !== "directories"} />;
           if (found === "missing" && !view) return <Past path={path} args={args} />;
           if (found === "missing" || view === "operations")

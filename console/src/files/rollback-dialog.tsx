@@ -48,7 +48,9 @@ export function RollbackDialog({ path, source, onDone, onClose }: RollbackProps)
         ? files.copyFile({ path: basePath, revision, ...copy })
         : recovery.rollbackFile({ path, revision, keepTimes, options }));
       const kept = result?.backupRevision ? ` What it replaced is kept as revision ${result.backupRevision}.` : "";
-      onDone(`Revision ${revision} is back, as revision ${result?.revision?.revision}.${kept}`);
+      onDone(
+        `Revision ${revision}${basePath && ` of ${visible(basePath)}`} is back, as revision ${result?.revision?.revision}.${kept}`,
+      );
     } catch (error) {
       if (infoOf(error)?.reason !== "PRECONDITION_FAILED" && !hasCode(error, Code.AlreadyExists)) throw error;
       setAttempt(attempt + 1);

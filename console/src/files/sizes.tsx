@@ -5,7 +5,7 @@ import { linkTo } from "../data/route.js";
 import { useScan } from "../data/scan.js";
 import { bytes, count, counted, nameOf } from "../parts/format.js";
 import { Card, Figure, Tabs } from "../parts/layout.js";
-import { Notice, Scanning } from "../parts/status.js";
+import { Notice, ScanAge, Scanning } from "../parts/status.js";
 import { Table } from "../parts/table.js";
 import { PathLink } from "../parts/text.js";
 import { Entry } from "./entries.js";
@@ -80,6 +80,7 @@ export function Sizes({ path, hasFiles }: { path: string; hasFiles: boolean }) {
         </Notice>
       )}
       <Card title="Largest first" actions={tabs}>
+        <ScanAge scan={scan} />
         <Scanning scan={scan}>Measuring the tree…</Scanning>
         {scan.isDone && rowCount > ROWS_MAX && (
           <Notice tone="info">

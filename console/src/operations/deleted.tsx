@@ -1,14 +1,18 @@
 import { Code } from "@connectrpc/connect";
+import { useState } from "preact/hooks";
 import { FileType, type Revision } from "#gen/common_pb.js";
+import { useAction } from "../data/action.js";
 import { hasCode, past } from "../data/api.js";
 import { linkTo } from "../data/route.js";
 import { useScan } from "../data/scan.js";
 import { authorOf } from "../files/revision.js";
+import { RollbackDialog } from "../files/rollback-dialog.js";
 import { Filtered, GROUP_ROWS_MAX, groupOf, type Searchable } from "../parts/filtered.js";
-import { moment, msOf, nameOf } from "../parts/format.js";
+import { moment, msOf, nameOf, visible } from "../parts/format.js";
 import { searchKey } from "../parts/names.js";
-import { Scanning } from "../parts/status.js";
+import { Notice, Problem, ScanAge, Scanning } from "../parts/status.js";
 import { PathLink } from "../parts/text.js";
+import { deletionOf } from "../past/last-state.js";
 
 /** Nobody knows when another program has acted until a capture finds it, so that counts as the latest. */
 const NOT_CAPTURED = Number.MAX_SAFE_INTEGER;
@@ -33,11 +37,41 @@ function topmostIn(directories: ReadonlySet<string>, path: string): string | und
   return names.map((_, at) => names.slice(0, at).join("/")).find((each) => directories.has(each));
 }
 
-/** The page of a deleted directory knows whether one point brings back all of it. */
-function WayBack({ tree, row: { path, timeMs, directory } }: { tree: string; row: Row }) {
-  if (directory !== undefined) return <PathLink path={directory} text={`${nameOf(directory)} as it last was…`} />;
-  if (timeMs === NOT_CAPTURED) return <a href={linkTo("files", { path })}>its revisions…</a>;
-  return <a href={linkTo("restores", { view: "new", path: tree, at: timeMs - 1 })}>the tree before this…</a>;
+type Source = Pick<Revision, "path" | "revision" | "unsteady">;
+
+/** Brings back one file, and nothing else. The page of a deleted directory knows how to bring back all of that. */
+function WayBack({ tree, row, onChosen }: { tree: string; row: Row; onChosen(source: Source): void }) {
+  const { path, timeMs, directory } = row;
+  const action = useAction(async () => {
+    const { file, soundRevision } = (await deletionOf(path)) ?? {};
+    if (!file?.last) throw new Error("The file is back already, or no content of it is kept.");
+    onChosen(soundRevision ? { path, revision: soundRevision, unsteady: false } : { ...file.last, path });
+  });
+  return (
+    <div>
+      <button
+        type="button"
+        class="link"
+        aria-label={`Bring back ${visible(path)}`}
+        aria-busy={action.isBusy}
+        onClick={action.run}
+      >
+        Bring back…
+      </button>
+      <small>
+        {directory !== undefined ? (
+          <PathLink path={directory} text={`${nameOf(directory)} as it last was…`} />
+        ) : (
+          timeMs !== NOT_CAPTURED && (
+            <a href={linkTo("restores", { view: "new", path: tree, at: timeMs - 1, way: "missing" })}>
+              all files deleted since…
+            </a>
+          )
+        )}
+      </small>
+      <Problem error={action.error} />
+    </div>
+  );
 }
 
 /** The files of a tree that are gone, the latest first. */
@@ -62,9 +96,20 @@ export function Deleted({ path }: { path: string }) {
       } while (pageToken);
     },
   );
+  const [source, setSource] = useState<Source>();
+  const [news, setNews] = useState("");
+  const onRestored = (sentence: string): void => {
+    setNews(`${visible(source?.path ?? "")}: ${sentence}`);
+    setSource(undefined);
+    scan.restart();
+  };
   if (hasCode(scan.error, Code.NotFound)) return <p class="empty">History knows of nothing here.</p>;
   return (
     <>
+      {news && <Notice tone="good">{news}</Notice>}
+      {source && (
+        <RollbackDialog path={source.path} source={source} onDone={onRestored} onClose={() => setSource(undefined)} />
+      )}
       <Scanning scan={scan}>Searching the tree. Later deletions may follow…</Scanning>
       <Filtered
         groups={[scan.found]}
@@ -74,11 +119,12 @@ export function Deleted({ path }: { path: string }) {
           When: ({ timeMs }) => (
             <span class="muted">{timeMs === NOT_CAPTURED ? "Not captured yet" : moment(timeMs)}</span>
           ),
-          "Way back": (row) => <WayBack tree={path} row={row} />,
+          "Way back": (row) => <WayBack tree={path} row={row} onChosen={setSource} />,
         }}
         right={["When", "Way back"]}
         empty={scan.isDone ? "No file is gone." : "Nothing so far."}
       />
+      <ScanAge scan={scan} />
     </>
   );
 }

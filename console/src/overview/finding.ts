@@ -3,6 +3,7 @@ import type { ComponentChildren } from "preact";
 import { VerdictLevel } from "#gen/capture_service_pb.js";
 import type { Query } from "../data/query.js";
 import { visible } from "../parts/format.js";
+import { inConsoleTerms } from "../parts/terms.js";
 
 /** One line of the first page. */
 export interface Finding {
@@ -13,6 +14,6 @@ export interface Finding {
 /** An old answer, or one from before a failure, may no longer be true, so it does not count. */
 export function findingsOf<T>({ data, error, isStale }: Query<T>, found: (data: T) => Finding[]): Finding[] {
   if (!error && !isStale && data !== undefined) return found(data);
-  const text = error ? `Not known: ${visible(ConnectError.from(error).rawMessage)}` : "Asking…";
+  const text = error ? `Not known: ${inConsoleTerms(visible(ConnectError.from(error).rawMessage))}` : "Asking…";
   return [{ level: VerdictLevel.UNKNOWN, text }];
 }

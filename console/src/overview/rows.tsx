@@ -1,8 +1,10 @@
 import { CircleAlert, CircleCheck, CircleDashed, Info } from "lucide-preact";
 import { type Verdict, type VerdictFinding, VerdictLevel, VerdictTopic } from "#gen/capture_service_pb.js";
 import { linkTo } from "../data/route.js";
+import { useSession } from "../data/session.js";
 import { findingOf, linkToAlarm } from "../incidents/alarm.js";
 import { PathLink, Sentence, Time } from "../parts/text.js";
+import { scheduleCommand } from "../protection/schedule-command.js";
 import type { Finding } from "./finding.js";
 
 const UNKNOWN = { Icon: CircleDashed, tone: "plain" } as const;
@@ -63,7 +65,9 @@ function textOf(finding: VerdictFinding) {
       {isNamed && ": "}
       <Sentence text={sentence} />
       {needsSchedule && (
-        <Sentence text="For files that other programs write, run `safefile capture --every 10min --keep-daily 7`." />
+        <>
+          For files that other programs write, run <code>{scheduleCommand(path ?? "")}</code>.
+        </>
       )}
       {linkOf(finding)}
     </>
@@ -74,9 +78,13 @@ function linkOf({ topic, level, path }: VerdictFinding) {
   if (level === VerdictLevel.SAFE || level === VerdictLevel.NOTE || level === VerdictLevel.UNKNOWN) return null;
   if (topic === VerdictTopic.FILES) return <a href={linkTo("files", { path, view: "protection" })}>See which</a>;
   if (topic === VerdictTopic.INCIDENTS) return <a href={linkTo("incidents", { only: "open" })}>See them</a>;
-  const isOfCluster = topic === VerdictTopic.CLUSTER || topic === VerdictTopic.MIRROR;
-  return isOfCluster ? <a href={linkTo("cluster")}>See the cluster</a> : null;
+  if (topic === VerdictTopic.MIRROR) return <MirrorLink />;
+  return topic === VerdictTopic.CLUSTER ? <a href={linkTo("cluster")}>See the cluster</a> : null;
 }
+
+const MirrorLink = () => (
+  <a href={linkTo("cluster")}>{useSession().hasMirror ? "See the cluster" : "See how to set one up"}</a>
+);
 
 export const Rows = ({ rows }: { rows: Record<string, Finding[]> }) => (
   <dl class="findings">

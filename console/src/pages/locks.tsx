@@ -148,12 +148,14 @@ function Targets({ lock: { targets, targetsLeftOut } }: { lock: Lock }) {
   );
 }
 
-function BreakDialog({ lock: { lockId, owner }, onClose }: { lock: Lock; onClose(): void }) {
+function BreakDialog({ lock, onClose }: { lock: Lock; onClose(): void }) {
+  const { lockId, owner } = lock;
   const [reason, setReason] = useState("");
-  const action = useAction((requestId) => locks.breakLock({ lockId, reason, requestId }).then(onClose));
+  const action = useAction((requestId) => locks.breakLock({ lockId, reason: reason.trim(), requestId }).then(onClose));
   const title = `Break the lock of ${callerName(owner?.name || owner?.identity || "")}?`;
   return (
-    <Dialog title={title} verb="Break the lock" action={action} onClose={onClose}>
+    <Dialog title={title} verb="Break the lock" action={action} isReady={reason.trim() !== ""} onClose={onClose}>
+      <Targets lock={lock} />
       <p class="muted">
         Its holder can change nothing more under it. Safefile records an incident with your name and reason.
       </p>

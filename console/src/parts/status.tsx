@@ -7,6 +7,7 @@ import type { Query } from "../data/query.js";
 import type { Scan } from "../data/scan.js";
 import { useSession } from "../data/session.js";
 import type { Stream } from "../data/stream.js";
+import { moment } from "./format.js";
 import { Badge, Sentence, type Tone } from "./text.js";
 
 export function Notice({ tone, children }: { tone: Tone; children: ComponentChildren }) {
@@ -76,6 +77,17 @@ export function Scanning({ scan, children }: { scan: Scan<unknown>; children: Co
     </p>
   );
 }
+
+/** The age of what a scan of the live tree has found. */
+export const ScanAge = ({ scan }: { scan: Scan<unknown> }) =>
+  scan.isDone ? (
+    <p class="more">
+      As of {moment(scan.startMs)}
+      <button type="button" onClick={scan.restart}>
+        Look again
+      </button>
+    </p>
+  ) : null;
 
 const STATES = {
   connecting: "Connecting",

@@ -1,11 +1,12 @@
 import type { DeletionSummary } from "#gen/history_service_pb.js";
 import { useAction } from "../data/action.js";
+import { recovery, unlessNotFound } from "../data/api.js";
 import { useQuery } from "../data/query.js";
 import { linkTo } from "../data/route.js";
 import { counted, moment, msOf } from "../parts/format.js";
 import { ActionProblem, Notice, Problem } from "../parts/status.js";
+import { PathLink } from "../parts/text.js";
 import { preview } from "../restores/plan.js";
-import { restOf } from "../restores/rest.js";
 import { deletionOf } from "./last-state.js";
 
 /** Says that nothing is at a path, and leads back to the directory that was there. */
@@ -22,7 +23,20 @@ export function Gone({ path }: { path: string }) {
 
 export function DeletedDirectory({ path, deletion }: { path: string; deletion: DeletionSummary }) {
   const point = { case: "asOfTime", value: deletion.restoreTime! } as const;
-  const action = useAction(() => preview({ path, point }, restOf(deletion)));
+  const action = useAction(() => preview({ path, point, undelete: true }));
+  const last = useQuery(path, async (signal) => ({
+    movedTo: (await recovery.listRevisions({ path, pageSize: 1 }, { signal }).catch(unlessNotFound))?.revisions[0]
+      ?.movedTo,
+  }));
+  if (!last.data && !last.error) return null;
+  const movedTo = last.data?.movedTo;
+  if (movedTo)
+    return (
+      <Notice tone="info">
+        This directory was moved to {movedTo.path ? <PathLink path={movedTo.path} /> : "a path that you may not read"}.
+        To move it back, undo that under <a href={linkTo("files", { path, view: "operations" })}>Operations</a>.
+      </Notice>
+    );
   return (
     <Notice tone="warn">
       <p>

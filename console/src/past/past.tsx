@@ -12,7 +12,8 @@ import { targetOf, UNSTEADY } from "../files/revision.js";
 import { TreeHead } from "../files/tree-head.js";
 import { bytes, counted } from "../parts/format.js";
 import { Card, Tabs } from "../parts/layout.js";
-import { Loaded, Notice, Problem } from "../parts/status.js";
+import { isWithin } from "../parts/names.js";
+import { Loaded, Loading, Notice, Problem } from "../parts/status.js";
 import { Table } from "../parts/table.js";
 import { PathLink, Sentence } from "../parts/text.js";
 import { Differences } from "./differences.js";
@@ -31,6 +32,21 @@ type Offered = { readonly offered: Query<Offer[]> };
 export function Past({ path, args }: { path: string; args: Arguments }) {
   const offered = useOffers(path);
   const point = pointIn(args);
+  if (point?.snapshot && !offered.data && !offered.error) return <Loading />;
+  // The way up from the tree of a snapshot leads to directories that the snapshot does not have.
+  const below = offered.data?.find(
+    (each) => point?.snapshot && each.point.snapshot === point.snapshot && !isWithin(path, each.tree),
+  );
+  if (below)
+    return (
+      <>
+        <Notice tone="info">
+          The snapshot has only <PathLink path={below.tree} args={{ view: "past", ...point }} />. This is what the
+          history knows of its time.
+        </Notice>
+        <At key={below.timeMs} path={path} point={{ at: String(below.timeMs) }} args={args} offered={offered} />
+      </>
+    );
   if (point) return <At key={JSON.stringify(point)} path={path} point={point} args={args} offered={offered} />;
   return <Latest path={path} args={args} offered={offered} />;
 }

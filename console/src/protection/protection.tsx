@@ -15,6 +15,7 @@ import {
 import { FileType } from "#gen/common_pb.js";
 import { captures } from "../data/api.js";
 import { useQuery } from "../data/query.js";
+import { linkTo, remember } from "../data/route.js";
 import { useScan } from "../data/scan.js";
 import { Entry } from "../files/entries.js";
 import { Unsteady } from "../files/revision.js";
@@ -26,6 +27,7 @@ import { Notice, Problem, Scanning } from "../parts/status.js";
 import { Table } from "../parts/table.js";
 import { Badge, PathLink, Sentence, Time, type Tone } from "../parts/text.js";
 import { CaptureDialog, CaptureJob } from "./capture.js";
+import { scheduleCommand } from "./schedule-command.js";
 import { ENTRIES_MAX, isBare, noStatus, readStatus, type TreeStatus } from "./tree-status.js";
 
 /** In the order of the list: a loss comes first. */
@@ -49,7 +51,7 @@ const excludeText = (exclude: readonly string[]): string =>
   );
 
 /** What no revision holds: entries without history, and what other programs have changed or deleted. */
-export function Protection({ path }: { path: string }) {
+export function Protection({ path, started = "" }: { path: string; started?: string | undefined }) {
   const scan = useScan(noStatus, (found, signal, show) => readStatus(path, found, signal, show));
   const schedules = useQuery(
     path,
@@ -58,7 +60,7 @@ export function Protection({ path }: { path: string }) {
     30_000,
   );
   const [isAsking, setIsAsking] = useState(false);
-  const [captureId, setCaptureId] = useState("");
+  const [captureId, setCaptureId] = useState(started);
   const [warnings, setWarnings] = useState<readonly string[]>([]);
   const { counts, problems } = scan.found;
   const groups = [...STATES.keys()].map((state) => scan.found.entries.filter((entry) => entry.state === state));
@@ -78,6 +80,7 @@ export function Protection({ path }: { path: string }) {
     setWarnings(ofExcludes);
     setIsAsking(false);
     setCaptureId(id);
+    remember(linkTo("files", { path, view: "protection", capture: id }));
   };
   return (
     <>
@@ -124,7 +127,7 @@ export function Protection({ path }: { path: string }) {
       </Card>
       {problems.length > 0 && <Problems problems={problems} />}
       <Problem error={schedules.error} />
-      {schedules.data && <Schedules schedules={schedules.data} />}
+      {schedules.data && <Schedules tree={path} schedules={schedules.data} />}
       {isAsking && (
         <CaptureDialog path={path} room={counts?.room} onStarted={onStarted} onClose={() => setIsAsking(false)} />
       )}
@@ -197,7 +200,7 @@ const Problems = ({ problems }: { problems: readonly CaptureProblem[] }) => (
   </Card>
 );
 
-const Schedules = ({ schedules }: { schedules: readonly CaptureSchedule[] }) => (
+const Schedules = ({ tree, schedules }: { tree: string; schedules: readonly CaptureSchedule[] }) => (
   <Card title="Scheduled captures">
     <Table
       rows={schedules}
@@ -217,7 +220,7 @@ const Schedules = ({ schedules }: { schedules: readonly CaptureSchedule[] }) => 
           return state ? <Badge tone={tone}>{words(CaptureState[state])}</Badge> : <Badge>Not begun</Badge>;
         },
       }}
-      empty="You see none for this tree. An administrator sets one with “safefile capture --every 10min --keep-daily 7”."
+      empty={`You see none for this tree. An administrator sets one with “${scheduleCommand(tree)}”.`}
     />
   </Card>
 );

@@ -5,14 +5,14 @@ import { go, linkTo } from "../data/route.js";
 
 type Wanted = Exclude<MessageInitShape<typeof StartRestoreRequestSchema>, { $typeName: string }>;
 
-/** Starts a job, and goes to its page. `rest` is from `restOf`. */
-export async function start(wanted: Wanted, rest = ""): Promise<void> {
-  go(linkTo("restores", { id: (await recovery.startRestore(wanted)).restoreId, rest }));
+/** Starts a job, and goes to its page. */
+export async function start(wanted: Wanted): Promise<void> {
+  go(linkTo("restores", { id: (await recovery.startRestore(wanted)).restoreId }));
 }
 
 /** Each way back begins with a preview, and keeps modification times unless it is told otherwise. */
-export const preview = (wanted: Wanted, rest = ""): Promise<void> =>
-  start({ tree: true, keepTimes: true, ...wanted, dryRun: true }, rest);
+export const preview = (wanted: Wanted): Promise<void> =>
+  start({ tree: true, keepTimes: true, ...wanted, dryRun: true });
 
 /** A job that applies a preview names only that one. This gives it the preview's point, while the preview is kept. */
 export async function withPoint(restore: Restore, known: readonly Restore[], signal: AbortSignal): Promise<Restore> {

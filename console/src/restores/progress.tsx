@@ -13,9 +13,13 @@ export function Progress({ progress, isPreview }: { progress: RestoreProgress; i
     <>
       {!isOver && (
         <div class="card padded">
-          <progress aria-label="Progress" max={Number(filesTotal)} value={Number(filesDone)} />
+          {/* Without a value, the bar shows only that work goes on. */}
+          <progress
+            key={filesTotal > 0n}
+            aria-label="Progress"
+            {...(filesTotal > 0n && { max: Number(filesTotal), value: Number(filesProcessed) })}
+          />
           <Stage progress={progress} />
-          {filesProcessed > filesDone && ` · ${count(filesProcessed - filesDone)} more are being prepared`}
           {remainingDuration && ` · about ${duration(durationMs(remainingDuration))} left`}
           <small>{visible(progress.currentPath)}</small>
         </div>
@@ -35,7 +39,7 @@ export function Progress({ progress, isPreview }: { progress: RestoreProgress; i
 }
 
 function Stage({ progress }: { progress: RestoreProgress }) {
-  const { filesExamined, filesDone, filesTotal, bytesDone, bytesTotal } = progress;
+  const { filesExamined, filesProcessed, filesTotal, bytesProcessed, bytesTotal } = progress;
   if (progress.waitingForLock)
     return (
       <>
@@ -43,5 +47,7 @@ function Stage({ progress }: { progress: RestoreProgress }) {
       </>
     );
   if (progress.counting) return <>Selecting files: {count(filesExamined)} examined</>;
-  return <>{`${count(filesDone)} of ${counted(filesTotal, "path")} · ${bytes(bytesDone)} of ${bytes(bytesTotal)}`}</>;
+  return (
+    <>{`${count(filesProcessed)} of ${counted(filesTotal, "path")} · ${bytes(bytesProcessed)} of ${bytes(bytesTotal)}`}</>
+  );
 }

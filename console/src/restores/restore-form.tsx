@@ -8,12 +8,11 @@ import { useSession } from "../data/session.js";
 import { PageHead } from "../parts/layout.js";
 import { Loading, Notice, Problem } from "../parts/status.js";
 import { DeletedEarlier } from "../past/gone.js";
-import { type LastState, lastStateOf } from "../past/last-state.js";
+import { lastStateOf } from "../past/last-state.js";
 import { anHourAgo, type PointArguments, PointFields, pointIn, toPoint, useOffers } from "../past/point.js";
 import { KeepTimes } from "./keep-times.js";
 import { plainPath } from "./plain-path.js";
 import { preview } from "./plan.js";
-import { restOf } from "./rest.js";
 
 const WAYS = {
   replace: ["Bring back changed and deleted files", "Files that were created since then stay."],
@@ -56,25 +55,19 @@ export function RestoreForm({ args }: { args: Arguments }) {
     // A link from another page has the exact path.
     const tree = path === args.path ? typedPath(path) : plainPath("Directory", path);
     const isSettled = settled === tree && (proposal.data || proposal.error);
-    const last: LastState = chosen
-      ? { point: chosen }
-      : isSettled
-        ? { point: point!, deletion }
-        : await lastStateOf(tree, all.data ?? []);
+    const wanted = chosen ?? (isSettled ? point! : (await lastStateOf(tree, all.data ?? [])).point);
     const options = { way, target, times: keepTimes ? "" : "new", room: makeRoom ? "make" : "" };
     remember(linkTo("restores", { view: "new", path, ...chosen, ...options }));
-    await preview(
-      {
-        path: tree,
-        point: asOf(last.point),
-        overwritePolicy: way === "missing" ? OverwritePolicy.NEVER : OverwritePolicy.ALWAYS,
-        deleteExtra: way === "exact",
-        targetPath,
-        keepTimes,
-        makeRoom: makeRoom && mayMakeRoom,
-      },
-      restOf(last.deletion),
-    );
+    await preview({
+      path: tree,
+      undelete: true,
+      point: asOf(wanted),
+      overwritePolicy: way === "missing" ? OverwritePolicy.NEVER : OverwritePolicy.ALWAYS,
+      deleteExtra: way === "exact",
+      targetPath,
+      keepTimes,
+      makeRoom: makeRoom && mayMakeRoom,
+    });
   });
   return (
     <>

@@ -25,9 +25,8 @@ import { Badge, PathLink, Sentence, type Tone } from "../parts/text.js";
 import { Caveats } from "./caveats.js";
 import { preview, start, withPoint } from "./plan.js";
 import { Progress } from "./progress.js";
-import { Rest } from "./rest.js";
 import { ConfirmDrops, Dropped, type Drops, DropWarning, noDrops, noteDrops, Room } from "./room.js";
-import { hasEnded, isThrough, Point, State, titleOf } from "./summary.js";
+import { hasEnded, Point, State, titleOf } from "./summary.js";
 import { UndoLimit } from "./undo-limit.js";
 import { Unfinished } from "./unfinished.js";
 
@@ -35,10 +34,12 @@ const REPLACED = "replaced";
 const NARROWED = "narrowed";
 const RESTORED_NARROWED = "restored and narrowed";
 const OPENED = "opened";
+const PARTIAL = "partial";
 
 /** A change of who can read an entry is listed apart, so that it is not lost among the other changes. */
-function actionOf({ action, replaces, narrowed, opened }: RestoreItem) {
+function actionOf({ action, replaces, narrowed, opened, partial }: RestoreItem) {
   if (action === RestoreAction.FAILED || action === RestoreAction.LEFT) return action;
+  if (partial) return PARTIAL;
   if (narrowed) return action === RestoreAction.KEPT ? NARROWED : RESTORED_NARROWED;
   return opened ? OPENED : replaces ? REPLACED : action;
 }
@@ -47,6 +48,7 @@ function actionOf({ action, replaces, narrowed, opened }: RestoreItem) {
 const ACTIONS = new Map<ReturnType<typeof actionOf>, { done: string; planned: string; tone: Tone }>([
   [RestoreAction.FAILED, { done: "Failed", planned: "Would fail", tone: "bad" }],
   [RestoreAction.LEFT, { done: "Left alone", planned: "Leave alone", tone: "warn" }],
+  [PARTIAL, { done: "Undone in part", planned: "Undo in part", tone: "warn" }],
   [OPENED, { done: "Opened", planned: "Open", tone: "warn" }],
   [NARROWED, { done: "Narrowed", planned: "Narrow", tone: "warn" }],
   [RESTORED_NARROWED, { done: "Restored and narrowed", planned: "Restore and narrow", tone: "warn" }],
@@ -64,19 +66,19 @@ interface Seen {
 }
 
 /** A restore or its preview, while it runs and afterwards. */
-export function RestoreJob({ restoreId, rest }: { restoreId: string; rest: string }) {
+export function RestoreJob({ restoreId }: { restoreId: string }) {
   const query = useQuery(restoreId, async (signal) =>
     withPoint((await recovery.getRestore({ restoreId }, { signal })).restore!, [], signal),
   );
   return (
     <>
       {!query.data && <PageHead title="Restore" />}
-      <Loaded query={query}>{(restore) => <Job started={restore} rest={rest} onEnd={query.reload} />}</Loaded>
+      <Loaded query={query}>{(restore) => <Job started={restore} onEnd={query.reload} />}</Loaded>
     </>
   );
 }
 
-function Job({ started, rest, onEnd }: { started: Restore; rest: string; onEnd(): void }) {
+function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
   const { restoreId, request, identity, appliedRestoreId, takeovers } = started;
   const isPreview = request?.dryRun ?? false;
   const [seen] = useState<Seen>(() => ({
@@ -101,7 +103,7 @@ function Job({ started, rest, onEnd }: { started: Restore; rest: string; onEnd()
   );
   const restore = { ...started, progress: seen.progress ?? started.progress };
   const isComplete = stream.state === "ended";
-  const step = nextStep(restore, rest);
+  const step = nextStep(restore);
   const isRunning = !hasEnded(restore.progress?.state);
   // Each has its own error: that of Cancel means nothing once the job has ended.
   const cancel = useAction(async () => void (await recovery.cancelRestore({ restoreId })));
@@ -140,12 +142,10 @@ function Job({ started, rest, onEnd }: { started: Restore; rest: string; onEnd()
         {` · by ${callerName(identity)}`}
         {takeovers > 0 && ` · taken over by another replica${takeovers > 1 ? ` ${takeovers} times` : ""}`}
       </PageHead>
-      <ActionProblem action={action} />
+      {/* If the answer to Apply was lost and the job has begun, the button is gone, and a notice leads to the job. */}
+      {button && <ActionProblem action={action} />}
       <Problem error={stream.error} />
-      <Unfinished restore={restore} rest={rest} />
-      {request && !appliedRestoreId && (
-        <Rest request={request} rest={rest} isDue={isThrough(restore) && !step?.isChange} />
-      )}
+      <Unfinished restore={restore} onRefused={onEnd} />
       {asks && restore.progress && <DropWarning planId={restoreId} progress={restore.progress} />}
       {started.warnings.map((warning) => (
         <Notice key={warning} tone="warn">
@@ -154,8 +154,7 @@ function Job({ started, rest, onEnd }: { started: Restore; rest: string; onEnd()
       ))}
       {appliedRestoreId && (
         <Notice tone="info">
-          This preview was applied.{" "}
-          <a href={linkTo("restores", { id: appliedRestoreId, rest })}>See what that job did</a>.
+          This preview was applied. <a href={linkTo("restores", { id: appliedRestoreId })}>See what that job did</a>.
         </Notice>
       )}
       {isPreview && step && (
@@ -238,7 +237,7 @@ function AlarmLeft({ snapshot }: { snapshot: string }) {
 }
 
 /** A preview can be applied once, and a restore undone, again by a preview. */
-function nextStep({ restoreId, request, progress, appliedRestoreId }: Restore, rest: string) {
+function nextStep({ restoreId, request, progress, appliedRestoreId }: Restore) {
   if (!progress || !hasEnded(progress.state) || appliedRestoreId) return undefined;
   const changes = progress.filesRestored + progress.filesDeleted;
   if (changes === 0n || progress.room?.fits === false) return undefined;
@@ -250,6 +249,6 @@ function nextStep({ restoreId, request, progress, appliedRestoreId }: Restore, r
   return {
     text: `Apply ${counted(changes, "change")}`,
     isChange: true,
-    run: (requestId: string) => start({ requestId, point: { case: "planId", value: restoreId } }, rest),
+    run: (requestId: string) => start({ requestId, point: { case: "planId", value: restoreId } }),
   };
 }

@@ -13,7 +13,7 @@ import { Point, State, titleOf } from "./summary.js";
 import { UndoForm } from "./undo-form.js";
 
 export function Restores({ args }: { args: Arguments }) {
-  if (args.id) return <RestoreJob restoreId={args.id} rest={args.rest ?? ""} />;
+  if (args.id) return <RestoreJob restoreId={args.id} />;
   if (args.view === "undo") return <UndoForm args={args} />;
   return args.view === "new" ? <RestoreForm args={args} /> : <List />;
 }

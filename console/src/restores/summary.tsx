@@ -12,14 +12,15 @@ const TONES: Partial<Record<RestoreState, Tone>> = {
 export const hasEnded = (state = RestoreState.PENDING): boolean => state > RestoreState.RUNNING;
 
 /** Whether the job has gone through all its paths. */
-export const isThrough = ({ progress }: Restore): boolean =>
+const isThrough = ({ progress }: Restore): boolean =>
   progress?.state === RestoreState.SUCCEEDED || progress?.state === RestoreState.PARTIALLY_FAILED;
 
 export function State({ restore }: { restore: Restore }) {
-  const { request, progress, appliedRestoreId } = restore;
+  const { request, progress, appliedRestoreId, finishingRestoreId } = restore;
   const state = progress?.state ?? RestoreState.PENDING;
   if (progress?.waitingForLock) return <Badge tone="warn">Waits for a lock</Badge>;
   if (appliedRestoreId) return <Badge>Applied</Badge>;
+  if (finishingRestoreId) return <Badge>Continued by a later job</Badge>;
   if (isThrough(restore) && request?.dryRun)
     return progress?.filesFailed ? <Badge tone="warn">Previewed, with conflicts</Badge> : <Badge>Previewed</Badge>;
   if (isThrough(restore) && !progress?.filesFailed && !progress?.complete) return <Badge tone="warn">Incomplete</Badge>;

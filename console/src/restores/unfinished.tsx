@@ -1,32 +1,41 @@
 import { type Restore, RestoreState } from "#gen/recovery_service_pb.js";
 import { useAction } from "../data/action.js";
+import { linkTo } from "../data/route.js";
 import { ActionProblem, Notice } from "../parts/status.js";
 import { Sentence } from "../parts/text.js";
-import { preview } from "./plan.js";
-import { isThrough } from "./summary.js";
+import { start } from "./plan.js";
 
-/** What a job has not done, in the words of the service, and a new preview of the same request to do that. */
-export function Unfinished({ restore, rest }: { restore: Restore; rest: string }) {
-  const { request, progress } = restore;
-  const action = useAction(() => {
-    const { $typeName: _, ...same } = request!;
-    return preview({ ...same, requestId: "", unsavedPaths: [] }, rest);
-  });
-  if (!progress?.incompleteError) return null;
-  // An import has no point, and the point of a job whose preview has expired is not known.
-  const isRepeatable = request?.point.case !== undefined && request.point.case !== "planId";
-  const hasRest = !isThrough(restore) || (progress.filesFailed > 0n && !request?.dryRun);
+/** What a job has not done, and the way to finish it. The service keeps both. */
+export function Unfinished({ restore, onRefused }: { restore: Restore; onRefused(): void }) {
+  const { restoreId, request, progress, finishable, finishingRestoreId, appliedRestoreId } = restore;
+  const action = useAction(() =>
+    start({ point: { case: "finishId", value: restoreId }, dryRun: true }).catch((error: unknown) => {
+      // Another tab may have finished the job.
+      onRefused();
+      throw error;
+    }),
+  );
+  if (!progress?.incompleteError || appliedRestoreId) return null;
+  if (finishingRestoreId)
+    return (
+      <Notice tone="info">
+        This job did only a part, and a later one has taken up the rest.{" "}
+        <a href={linkTo("restores", { id: finishingRestoreId })}>See what that job did</a>.
+      </Notice>
+    );
   return (
     <Notice tone={progress.state === RestoreState.FAILED ? "bad" : "warn"}>
       <p>
         <Sentence text={progress.incompleteError.message} />
       </p>
-      {isRepeatable && hasRest && (
-        <button type="button" aria-busy={action.isBusy} onClick={action.run}>
-          {request.dryRun ? "Preview again" : "Finish…"}
-        </button>
+      {finishable && (
+        <>
+          <button type="button" aria-busy={action.isBusy} onClick={action.run}>
+            {request?.dryRun ? "Preview again" : "Finish…"}
+          </button>
+          <ActionProblem action={action} />
+        </>
       )}
-      <ActionProblem action={action} />
     </Notice>
   );
 }
