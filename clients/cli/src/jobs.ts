@@ -3,6 +3,7 @@
  * presents all three as one list of jobs.
  */
 
+import { shownState } from "./progress.js";
 import { SafefileError } from "@safefile/client";
 import { watchCapture } from "./capture/capture.js";
 import { cancelCapture, showCapture } from "./capture/jobs.js";
@@ -10,8 +11,8 @@ import { captureDocument } from "./capture/shown.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
-import { shownState } from "./progress.js";
-import { cancelRestore, restoreDocument, showRestore } from "./restore/jobs.js";
+import { finishLines } from "./restore/finish.js";
+import { cancelRestore, restoreDocument, showRestore, stateText } from "./restore/jobs.js";
 import { watchRestore } from "./restore/restore.js";
 import { cancelTreeJob, showTreeJob, treeJobDocument, watchTreeJob } from "./tree-jobs.js";
 
@@ -28,6 +29,8 @@ interface Listed {
   readonly done: bigint | undefined;
   readonly total: bigint | undefined;
   readonly remark: string;
+  /** Takes the place of the document's state in the text. */
+  readonly state?: string;
 }
 
 type OfJob = (context: CommandContext, jobId: string) => Promise<unknown>;
@@ -43,11 +46,17 @@ interface Kind {
 
 const KINDS: readonly Kind[] = [
   {
-    async *list({ client, signal }, activeOnly) {
+    async *list({ client, output, signal }, activeOnly) {
       for await (const job of client.restores({ activeOnly, signal })) {
         const document = { jobId: job.restoreId, ...restoreDocument(job) };
-        const remark = document.dryRun ? " (dry run)" : "";
-        yield { document, done: job.progress?.filesDone, total: job.progress?.filesTotal, remark };
+        const remark = [document.dryRun ? " (dry run)" : "", ...finishLines(output, job)].join("; ");
+        yield {
+          document,
+          done: job.progress?.filesDone,
+          total: job.progress?.filesTotal,
+          remark,
+          state: stateText(job),
+        };
       }
     },
     get: ({ client, signal }, id) => client.getRestore(id, { signal }),
@@ -110,10 +119,10 @@ export async function jobs(context: CommandContext, jobId: string | undefined, f
   }
 }
 
-function lineOf({ document, done = 0n, total = 0n, remark }: Listed): string {
+function lineOf({ document, done = 0n, total = 0n, remark, state = document.state ?? "" }: Listed): string {
   const { jobId, createTime, kind, path } = document;
   const counts = `${done}/${total}`.padStart(15);
-  return `${jobId}  ${createTime}  ${shownState(document).padEnd(16)}${counts}  ${kind} ${shownName(path || ".")}${remark}`;
+  return `${jobId}  ${createTime}  ${shownState({ ...document, state }).padEnd(16)}${counts}  ${kind} ${shownName(path || ".")}${remark}`;
 }
 
 /** `jobs watch JOB_ID` and `jobs cancel JOB_ID`. An id does not reveal the kind of job, so each kind is tried. */

@@ -13,7 +13,12 @@ export function Progress({ progress, isPreview }: { progress: RestoreProgress; i
     <>
       {!isOver && (
         <div class="card padded">
-          <progress aria-label="Progress" max={Number(filesTotal)} value={Number(filesProcessed)} />
+          {/* Without a value, the bar shows only that work goes on. */}
+          <progress
+            key={filesTotal > 0n}
+            aria-label="Progress"
+            {...(filesTotal > 0n && { max: Number(filesTotal), value: Number(filesProcessed) })}
+          />
           <Stage progress={progress} />
           {filesProcessed > filesDone && ` · ${count(filesProcessed - filesDone)} of them are not in place yet`}
           {remainingDuration && ` · about ${duration(durationMs(remainingDuration))} left`}

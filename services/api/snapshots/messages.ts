@@ -29,9 +29,9 @@ export async function suspectsFor({ alarms }: ApiDependencies, rights: Rights): 
 
 /** The fields of a snapshot's message that say what it covers, and since when. */
 export function toOutline(snapshot: Snapshot, rights: Rights, isSuspect?: IsSuspect) {
-  const { path, role, hasCapture, timeMs } = snapshot;
+  const { name, path, role, hasCapture, timeMs } = snapshot;
   const pathHidden = path !== "" && !rights.mayRead(path);
-  const shown = { path: pathHidden ? "" : path, pathHidden, createTime: timestampFromMs(timeMs) };
+  const shown = { name, path: pathHidden ? "" : path, pathHidden, createTime: timestampFromMs(timeMs) };
   const suspect = isSuspect?.(snapshot) ?? false;
   return { ...shown, suspect, role: role ? ROLES[role.is] : SnapshotRole.UNSPECIFIED, captured: hasCapture };
 }
@@ -42,12 +42,11 @@ export function toSnapshot(
   isSuspect?: IsSuspect,
   captures?: readonly CapturedTree[],
 ): MessageInitShape<typeof SnapshotSchema> {
-  const { id, name, path, expireMs, identity, exclude, leftOut, uncaptured } = snapshot;
+  const { id, path, expireMs, identity, exclude, leftOut, uncaptured } = snapshot;
   const { unsteadyDirectories: unsteady = [] } = snapshot;
   const mayReadAll = rights.mayReadAll(path);
   return {
     ...toOutline(snapshot, rights, isSuspect),
-    name,
     snapshotId: String(id),
     contentTime: timestampFromMs(contentTimeOf(snapshot, captures)),
     expireTime: expireMs === undefined ? undefined : timestampFromMs(expireMs),
