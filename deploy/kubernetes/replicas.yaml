@@ -93,7 +93,7 @@ metadata:
   name: safefile-replicas
 spec:
   clusterIP: None
-  # Stated, so that `kubectl apply` sets it back after an upgrade to a new format.
+  # Only an upgrade to a new format sets this to true, for a minute or two.
   publishNotReadyAddresses: false
   selector: { app.kubernetes.io/name: safefile }
   ports:

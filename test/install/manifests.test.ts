@@ -28,3 +28,11 @@ test("with the manual's variables for a mesh, the shipped pods serve only their 
   assert.deepEqual([config.front, config.tlsCertFile], ["xfcc", undefined]);
   assert.deepEqual([config.listen].flat(), ["127.0.0.1:7420"]);
 });
+
+test("the steps of an upgrade set the Service back themselves, since `kubectl apply` leaves what a manifest omits", () => {
+  const patches = read("docs/reference/upgrades.md").matchAll(/^kubectl patch .*"publishNotReadyAddresses":(\w+)/gm);
+  assert.deepEqual(
+    Array.from(patches, ([, value]) => value),
+    ["true", "false"],
+  );
+});
