@@ -202,13 +202,20 @@ export async function copyInto(
   const options = { isGoing, addWhole, keptIn, copyOf, count, throttle };
   const rebaser = new DeltaRebaser(new Layouts(packs, manifest), pack, options);
   const contentPacks = new Map<string, ContentPack>();
+  /** By the name of a content pack, whether the new pack has all contents that were in it. */
+  const isCarriedOver = new Map<string, boolean>();
   const parted = new Set<PackedChange>();
   const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
     // A loose content may stay in its object, unless its change was split in two above. Garbage collection keeps an
     // object only if it finds the change that uses it. It looks that change up by the original revision number, so it
     // could miss a half and delete the object.
     const object = wanted.gathers === false && !parted.has(of) && objectOf(of[which]);
-    return object ? pack.leave(content, object) : await rebaser.add(idOf(of.record, which), content, of[which]);
+    if (object) return pack.leave(content, object);
+    const lostBefore = found.lost;
+    const added = await rebaser.add(idOf(of.record, which), content, of[which]);
+    const name = contentPackOf(of[which])?.name;
+    if (name) isCarriedOver.set(name, found.lost === lostBefore && isCarriedOver.get(name) !== false);
+    return added;
   };
   for (const path of [...paths.keys()].sort()) {
     const held = paths.get(path)!.map((each) => ("decode" in each ? each.decode() : each));
@@ -248,12 +255,15 @@ export async function copyInto(
   // stay indefinitely.
   const left = manifest.packs.filter((each) => names.has(each.name) && !plan?.covers(manifest, each));
   pack.expired = sumOf([...left.map((each) => each.expired), wanted.deferred]);
-  // What a repair has given up may read again later, so its content packs stay with the damaged pack (I19).
+  // What a repair has given up may read again later, so its content packs stay with the damaged pack (I19). Those
+  // whose contents were repaired are of no further use.
   for (const source of isNewlyLost ? sources : [])
     for await (const each of packs.contentPacks(source, { onDamage: () => undefined }))
       contentPacks.set(each.name, each);
-  const unreferenced = pack.unreferenced(contentPacks.values());
-  if (!isNewlyLost) await pack.release(unreferenced);
-  const damaged = isNewlyLost ? [...sources, ...unreferenced].map(({ name }) => placeOfPack(name)) : [];
+  const { kept = [], released = [] } = Object.groupBy(pack.unreferenced(contentPacks.values()), ({ name }) =>
+    isNewlyLost && !isCarriedOver.get(name) ? "kept" : "released",
+  );
+  await pack.release(released);
+  const damaged = isNewlyLost ? [...sources, ...kept].map(({ name }) => placeOfPack(name)) : [];
   return { found, damaged };
 }

@@ -1,6 +1,6 @@
 /** A damaged content pack is found, is repaired where a copy exists, and costs only its own revisions. */
 import assert from "node:assert/strict";
-import { copyFileSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { type TestContext, test } from "node:test";
 import { storeBytesOf } from "../../../services/history/usage.js";
@@ -76,6 +76,19 @@ test("a content pack without a copy stays when it is given up, and serves again 
     [["hit", true]],
   );
   assert((await revisionOf(core, "hit", 1)).equals(noise("hit", SIZE_BYTES)));
+});
+
+test("a content pack that was repaired goes, although another one of its pack is given up", async (t) => {
+  const { core, hit, other } = await filled(t, "history/contents/*/*");
+  await core.write("hit", "later");
+  for (const file of [hit, other]) flip(file, SIZE_BYTES / 2);
+  assert.deepEqual((await findingsOf(core)).map(({ path, repaired }) => [path, repaired]).sort(), [
+    ["hit", false],
+    ["other", true],
+  ]);
+  await pack(core);
+  assert.deepEqual([existsSync(hit), existsSync(other)], [true, false]);
+  assert((await revisionOf(core, "other", 1)).equals(noise("other", SIZE_BYTES)));
 });
 
 for (const pattern of ["objects/*/*", "history/contents/*/*"] as const)
