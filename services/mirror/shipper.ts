@@ -144,7 +144,7 @@ export class Shipper {
   async send(file: MirrorFile, signal: AbortSignal, onSent: (sizeBytes: number) => void = () => undefined) {
     const { volume, store, sealer } = this.dependencies;
     const own = this.counted(readOwn(volume, sealer.keys, file), onSent);
-    await store.put(file.key, file.isObject ? sealed(sealer, file.key, own) : own, signal);
+    await store.put(file.key, file.isObject ? sealed(sealer, file.key, own) : own, signal, file.sizeBytes);
     await this.holdings.arrived(file.key, signal);
   }
 

@@ -23,7 +23,7 @@ const etagOf = ({ bytes }: FakeObject): string => `"${hash("md5", bytes)}"`;
 export class FakeS3 {
   readonly objects = new Map<string, FakeObject>();
   /** May answer in the place of the server. */
-  onRequest: ((request: IncomingMessage) => Answer | undefined) | undefined;
+  onRequest: ((request: IncomingMessage, body: Buffer) => Answer | undefined) | undefined;
   /** The first line of each CONNECT, which it refuses. */
   readonly tunnels: string[] = [];
   endpoint = "";
@@ -33,7 +33,7 @@ export class FakeS3 {
     const s3 = new FakeS3();
     const server = createServer(async (request, response) => {
       const bytes = await buffer(request);
-      const [status, body = "", headers] = s3.onRequest?.(request) ?? s3.answer(request, bytes);
+      const [status, body = "", headers] = s3.onRequest?.(request, bytes) ?? s3.answer(request, bytes);
       response.writeHead(status, { "content-length": Buffer.byteLength(body), ...headers }).end(body);
     });
     server.on("connect", ({ url = "" }, socket) => {

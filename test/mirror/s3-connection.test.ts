@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { hash, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import test, { type TestContext } from "node:test";
 import { openStore } from "../../services/mirror/stores/open-store.js";
@@ -86,4 +87,27 @@ test("unfinished uploads go also where only a listing without a prefix shows the
   assert.deepEqual(aborted, ["/bucket/packs/a"]);
   s3.onRequest = ({ url = "" }) => (url.includes("prefix=") ? undefined : [403, errorOf("AccessDenied")]);
   await store.removeDrafts(Date.now());
+});
+
+test("the parts of an upload have one size, which lets 10,000 of them hold the file", async (t) => {
+  const { open, s3 } = await setUp(t);
+  const store = await open(s3.url);
+  const bytes = randomBytes(23 * MIB);
+  const md5Of = (at: number, sizeBytes: number) => hash("md5", bytes.subarray(at, at + sizeBytes), "base64");
+  for (const aboutBytes of [0, bytes.length, 100 * 2 ** 30]) {
+    const parts: { sizeBytes: number; md5: unknown }[] = [];
+    s3.onRequest = ({ method, url, headers }, body) => {
+      if (method === "POST" && url?.includes("uploadId")) return [200, "<Result><ETag>1</ETag></Result>"];
+      if (method === "PUT") parts.push({ sizeBytes: body.length, md5: headers["content-md5"] });
+      if (method === "PUT") assert.equal(hash("md5", body, "base64"), headers["content-md5"]);
+      return undefined;
+    };
+    await store.put("packs/large", chunksOf(bytes), undefined, aboutBytes);
+    const partBytes = parts[0]!.sizeBytes;
+    assert(10_000 * partBytes > aboutBytes);
+    assert.deepEqual(
+      parts.map(({ md5 }) => md5),
+      [0, 1, 2].map((at) => md5Of(at * partBytes, partBytes)),
+    );
+  }
 });

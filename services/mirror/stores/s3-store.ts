@@ -18,6 +18,7 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import type { S3Location } from "../../config/mirror-url.js";
+import { spend } from "../../model/spent-buffers.js";
 import { httpStatusOf, S3Connection, s3CauseOf } from "./s3-connection.js";
 import {
   MirrorFileDeniedError,
@@ -30,14 +31,10 @@ import {
   VersionsRefusedError,
 } from "./store.js";
 
-/**
- * The part size of multipart uploads. S3 allows 10,000 parts, and each except the last must have at least 5 MiB. Some
- * servers also require parts of equal size.
- */
-const PART_BYTES = 8 * 1024 * 1024;
-/** After this many parts, the part size doubles every PARTS_A_DOUBLING parts, which allows over a terabyte. */
-const EQUAL_PARTS = 4_000;
-const PARTS_A_DOUBLING = 1_000;
+/** The least part size of multipart uploads. S3 demands 5 MiB of each part except the last. */
+const PART_BYTES_MIN = 8 * 1024 * 1024;
+/** S3 allows 10,000 parts. The rest is room for a file that is somewhat larger than announced. */
+const PARTS_PLANNED_MAX = 9_900;
 /** The limit of consecutive interrupted downloads without progress. */
 const BREAKS_MAX = 6;
 const PAGE_KEYS_MAX = 1_000;
@@ -77,14 +74,14 @@ export class S3Store implements MirrorStore {
     this.connection = new S3Connection(location);
   }
 
-  async put(key: string, chunks: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<void> {
+  async put(key: string, chunks: AsyncIterable<Uint8Array>, signal?: AbortSignal, aboutBytes = 0): Promise<void> {
     const call = this.connection.calls("written", signal);
     const object = this.objectOf(key);
     let UploadId: string | undefined;
     const Parts: CompletedPart[] = [];
     let sizeBytes = 0;
     try {
-      for await (const { isLast, ...part } of partsOf(chunks)) {
+      for await (const { isLast, ...part } of partsOf(chunks, aboutBytes)) {
         if (isLast && !UploadId)
           return void (await call((s3, on) => s3.send(new PutObjectCommand({ ...object, ...part }), on).then(etagOf)));
         UploadId ??= await call(async (s3, on) =>
@@ -146,6 +143,7 @@ export class S3Store implements MirrorStore {
         for await (const chunk of (signal ? addAbortSignal(signal, body) : body) as AsyncIterable<Buffer>) {
           const rest = chunk.subarray(Math.max(0, position - at));
           at += chunk.length;
+          spend(chunk.length);
           position += rest.length;
           if (rest.length > 0) breaks = 0;
           if (rest.length > 0) yield rest;
@@ -295,29 +293,30 @@ function fileOf(key: string, found: _Object & Pick<HeadObjectOutput, "ArchiveSta
 }
 
 /**
- * Splits `chunks` into the parts of an upload, each buffered so that it can be retried. The last part is yielded only
- * if `chunks` ends without an error, so a failed stream never completes an upload.
+ * Splits `chunks` into the parts of an upload, each buffered so that it can be retried. All but the last have one size,
+ * as Cloudflare R2 demands. They share one buffer, so a part must be sent before the next is asked for. The last part
+ * is yielded only if `chunks` ends without an error, so a failed stream never completes an upload.
  */
-async function* partsOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
-  let pieces = [] as Uint8Array[];
+async function* partsOf(chunks: AsyncIterable<Uint8Array>, aboutBytes: number): AsyncGenerator<Part> {
+  const partBytes = Math.max(PART_BYTES_MIN, Math.ceil(aboutBytes / PARTS_PLANNED_MAX));
+  let buffer = Buffer.allocUnsafe(Math.min(partBytes, aboutBytes));
   let sizeBytes = 0;
   let md5 = createHash("md5");
-  let count = 0;
   const take = (isLast: boolean): Part => {
-    const part = { Body: Buffer.concat(pieces), ContentMD5: md5.digest("base64"), isLast };
-    [pieces, sizeBytes, md5, count] = [[], 0, createHash("md5"), count + 1];
+    const part = { Body: buffer.subarray(0, sizeBytes), ContentMD5: md5.digest("base64"), isLast };
+    [sizeBytes, md5] = [0, createHash("md5")];
     return part;
   };
-  const space = (): number =>
-    PART_BYTES * 2 ** Math.max(0, Math.ceil((count - EQUAL_PARTS) / PARTS_A_DOUBLING)) - sizeBytes;
   for await (let rest of chunks)
     while (rest.length > 0) {
-      if (space() === 0) yield take(false);
-      const piece = rest.subarray(0, space());
+      if (sizeBytes === partBytes) yield take(false);
+      const piece = rest.subarray(0, partBytes - sizeBytes);
       rest = rest.subarray(piece.length);
-      pieces.push(piece);
+      const endBytes = sizeBytes + piece.length;
+      if (endBytes > buffer.length) buffer = Buffer.concat([buffer], Math.min(partBytes, 2 * endBytes));
+      buffer.set(piece, sizeBytes);
       md5.update(piece);
-      sizeBytes += piece.length;
+      sizeBytes = endBytes;
     }
   yield take(true);
 }

@@ -42,8 +42,9 @@ export interface MirrorSource {
 export interface MirrorStore extends MirrorSource {
   /**
    * Stores a file atomically and durably. If `chunks` throws, that error is rethrown unchanged and nothing is stored.
+   * A file of more than 64 GiB needs `aboutBytes`, its size to within a percent.
    */
-  put(key: string, chunks: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<void>;
+  put(key: string, chunks: AsyncIterable<Uint8Array>, signal?: AbortSignal, aboutBytes?: number): Promise<void>;
   /**
    * Returns a file's metadata, or undefined if it is missing. Throws MirrorFileDeniedError if access to it is denied.
    */
