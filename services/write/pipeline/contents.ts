@@ -148,7 +148,8 @@ export class Contents {
         return yield* this.readLive(source.path);
       case "copy": {
         const { content, read } = await source.open();
-        return yield* content ? this.store.read(content) : read();
+        if (!content) return yield* read();
+        return yield* source.revision === 0 ? this.readLive(source.path) : this.store.read(content);
       }
       case "link":
         return;

@@ -6,10 +6,12 @@
 import { crc32c } from "@node-rs/crc32";
 import { ChecksumMismatchError, RevisionCorruptError } from "../../errors/index.js";
 import { allOf, eachOf } from "../../model/async/each.js";
+import { asHint } from "../../model/async/hint.js";
 import { lacksAttributes } from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes, unsteadyIn } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
 import { type Intent, isGuarded, type Source } from "../../model/operation-request.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { ContentCorruptError, digested, type SealedWriter, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf } from "../../storage/protocol/names.js";
 import { cancellable } from "../../volume/cancellation.js";
@@ -20,7 +22,7 @@ import type { Base, PathBase } from "./base.js";
 import type { Contents } from "./contents.js";
 import { DeltaPlanner, replacedBy } from "./delta-planner.js";
 import { Digests } from "./digests.js";
-import { readLive, writeChunks } from "./filling.js";
+import { isFileAt, readLive, writeChunks } from "./filling.js";
 import { type Group, intentOf } from "./group.js";
 import type { Appending } from "./in-place/appending.js";
 import { withXattrs } from "./in-place/attributes.js";
@@ -332,7 +334,7 @@ export class Execute {
     const copy = async (): Promise<Written> => {
       const written = { ...(await this.writeChunks(given, prefill, inlineBytesMax, base.intent)), from: given };
       // `settle` reads a new content while it stores it. That is too late for `copyLive`.
-      return written.body || replacedBy(source, base, bases) ? await this.readCopy(prefill, written, how) : written;
+      return written.body || liveSourceOf(source, base, bases) ? await this.readCopy(prefill, written, how) : written;
     };
     const written = await copy().catch((error: unknown) =>
       this.copyLive(error, prefill, source, base, bases, inlineBytesMax),
@@ -343,7 +345,7 @@ export class Execute {
   }
 
   /**
-   * Handles an `error` from reading the current revision. If the stored copy is corrupt, writes the staged file again
+   * Handles an `error` from reading the source's revision. If the stored copy is corrupt, writes the staged file again
    * from the live file. The new content is then stored in full, not as a delta on the corrupt copy. Rethrows `error` if
    * the live file does not match the revision's digest either.
    */
@@ -355,10 +357,11 @@ export class Execute {
     bases: readonly PathBase[],
     inlineBytesMax: number,
   ): Promise<Written> {
-    const replaced = replacedBy(source, base, bases);
-    if (!(error instanceof RevisionCorruptError && replaced)) throw error;
-    const read = (content: Content) =>
-      digested(readLive(this.volume, replaced.intent.path, content.sizeBytes), content, "live file");
+    const path = liveSourceOf(source, base, bases);
+    if (!(error instanceof RevisionCorruptError && path)) throw error;
+    // The source of a copy is not locked. It may be gone, or no longer a file.
+    if (source.from === "copy" && !(await asHint(isFileAt(this.volume, path)))) throw error;
+    const read = (content: Content) => digested(readLive(this.volume, path, content.sizeBytes), content, "live file");
     await prefill.restart();
     const given = { ...(await resolveSource(source, base, bases, { read })), known: undefined };
     return await this.writeChunks(given, prefill, inlineBytesMax, base.intent).catch((again: unknown) => {
@@ -470,6 +473,10 @@ export class Execute {
     return { body: body ?? { ...kept, ...(read.sums && { sums: read.sums }) }, read };
   }
 }
+
+/** The path whose live file may have the bytes that `source` reads from the store. */
+const liveSourceOf = (source: Source, base: PathBase, bases: readonly PathBase[]): FilePath | undefined =>
+  source.from === "copy" ? source.path : replacedBy(source, base, bases)?.intent.path;
 
 /** Throws `error`, and names the revision in it if a content is corrupt. */
 function throwAsOf({ path, revision }: Pick<RevisionId, "path" | "revision">, error: unknown): never {

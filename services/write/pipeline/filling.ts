@@ -3,7 +3,6 @@
  */
 import { LimitExceededError } from "../../errors/index.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { spend } from "../../model/spent-buffers.js";
 import { readHandle } from "../../storage/objects/store.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import type { Handle, Volume } from "../../volume/volume.js";
@@ -14,6 +13,11 @@ export async function* readLive(volume: Volume, path: FilePath, sizeBytes: numbe
   await using live = await volume.locate(path);
   await using handle = await volume.openRead(live);
   yield* readHandle(handle, 0, sizeBytes);
+}
+
+export async function isFileAt(volume: Volume, path: FilePath): Promise<boolean> {
+  await using live = await volume.locate(path);
+  return (await volume.stat(live))?.type === "file";
 }
 
 interface ChunkWriteOptions {
@@ -54,8 +58,6 @@ export async function writeChunks(
     else {
       const position = sizeBytes;
       await behind.begin(chunk.length, () => appendWithHoles(handle, chunk, position));
-      // A content in one chunk is that of a request, which still holds it.
-      if (sizeBytes > 0) spend(chunk.length);
     }
     sizeBytes = endBytes;
   }

@@ -1,15 +1,17 @@
 /** What a change of a large file does beside its other work, or after its answer. */
+
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
+import { CopySources } from "../../../services/api/file-ops/copies.js";
 import { asHint } from "../../../services/model/async/hint.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { LateFreeing } from "../../../services/volume/late-freeing.js";
 import type { Space } from "../../../services/volume/volume.js";
 import { Edits } from "../../history/deltas/edits.js";
 import { noise } from "../../history/packs/fixture.js";
-import { flip, stored } from "../../integrity/verify/store.js";
-import { ioError, refusal, type Tamper, World } from "../../support/core.js";
+import { flip, revisionOf, stored } from "../../integrity/verify/store.js";
+import { ioError, refusal, type Tamper, toRemove, toWrite, World } from "../../support/core.js";
 import { eventually } from "../../support/eventually.js";
 
 const MIB = 1024 * 1024;
@@ -30,14 +32,35 @@ async function start(t: TestContext, bytes: Buffer, tamper: Tamper = {}) {
 }
 
 test("I9: a copy that is stored in full is refused if its source is damaged, and leaves no object", async (t) => {
-  const { root, edits } = await start(t, noise(1, MIB));
+  const { root, core, edits } = await start(t, noise(1, MIB));
   await edits.patch("file", [{ ...EDIT, lengthBytes: 0 }]);
   const objects = stored(root, "objects/*/*");
   flip(objects[0]!, MIB / 2);
-  await assert.rejects(edits.copy("file", "copy"), { reason: "REVISION_CORRUPT", outcome: "NOT_COMMITTED" });
-  assert(!existsSync(`${root}/copy`));
+  const source = new CopySources(core.files, core.revisions).of("file" as FilePath, 2, toRemove("file").precondition);
+  const copy = () => core.changeAll([{ ...toWrite("copy", ""), kind: "COPY", source }]);
+  // The live file has other bytes, and then it is gone.
+  for (const change of [() => writeFileSync(`${root}/file`, noise(2, MIB + 3)), () => rmSync(`${root}/file`)]) {
+    change();
+    await assert.rejects(copy(), { reason: "REVISION_CORRUPT", outcome: "NOT_COMMITTED" });
+    assert(!existsSync(`${root}/copy`));
+  }
   await eventually(() => assert.deepEqual(stored(root, "objects/*/*"), objects));
 });
+
+for (const [form, sizeBytes] of [
+  ["a plain object", MIB],
+  ["the base of a delta", MIB],
+  ["a sealed object", 5 * MIB],
+] as const)
+  test(`a sound file is copied although its stored copy is damaged in ${form}`, async (t) => {
+    const { root, core, edits } = await start(t, noise(1, sizeBytes));
+    if (form === "the base of a delta") await edits.patch("file", [{ ...EDIT, lengthBytes: 0 }]);
+    flip(stored(root, "objects/*/*")[0]!, sizeBytes / 2);
+    await edits.copy("file", "copy");
+    const bytes = readFileSync(`${root}/file`);
+    assert(readFileSync(`${root}/copy`).equals(bytes));
+    assert((await revisionOf(core, "copy", 1)).equals(bytes), "the copy's revision does not share the damage");
+  });
 
 test("a plain object and its copy have block checksums, and a sealed one has none", async (t) => {
   const { core, edits } = await start(t, noise(1, MIB));
