@@ -4,12 +4,16 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { pino } from "pino";
+import { type Logger, pino } from "pino";
 import { type Config, ConfigError, loadConfig } from "./config/config.js";
+import { exitCodeOf, pauseBeforeExit } from "./config/refused-start.js";
 import { VolumeUnavailableError } from "./errors/index.js";
 import { REPLICA_UMASK } from "./model/attributes/umask.js";
-import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./model/exit-codes.js";
+import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT, EXIT_UNAVAILABLE } from "./model/exit-codes.js";
+import { onStopSignals, outliveHangup } from "./model/stop-signals.js";
+import { onExport } from "./monitoring/telemetry/gauges.js";
 import { logIds } from "./monitoring/telemetry/log-ids.js";
+import { LINES_DROPPED, LogOutput } from "./monitoring/telemetry/log-output.js";
 import { isTraced, shutdownTelemetry } from "./monitoring/telemetry/register.js";
 import { telemetryWarnings } from "./monitoring/telemetry/warnings.js";
 import { timeCommandsInSteps } from "./redis/command-timeout.js";
@@ -34,14 +38,17 @@ const HUNG_MS = 1_000;
 process.env.UV_THREADPOOL_SIZE ??= "32";
 process.umask(REPLICA_UMASK);
 setMaxListeners(0);
+outliveHangup();
 
-function readConfig(): Config {
+async function readConfig(): Promise<Config> {
   try {
     return loadConfig(process.env);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     process.stderr.write(`The settings cannot be used:\n${error.message}\n`);
-    process.exit(EXIT_CONFIG);
+    const code = exitCodeOf(error);
+    await pauseBeforeExit(code);
+    process.exit(code);
   }
 }
 
@@ -55,7 +62,12 @@ function exit(code: number): never {
 }
 
 async function serve(config: Config): Promise<void> {
-  const log = pino({ level: config.logLevel, ...(isTraced && { mixin: logIds }) });
+  const output = new LogOutput(process.stdout, (dropped) => log.warn({ dropped }, LINES_DROPPED));
+  const log: Logger = pino({ level: config.logLevel, ...(isTraced && { mixin: logIds }) }, output);
+  process.on("exit", () => output.flushSync());
+  onExport((observe) => observe("logDropped", output.dropped));
+  // Node's warnings and printed traces bypass the log. An error of theirs must not end the replica either.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
   telemetryWarnings.logTo((warning) => log.warn({ warning }, "OpenTelemetry warns"));
 
   const leave = (reason: string): void => {
@@ -77,7 +89,7 @@ async function serve(config: Config): Promise<void> {
       .catch((error: unknown) => leave(String(error)));
   };
 
-  /** Ends the process when the operator has to change something before the replica can start. */
+  /** Ends the process when the replica cannot start. */
   const refuse = async (error: unknown, started?: Replica): Promise<never> => {
     const refusal = refusalOf(error, config.volumeRoot, config.historyRoot);
     if (!refusal && volumeError(error) instanceof VolumeUnavailableError)
@@ -88,10 +100,11 @@ async function serve(config: Config): Promise<void> {
     };
     log.debug({ err: error }, "where the start has failed");
     log.fatal(facts, what);
-    // After a configuration error, shut down cleanly, so that no other replica has to recover this one. Any other error
-    // may have interrupted the crash recovery that runs at startup. Exit without a clean shutdown then, so that the
-    // next start treats this run as crashed.
-    if (code === EXIT_CONFIG) await started?.stop().catch(() => false);
+    // After a refusal, shut down cleanly, so that no other replica has to recover this one. Any other error may have
+    // interrupted the crash recovery that runs at startup. Exit without a clean shutdown then, so that the next start
+    // treats this run as crashed.
+    if (code === EXIT_CONFIG || code === EXIT_UNAVAILABLE) await started?.stop().catch(() => false);
+    await pauseBeforeExit(code);
     return exit(code);
   };
 
@@ -99,14 +112,7 @@ async function serve(config: Config): Promise<void> {
     refuse(error),
   );
   const addresses = await replica.serve().catch((error) => refuse(error, replica));
-  let signals = 0;
-  for (const signal of ["SIGTERM", "SIGINT"] as const) {
-    process.on(signal, () => {
-      signals += 1;
-      if (signals > 1) exit(EXIT_CUT_OFF);
-      end(signal);
-    });
-  }
+  onStopSignals(end, () => exit(EXIT_CUT_OFF));
 
   // Log "ready" only after the signal handlers are installed: a program that waits for this line may signal at once.
   log.info({ address: addresses.join(","), incarnation: replica.id, volume: config.volumeName }, "ready");
@@ -118,7 +124,7 @@ if (command === "rebuild" && others.length === 1) {
   // `safefile-server rebuild` (server/program.ts) has already parsed the command line, and passes the options as one
   // JSON argument.
   const { runRebuild } = await import("./replica/offline/rebuild-command.js");
-  exit(await runRebuild(readConfig(), JSON.parse(others[0]!)));
+  exit(await runRebuild(await readConfig(), JSON.parse(others[0]!)));
 }
 const flags = command === "repair" ? REPAIR_FLAGS : command === "move-history" ? ["--back"] : [];
 if (
@@ -130,7 +136,7 @@ if (
   );
   process.exit(EXIT_CONFIG);
 }
-const config = readConfig();
+const config = await readConfig();
 const asOwner = command && (await asControlOwner(config.volumeRoot));
 if (asOwner) {
   // This process runs as root, but `.safefile` belongs to another user. Re-execute as that user, keeping root's

@@ -2,10 +2,12 @@
  * `make run`: one replica with its own Redis and a volume in ./data, until Ctrl-C. The files of Redis and of this
  * program are in ./.run, so that the volume contains only the user's files and `.safefile`.
  */
+
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { loadConfig } from "./config/config.js";
 import { EXIT_FAILED } from "./model/exit-codes.js";
+import { outliveHangup } from "./model/stop-signals.js";
 import { checkListen } from "./server/port.js";
 import { findRedis } from "./server/redis-program.js";
 import { RunFile } from "./server/run-file.js";
@@ -56,4 +58,5 @@ async function main(): Promise<void> {
   });
 }
 
+outliveHangup();
 await main().catch((error: unknown) => stopWith(error, EXIT_FAILED));

@@ -57,7 +57,7 @@ export const DOORS: readonly { readonly module: RegExp; readonly through: readon
   { module: /^redlock$/, through: ["locks/leases"] },
   { module: /^@(aws-sdk|smithy)\//, through: ["mirror/stores/s3-store.ts", "mirror/stores/s3-connection.ts"] },
   // Only `volume` touches the served tree (I12). The others use settings, sockets, the console's pages, run files,
-  // the limits of cgroups and the directory of a mirror.
+  // the limits of cgroups, the log and the directory of a mirror.
   {
     module: /^(node:fs(\/promises)?|koffi)$/,
     through: [
@@ -69,6 +69,7 @@ export const DOORS: readonly { readonly module: RegExp; readonly through: readon
       "run.ts",
       "mirror/stores",
       "memory/cgroup.ts",
+      "monitoring/telemetry/log-output.ts",
     ],
   },
 ];

@@ -54,7 +54,7 @@ function read(file: string, isNamed: boolean): Uint8Array | undefined {
       );
     if (code === "EACCES")
       throw new ConfigError(`${file} may not be read by user ${process.geteuid?.()}: chmod or chown it`);
-    throw new ConfigError(`${file} cannot be read: ${(error as Error).message}`);
+    throw new ConfigError(`${file} cannot be read: ${(error as Error).message}`, { cause: error });
   }
 }
 

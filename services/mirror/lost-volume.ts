@@ -3,8 +3,10 @@
  * `rm -rf`, the directory looks like that of a new volume. The mirror shows that a volume existed: it still has
  * "states", the manifests that the volume has uploaded. `NewVolumeGuard` asks Redis, too.
  */
+
 import type { Config } from "../config/config.js";
 import { rebuildCommand } from "../config/rebuild-command.js";
+import { passing } from "../config/refused-start.js";
 import { assertNewTreeMayBegin } from "../history/pairing.js";
 import { shellWord } from "../model/paths/shown-name.js";
 import { wasServed } from "../storage/protocol/format.js";
@@ -42,7 +44,8 @@ export async function assertNotLost(config: Config): Promise<void> {
   const refusal = await refusalOf(store, config, found).finally(() => store.close());
   // Check the directory again: a replica that started concurrently may have just created the volume and uploaded the
   // state that was found.
-  if (refusal && (await lossIn(config))) throw new NewVolumeRefusedError(refusal);
+  if (refusal && (await lossIn(config)))
+    throw typeof refusal === "string" ? new NewVolumeRefusedError(refusal) : refusal;
 }
 
 /** Marks a store that was replaced by an older copy while a replica was running, so that replicas refuse it. */
@@ -67,7 +70,7 @@ async function lossIn(config: Config): Promise<Loss | undefined> {
   }
 }
 
-async function refusalOf(store: MirrorStore, config: Config, loss: Loss): Promise<string | undefined> {
+async function refusalOf(store: MirrorStore, config: Config, loss: Loss): Promise<string | Error | undefined> {
   const { volumeRoot } = config;
   try {
     // A listing needs no encryption key, and even a damaged state proves that a volume existed.
@@ -96,10 +99,12 @@ async function refusalOf(store: MirrorStore, config: Config, loss: Loss): Promis
     if (loss !== "absent") return undefined;
     // Ignore a failure of this check, and report the original error, which is more informative.
     if (await store.isNotMadeYet?.().catch(() => false)) return undefined;
-    return (
+    const refusal = new NewVolumeRefusedError(
       `${volumeRoot} holds no volume, and only its mirror can tell whether one was lost. ${error.message} ` +
-      "Nothing was changed. Correct that, and start again. If you know that the volume is new, you can also start once without mirrorUrl."
+        "Nothing was changed. Correct that, and start again. If you know that the volume is new, you can also start once without mirrorUrl.",
     );
+    // The mirror may answer at the next start.
+    return passing(refusal);
   }
 }
 

@@ -1,11 +1,14 @@
 /** What the log says about a start that has failed: the cause and the remedy, and no stack. */
+
 import path from "node:path";
 import { ListenError } from "../api/grpc/listen-error.js";
+import { NoCallerError } from "../api/grpc/local-user.js";
 import { NamedFileError } from "../config/named-files.js";
+import { exitCodeOf } from "../config/refused-start.js";
 import { ManifestLostError } from "../history/manifest/witness.js";
 import { PackKeyError } from "../history/store/locked-packs.js";
 import { NewVolumeRefusedError } from "../mirror/lost-volume.js";
-import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
+import { EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
 import { shellWord } from "../model/paths/shown-name.js";
 import { repairAdvice, unreadableAdvice } from "../model/repair-advice.js";
 import { RedisSettingError } from "../redis/examination.js";
@@ -30,8 +33,7 @@ export interface Refusal {
 }
 
 /**
- * The start errors that need action by the operator. Each row has the error class, the log message, and whether to
- * advise `repair`.
+ * The known causes of a refused start. Each row has the error class, the log message, and whether to advise `repair`.
  */
 const REFUSALS = [
   [HistoryRootError, "the history root cannot be used", false],
@@ -42,6 +44,7 @@ const REFUSALS = [
   [FormatError, "volumeRoot cannot be used", false],
   [UnfinishedRepairError, "a repair has not ended", true],
   [ListenError, "listen cannot be used", false],
+  [NoCallerError, "no caller could be admitted", false],
   [NamedFileError, "a file of the settings cannot be used", false],
   [ManifestLostError, "the manifest is lost", true],
   [PackKeyError, "packKeyFile cannot be used", false],
@@ -58,7 +61,7 @@ export function causeOf(error: unknown): string {
 export function refusalOf(error: unknown, root: string, historyRoot?: string): Refusal | undefined {
   const advice = repairAdvice(root, historyRoot);
   const [, what, isRepairable] = REFUSALS.find(([type]) => error instanceof type) ?? [];
-  if (what) return { what, code: EXIT_CONFIG, error: (error as Error).message, ...(isRepairable && { advice }) };
+  if (what) return { what, code: exitCodeOf(error), error: (error as Error).message, ...(isRepairable && { advice }) };
   const unreadable = unreadableFileOf(error);
   // The cause may be an outage, so the exit code lets a supervisor try again.
   if (unreadable)

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import path from "node:path";
 import type { Config } from "../config/config.js";
 import { NamedFileError } from "../config/named-files.js";
+import { passing } from "../config/refused-start.js";
 import { openPaired } from "../history/pairing.js";
 import { assertNotLost, NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { repairAdvice, unreadableAdvice } from "../model/repair-advice.js";
@@ -57,14 +58,17 @@ export async function serveEmbedded(
     if (error instanceof FormatDamagedError)
       throw new StartError(`${error.message}. ${repairAdvice(volume, config.historyRoot)}`);
     if ([FormatError, VolumeRefusedError, NewVolumeRefusedError, NamedFileError].some((type) => error instanceof type))
-      throw new StartError(error.message);
+      throw new StartError(error.message, { cause: error });
     const file = unreadableFileOf(error);
     if (file)
-      throw new StartError(`A file of the store cannot be read. ${unreadableAdvice(file, volume, config.historyRoot)}`);
+      throw passing(
+        new StartError(`A file of the store cannot be read. ${unreadableAdvice(file, volume, config.historyRoot)}`),
+      );
     if (codeOf(error) === undefined) throw error;
     throw new StartError(
       `${state} cannot be written (${codeOf(error)}). The server's own Redis keeps its files there: ` +
         "make the volume writable, or name another Redis with --redis.",
+      { cause: error },
     );
   });
   await mountGuard?.record();
@@ -97,8 +101,6 @@ async function takeVolume(
   const other = await livingReplica(volume, BEATS * config.heartbeatMs);
   await volume.close();
   if (!other) return runFile;
-  throw new StartError(
-    `A replica (${other}) serves ${root}. ` +
-      "All replicas of a volume need the same Redis: name it with --redis or --config.",
-  );
+  const advice = "All replicas of a volume need the same Redis: name it with --redis or --config.";
+  throw passing(new StartError(`A replica (${other}) serves ${root}. ${advice}`));
 }

@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import { mkdir, readFile, realpath, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
+import { passing } from "../config/refused-start.js";
 import { asHint } from "../model/async/hint.js";
 import { shellWord } from "../model/paths/shown-name.js";
 import { lacksControl } from "../volume/is-volume.js";
@@ -36,11 +37,12 @@ export class MountGuard {
     if (!note || !(await lacksControl(root))) return;
     const noted = await unless(["ENOENT", "ENOTDIR", "EACCES"], readFile(note, "utf8"));
     if (!noted || noted.length <= this.mountPoint.length) return;
-    throw new StartError(
+    const refusal = new StartError(
       `${root} holds no volume. It had one while a file system was mounted at ${noted}, and none is mounted there now. ` +
         "No file was changed. Mount it, and start again. " +
         `To start a new volume on purpose, run \`mkdir -m 700 ${shellWord(path.join(root, CONTROL))}\` as this user.`,
     );
+    throw passing(refusal);
   }
 
   /** Notes where the volume is mounted now. A user without a writable directory for state goes without the guard. */

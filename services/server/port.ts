@@ -28,6 +28,7 @@ export async function checkListen(addresses: readonly string[], example: string)
         code === "EADDRINUSE"
           ? `${address} is taken by another program. Stop that, or choose another address: ${example}`
           : `${address} cannot be used (${message}). Choose another address: ${example}`,
+        { cause: error },
       );
     }
   }

@@ -17,13 +17,15 @@ export function findRedis(env: NodeJS.ProcessEnv): string {
   let problem = named
     ? `REDIS_SERVER_BIN is ${JSON.stringify(named)}, which is no Redis server that can be started.`
     : "No Redis is configured, and there is no redis-server on the PATH to start one.";
+  let cause: Error | undefined;
   // Resolve a relative path now, because Redis starts in another directory.
   for (const program of named ? [named.includes("/") ? path.resolve(named) : named] : PROGRAMS) {
-    const { stdout } = spawnSync(program, ["--version"], { argv0: "redis-server", env, timeout: ANSWER_MS_MAX });
+    const { stdout, error } = spawnSync(program, ["--version"], { argv0: "redis-server", env, timeout: ANSWER_MS_MAX });
+    if ((error as NodeJS.ErrnoException | undefined)?.code !== "ENOENT") cause ??= error;
     const [, major, minor] = / v=(\d+)\.(\d+)/.exec(String(stdout)) ?? [];
     // Require Redis 6.2, because Safefile uses the option PXAT of SET.
     if (Number(major) > 6 || (Number(major) === 6 && Number(minor) >= 2)) return program;
     if (major !== undefined) problem = `${program} has version ${major}.${minor}, which is too old.`;
   }
-  throw new StartError(`${problem}\n${ADVICE}`);
+  throw new StartError(`${problem}\n${ADVICE}`, { cause });
 }

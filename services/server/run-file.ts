@@ -4,6 +4,7 @@ import { constants as os } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { getSystemErrorName } from "node:util";
 import koffi from "koffi";
+import { passing } from "../config/refused-start.js";
 import { isFull } from "../volume/reserve/reserve-use.js";
 import { jsonFields } from "./json-fields.js";
 import { StartError } from "./start-error.js";
@@ -78,7 +79,7 @@ export class RunFile {
       const refusal = holder
         ? `(process ${holder.pid}) serves ${volume}. Use that one, or end it with: kill ${holder.pid}`
         : `serves ${volume}, perhaps in another container or on another host. Use that one, or end it.`;
-      throw new StartError(`Another \`${command}\` ${refusal}${advice ? `\n${advice}` : ""}`);
+      throw passing(new StartError(`Another \`${command}\` ${refusal}${advice ? `\n${advice}` : ""}`));
     }
     if (errno !== 0)
       throw new StartError(`${file} cannot be locked (${getSystemErrorName(-errno)}): its file system needs flock.`);

@@ -7,7 +7,9 @@ import { createInterface } from "node:readline";
 import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
-import { EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
+import { EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT, EXIT_UNAVAILABLE } from "../model/exit-codes.js";
+import { onStopSignals } from "../model/stop-signals.js";
+import { LINES_DROPPED, LogOutput } from "../monitoring/telemetry/log-output.js";
 import { heapLimitFor, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
 import { isFull } from "../volume/reserve/reserve-use.js";
 import { end, ended } from "./child.js";
@@ -77,25 +79,25 @@ export interface SupervisedRun {
 
 /** Keeps Redis and the replicas running until a signal comes or a replica ends for good. Then ends this process. */
 export async function supervise(run: SupervisedRun): Promise<void> {
+  const log: LogOutput = new LogOutput(process.stderr, (dropped) => {
+    log.write(`${new Date().toISOString()} warn ${LINES_DROPPED} dropped=${dropped}\n`);
+  });
   let leaving = false;
   const leave = (code: number, reason: string): void => {
     if (leaving) return;
     leaving = true;
-    (code === 0 ? run.notices : process.stderr).write(`${reason}\n`);
+    (code === 0 ? run.notices : log).write(`${reason}\n`);
     void supervisor.stop().then((inOrder) => process.exit(code === 0 && !inOrder ? EXIT_CUT_OFF : code));
   };
-  const supervisor = new Supervisor(run, leave);
-  process.on("exit", () => supervisor.killNow());
+  const supervisor = new Supervisor(run, log, leave);
+  process.on("exit", () => supervisor.killNow()).on("exit", () => log.flushSync());
   // Ignore write errors, so that a closed terminal or pipe does not abort the graceful shutdown.
   for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined);
   void run.dev?.until?.then(() => leave(0, "Stopping."));
-  let signals = 0;
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
-    process.on(signal, () => {
-      // A second signal means that the user does not want to wait.
-      if (++signals > 1) supervisor.killNow();
-      leave(0, "Stopping.");
-    });
+  onStopSignals(
+    () => leave(0, "Stopping."),
+    () => supervisor.killNow(),
+  );
   await supervisor.start().catch((error: Error) => leave(EXIT_FAILED, error.message));
 }
 
@@ -104,6 +106,8 @@ class Supervisor {
   /** The password of Redis. Without one, other users of this host could connect and make Redis write files. */
   readonly #password = randomBytes(32).toString("hex");
   #stopping = false;
+  /** False once the replicas have stopped. If a signal to all processes ends Redis earlier, it is started again. */
+  #needsRedis = true;
   #redis: ChildProcess | undefined;
   readonly #replicas: readonly Supervised[];
   #redisPort = 0;
@@ -114,6 +118,7 @@ class Supervisor {
 
   constructor(
     private readonly run: SupervisedRun,
+    private readonly log: LogOutput,
     private readonly leave: (code: number, reason: string) => void,
   ) {
     this.#replicas = run.dev?.replicas.map((variables, at) => ({ name: `Replica ${at + 1}`, variables })) ?? [
@@ -143,12 +148,14 @@ class Supervisor {
     this.#stopping = true;
     const msMax = this.run.config.drainMs * 2 + this.run.config.drainGraceMs + REPLICA_STOP_MS_MORE;
     await Promise.all(this.#replicas.map(({ child }) => end(child, msMax)));
+    this.#needsRedis = false;
     await end(this.#redis, REDIS_STOP_MS_MAX);
     this.run.runFile.release();
     return this.#replicas.every(({ listen, child }) => listen === undefined || child?.exitCode === 0);
   }
 
   killNow(): void {
+    this.#needsRedis = false;
     for (const { child } of this.#replicas) child?.kill("SIGKILL");
     this.#redis?.kill("SIGKILL");
   }
@@ -159,7 +166,7 @@ class Supervisor {
   }
 
   async #startRedis(): Promise<void> {
-    if (this.#stopping) return;
+    if (!this.#needsRedis) return;
     const dir = path.join(this.run.state, "redis");
     const durable = ["--appendonly", this.#isInMemory ? "no" : "yes", "--appendfsync", "always", "--save", ""];
     // Save memory by letting Redis use its compact hash encoding for values of up to 128 bytes instead of 64. Redis 7
@@ -208,12 +215,12 @@ class Supervisor {
     };
     const first = await Promise.race([ready, ended(child), late]);
     if (first === "ready") {
-      void ended(child).then(() => this.#again("Redis", again));
+      void ended(child).then(() => this.#needsRedis && this.#again("Redis", again));
       return;
     }
     await end(child, 0);
     this.#redis = undefined;
-    if (this.#stopping) return;
+    if (!this.#needsRedis) return;
     if (child.pid !== undefined && (await foundNoSpace)) return await again();
     if (child.pid !== undefined && !this.#hasRenewedFiles && REDIS_DAMAGED.test(output)) {
       this.#hasRenewedFiles = true;
@@ -247,7 +254,6 @@ class Supervisor {
 
   /** Restarts a process that has ended, unless that happened too often. */
   #again(what: string, start: () => Promise<void>): void {
-    if (this.#stopping) return;
     const nowMs = performance.now();
     this.#restartsMs = this.#restartsMs.filter((atMs) => nowMs - atMs < RESTARTS_WINDOW_MS);
     if (this.#restartsMs.push(nowMs) > RESTARTS_MAX * this.#replicas.length) {
@@ -263,8 +269,7 @@ class Supervisor {
     const { config, dev } = this.run;
     const url = `redis://:${this.#password}@127.0.0.1:${this.#redisPort}`;
     const child = spawn(process.execPath, [...NODE_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN], {
-      // Give the replica its own process group. Otherwise it would get two signals on Ctrl-C, one from the terminal and
-      // one from `stop`. A replica that gets a second signal exits without finishing its calls.
+      // Give the replica its own process group, so that only the supervisor answers the terminal's signals.
       detached: true,
       stdio: ["ignore", "pipe", "inherit"],
       env: {
@@ -290,10 +295,13 @@ class Supervisor {
     const lines = createInterface({ input: child.stdout! }).on("line", (line) => this.#logged(replica, line));
     // Also wait for the end of the output, since its last line says why the replica ended.
     void Promise.all([ended(child), once(lines, "close")]).then(([exit]) => {
+      if (this.#stopping) return;
       const isDrained = child.exitCode === 0 || child.exitCode === EXIT_CUT_OFF;
-      if (child.exitCode === EXIT_LEFT || child.signalCode !== null || (dev && isDrained))
+      // The failure of a first start goes to whoever has started the server.
+      const mayPass = child.exitCode === EXIT_UNAVAILABLE && replica.listen !== undefined;
+      if (child.exitCode === EXIT_LEFT || child.signalCode !== null || mayPass || (dev && isDrained))
         this.#again(replica.name, () => this.#startReplica(replica));
-      else if (!this.#stopping) this.leave(child.exitCode ?? EXIT_FAILED, `${replica.name} ended with ${exit}.`);
+      else this.leave(child.exitCode ?? EXIT_FAILED, `${replica.name} ended with ${exit}.`);
     });
   }
 
@@ -322,7 +330,7 @@ class Supervisor {
       const facts = Object.entries(rest).map(([key, value]) => ` ${key}=${JSON.stringify(value)}`);
       if (this.run.dev) facts.push(` (${replica.name})`);
       const name = Object.entries(LEVELS).find((each) => each[1] <= level)?.[0];
-      process.stderr.write(`${new Date(Number(time)).toISOString()} ${name} ${String(msg)}${facts.join("")}\n`);
+      this.log.write(`${new Date(Number(time)).toISOString()} ${name} ${String(msg)}${facts.join("")}\n`);
     }
   }
 

@@ -37,7 +37,7 @@ test("a named volume is kept, and `dev` alone is refused beside a volume of that
   const [, SAFEFILE_ADDRESS] = await cluster.waitFor(/export SAFEFILE_ADDRESS=(.*)\n/);
   project.install("safefile", process.execPath, MAIN);
   await project.run("safefile put dev/file copy", { SAFEFILE_ADDRESS });
-  assert.match(await project.run("safefile-server ./dev", {}, 78), /Another .*--redis .*dev DIR --replicas/s);
+  assert.match(await project.run("safefile-server ./dev", {}, 69), /Another .*--redis .*dev DIR --replicas/s);
   cluster.signal("SIGINT");
   assert.equal(await cluster.exited, 0, cluster.output());
   await project.assertNothingLeft();

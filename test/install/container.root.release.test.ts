@@ -95,7 +95,7 @@ async function alone(cleanup: Cleanup, images: Images): Promise<void> {
   await assert.rejects(first.shell("touch /tmp/a"), /Read-only file system/);
   await first.shell("printf one | safefile put - a");
   const rival = await start(hosts.host(0));
-  assert.equal(await rival.main.exited, 78);
+  assert.equal(await rival.main.exited, 69);
   assert.match(rival.main.output(), /serves \/data, perhaps in another container/);
 
   const large = randomBytes(1 << 19);

@@ -28,8 +28,8 @@ async function setUp(t: TestContext) {
 
 const addressOf = async (server: Program) => (await server.waitFor(/(?:ready at |"address":")([\d.]+:\d+)/))[1]!;
 
-async function refused(server: Program, message: RegExp): Promise<void> {
-  assert.equal(await server.exited, 78, server.output());
+async function refused(server: Program, message: RegExp, code = 78): Promise<void> {
+  assert.equal(await server.exited, code, server.output());
   assert.match(server.output(), message);
   assert.doesNotMatch(server.output(), /^\s+at /m);
 }
@@ -51,7 +51,7 @@ test("a start that cannot work names the cause, and leaves the directory as it w
   await refused(start(["recover", "missing"]), /"missing" does not exist/);
   await refused(start(["file"]), /file is n\w+ (a )?directory/);
   await refused(start([DIR, "--lisen"]), /Did you mean --listen/);
-  await refused(start([DIR, "--listen", busy]), /taken by another program.*--listen/);
+  await refused(start([DIR, "--listen", busy]), /taken by another program.*--listen/, 69);
   await refused(start([DIR], { REDIS_SERVER_BIN: "", PATH: cwd }), /no redis-server on the PATH.*apt-get/s);
   await refused(start([DIR], { REDIS_SERVER_BIN: "./file" }), /no Redis server that can be started/);
   assert.deepEqual(await readdir(volume), []);
@@ -95,7 +95,7 @@ test("a server with its own Redis is alone on its volume, and takes over from a 
   const first = start([DIR]);
   const address = await addressOf(first);
   const children = await childrenOf(volume);
-  await refused(start([DIR]), new RegExp(`Another .* \\(process ${first.pid}\\) serves`));
+  await refused(start([DIR]), new RegExp(`Another .* \\(process ${first.pid}\\) serves`), 69);
 
   // Redis shows its address as its name.
   const port = /:(\d+)/.exec(await readFile(`/proc/${children[0]}/cmdline`, "utf8"))![1];
@@ -116,7 +116,7 @@ test("it starts no Redis of its own beside a replica that has another one", asyn
   const { cleanup, start } = await setUp(t);
   const replica = start([DIR, "--redis", (await startRedis({ cleanup })).url]);
   await addressOf(replica);
-  await refused(start([DIR]), new RegExp(`A replica \\(process ${replica.pid} .* need the same Redis`));
+  await refused(start([DIR]), new RegExp(`A replica \\(process ${replica.pid} .* need the same Redis`), 69);
 });
 
 test("it names a configured Redis that does not answer", async (t) => {

@@ -212,16 +212,16 @@ test("I7: a replica that drains for longer than the death limit keeps its heartb
   assert.deepEqual(Buffer.from((await second.client.read("held.txt")).bytes), LARGE);
 });
 
-test("a second SIGTERM ends the replica at once", async (t) => {
+test("a second SIGINT ends the replica at once", async (t) => {
   const world = await start(t, { SAFEFILE_DRAIN_MS: "600000" });
   const { one, first } = world;
   await hold(world);
   const options = { lockWait: create(DurationSchema, { seconds: 600n }) };
   const waiting = first.raw.send(ask(file.writeFile, { path: "held.txt", data: LARGE, options }));
   await someoneWaits(world);
-  one.signal("SIGTERM");
+  one.signal("SIGINT");
   while ((await health(first.raw)) === "SERVING") await sleep(10);
-  one.signal("SIGTERM");
+  one.signal("SIGINT");
   assert.deepEqual(await one.exited, { code: 75, signal: null });
   // Bare grpc-js may report a connection that breaks after a GOAWAY as a reset stream. Our client repeats both.
   const { code, message } = await waiting;

@@ -25,13 +25,13 @@ interface Settings {
 }
 
 /** The message of a replica that refuses to start with these settings. */
-async function refusal(settings: Settings): Promise<string> {
+async function refusal(settings: Settings, code = 78): Promise<string> {
   const options = { cleanup, volume: world.volume, redis: [world.redis.url], ...settings };
   const failure = await startReplica(options).then(
     (replica) => assert.fail(`it listens on ${replica.address}`),
     (error: Error) => error.message,
   );
-  assert.match(failure, /^The replica ended with code 78 before it was ready:\n/);
+  assert.match(failure, new RegExp(`^The replica ended with code ${code} before it was ready:\n`));
   return failure;
 }
 
@@ -90,7 +90,7 @@ for (const host of ["127.0.0.1", "127.8.9.10", "localhost"]) {
 
 test("an address that is in use is refused, and the incarnation is closed", async () => {
   const { address } = world.replica;
-  const failure = await refusal({ env: { SAFEFILE_LISTEN: address } });
+  const failure = await refusal({ env: { SAFEFILE_LISTEN: address } }, 69);
   assert.ok(failure.includes(`another program listens on ${address}`), failure);
   assert.match(failure, /closed this run/);
 });

@@ -33,6 +33,7 @@ const INSTRUMENTS = {
   incidentLast: gauge("safefile.incident.last", "s", "When the newest incident of a kind began, in Unix time; or 0."),
   certificate: gauge("safefile.certificate.remaining", "s", "How long the certificate of a setting is still valid."),
   webhook: gauge("safefile.webhook.pending", "{event}", "Events that the webhook has not taken yet."),
+  logDropped: counter("safefile.log.dropped", "{line}", "Lines of the log that could not be written."),
   mirrorLag: gauge("safefile.mirror.lag", "s", "At most the changes of this time are not in the mirror."),
   mirrorSent: counter("safefile.mirror.sent", "By", "What the replica has sent to the mirror."),
 };

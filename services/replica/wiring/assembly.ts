@@ -3,6 +3,7 @@ import type { Logger } from "pino";
 import { openAccess } from "../../access/access.js";
 import { CertificateEnds } from "../../access/certificate-ends.js";
 import { openRedisLogin } from "../../access/redis-login.js";
+import { assertCallersKnown, checksProxyUser } from "../../api/grpc/local-user.js";
 import type { Config } from "../../config/config.js";
 import { NamedFiles } from "../../config/named-files.js";
 import { meaningOf, redisServer } from "../../errors/index.js";
@@ -114,6 +115,9 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const dependencies = failures.reportAs("ACCESS");
   // Load the configured files first: a replica with an invalid one must not start.
   const access = await openAccess(config, files, dependencies);
+  const takesCredentials = config.identityFile !== undefined || config.tlsClientCaFile !== undefined;
+  if (!takesCredentials && (config.front === "none" || checksProxyUser(config)))
+    await assertCallersKnown(config.listen);
   const redisLogin = await openRedisLogin(config, files);
   const contentRules = await ContentRules.open(config, files);
   const endpoint = await Endpoint.open(config, files);

@@ -9,7 +9,7 @@ import { withDeployedPaths } from "../../api/deployed/services.js";
 import { CopySources } from "../../api/file-ops/copies.js";
 import { fileOpsService } from "../../api/file-ops/service.js";
 import { Calls } from "../../api/grpc/call.js";
-import { admitLocalProxy, admitLocalUser } from "../../api/grpc/local-user.js";
+import { admitLocalProxy, admitLocalUser, checksProxyUser } from "../../api/grpc/local-user.js";
 import { Server } from "../../api/grpc/server.js";
 import type { Services } from "../../api/grpc/services.js";
 import { historyService } from "../../api/history/service.js";
@@ -199,8 +199,7 @@ export function serve(
       callers: access.callers,
       admitAnonymous:
         config.front === "none" ? (wire) => admitLocalUser(wire, Boolean(config.identityFile)) : undefined,
-      // A pod has a loopback of its own, and its sidecar runs as a user that the mesh chooses.
-      admitProxy: config.front === "xfcc" && !process.env.KUBERNETES_SERVICE_HOST ? admitLocalProxy : undefined,
+      admitProxy: checksProxyUser(config) ? admitLocalProxy : undefined,
       policies: access.policies,
       auditing: trail && { trail, auditReads },
       get volumeAnswers() {

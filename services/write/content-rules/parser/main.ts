@@ -72,4 +72,4 @@ if (process.env.SAFEFILE_BUILD !== BUILD) process.exit(EXIT_OTHER_BUILD);
 process.on("message", async (job: ParseJob) => process.send?.(await answer(job)));
 // Ignore these signals. Terminals and systemd send them to child processes, too, but the replica still needs its
 // parsers during a graceful shutdown.
-for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => undefined);
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
