@@ -16,7 +16,7 @@ import { sameBytes } from "../model/content.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/paths/path.js";
 import { spelled } from "../model/paths/spelling.js";
-import { markSingleUse, spend } from "../model/spent-buffers.js";
+import { markSingleUse } from "../model/spent-buffers.js";
 import type { Files } from "../read/query/files.js";
 import { ChangedDuringReadError, LiveBytes } from "../read/query/live-bytes.js";
 import type { Revisions } from "../read/query/revisions.js";
@@ -190,7 +190,6 @@ async function* chunksOf(
     const { length } = data;
     yield chunkOf(data, offset);
     offset += length;
-    spend(length);
   }
   return offset - from;
 }

@@ -1,9 +1,10 @@
 /** The settings for memory, heartbeats, batons (the ownership records of paths) and shutdown. */
+import { MEMORY_BYTES_MIN } from "../memory/budget.js";
 import { MiB, number, optionalNumber } from "./fields.js";
 
 export const replicaSettings = {
   memoryBytesMax: optionalNumber(
-    256 * MiB,
+    MEMORY_BYTES_MIN,
     1024 * 1024 * MiB,
     "The most resident memory of a replica; in a smaller cgroup, nine tenths of the cgroup's limit. Near it, caches shrink, and large calls wait or are refused. All other limits apply within it. Unset, it is 512 MiB.",
   ),

@@ -6,6 +6,8 @@
 import { PROCESS, WORK } from "./consumers.js";
 
 export const MEMORY_BYTES_DEFAULT = 512 * 1024 * 1024;
+/** The smallest budget that a replica keeps under load (test/memory/smallest.nightly.test.ts). */
+export const MEMORY_BYTES_MIN = 384 * 1024 * 1024;
 /** The fraction of the budget for live data. The rest is headroom for garbage that V8 has not collected yet. */
 export const PLANNED = 0.9;
 const PROCESS_BYTES = PROCESS.reduce((sum, { bytes }) => sum + bytes, 0);

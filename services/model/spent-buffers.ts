@@ -14,8 +14,10 @@ const FRAMING_BYTES_MAX = 64;
 let spentBytes = 0;
 
 /**
- * Counts bytes that a transfer no longer needs, and forces a minor collection every COLLECT_BYTES. That requires Node's
- * option `--expose-gc` (see `NODE_ARGUMENTS`).
+ * Counts the bytes of a new chunk, and forces a minor collection every COLLECT_BYTES, which frees the earlier ones. That
+ * requires Node's option `--expose-gc` (see `NODE_ARGUMENTS`).
+ *
+ * Call it where chunks are made: from a file, a pack, a call or the mirror. Their consumers count nothing.
  */
 export function spend(sizeBytes: number): void {
   spentBytes += sizeBytes;

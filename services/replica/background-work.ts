@@ -4,7 +4,7 @@ import { SafeOperationError } from "../errors/index.js";
 import { claimOf } from "../history/manifest/tree-claim.js";
 import { PurgeNotes } from "../history/purge/purge-notes.js";
 import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
-import { memory } from "../memory/budget.js";
+import { MEMORY_BYTES_MIN, memory } from "../memory/budget.js";
 import { governorOf } from "../memory/governor.js";
 import type { HistoryRootLag } from "../mirror/history-root-lag.js";
 import { isOperationId } from "../model/operation.js";
@@ -48,6 +48,8 @@ export class BackgroundWork {
     const leftIncidents = new LeftIncidents(components, this.config);
     const redisIncidents = new RedisIncidents(components, this.config);
     const governor = governorOf(memory, this.config.memoryBytesMax, trim);
+    if (memory.bytesMax < MEMORY_BYTES_MIN)
+      log.warn({ budgetBytes: memory.bytesMax }, "the cgroup has too little memory for a replica under load");
     return {
       ...components.monitoring.periodicWork,
       "the governor of memory": () => governor.poll(),

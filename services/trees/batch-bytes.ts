@@ -2,7 +2,6 @@ import type { Piece } from "../history/packs/pack.js";
 import type { Packs } from "../history/packs/packs.js";
 import { eachOf } from "../model/async/each.js";
 import { asHint } from "../model/async/hint.js";
-import { spend } from "../model/spent-buffers.js";
 import type { ByteChunks, ContentSources, FileSource } from "./sources.js";
 
 /** Uploaded contents that lie at most this far apart in the upload are fetched by one read. */
@@ -108,7 +107,6 @@ async function fill(into: Buffer, chunks: ByteChunks): Promise<Buffer> {
   for await (const chunk of chunks) {
     into.set(chunk, filledBytes);
     filledBytes += chunk.length;
-    spend(chunk.length);
   }
   return into.subarray(0, filledBytes);
 }

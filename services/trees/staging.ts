@@ -17,7 +17,6 @@ import { type Content, sameBytes, unsteadyIn } from "../model/content.js";
 import type { RevisionId } from "../model/delta.js";
 import { sameTarget } from "../model/link.js";
 import type { Operation } from "../model/operation-request.js";
-import { spend } from "../model/spent-buffers.js";
 import { readHandle } from "../storage/objects/store.js";
 import { linkMoved } from "../storage/protocol/moved-files.js";
 import { cancellable } from "../volume/cancellation.js";
@@ -247,7 +246,6 @@ export class Staging {
       field: unit.intent.path,
       onChunk: (chunk) => {
         signal.throwIfAborted();
-        spend(chunk.length);
         digest?.update(chunk);
       },
     });

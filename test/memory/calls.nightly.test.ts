@@ -11,7 +11,8 @@ import { until } from "../../services/model/async/waiting.js";
 import { TREE_PATHS_MAX } from "../../services/model/large-change.js";
 import { Loads } from "../../services/trees/loads.js";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld } from "../support/world.js";
+import { tempVolume } from "../support/volume.js";
+import { worldOn } from "../support/world.js";
 
 const MIB = 2 ** 20;
 const TOO_LARGE = /over the limit of \d+ MiB of memory.*Nothing was changed; do it in smaller parts.*memoryBytesMax/;
@@ -56,8 +57,9 @@ test("I14: no kind of call exceeds the budget, whether that is set or not", () =
 
 test("I14: at a replica's limit a diff is refused, an upload waits for its turn, and small calls go on", async (t) => {
   // Calls then have 56 MiB, and each upload counts 21.
-  const env = { SAFEFILE_MEMORY_BYTES_MAX: `${256 * MIB}`, SAFEFILE_RECEIVE_WINDOW_BYTES: `${12 * MIB}` };
-  const { client } = await startWorld(Cleanup.of(t), env);
+  const env = { SAFEFILE_RECEIVE_WINDOW_BYTES: `${12 * MIB}` };
+  const cleanup = Cleanup.of(t);
+  const { client } = await worldOn(cleanup, await tempVolume(cleanup), { env, main: "test/memory/small-replica.js" });
   for (const text of ["one\n", "two\n"]) {
     await client.upload("large", Buffer.alloc(8 * MIB, `${text.repeat(1_000)}`));
     await client.write("medium", Buffer.alloc(MIB, "same\n".padStart(1_024)).fill(text, 0, 4));

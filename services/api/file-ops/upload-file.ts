@@ -20,7 +20,7 @@ import { isConditional, type Source } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf } from "../../model/record.js";
-import { free, spend } from "../../model/spent-buffers.js";
+import { free } from "../../model/spent-buffers.js";
 import { nextStage } from "../../monitoring/telemetry/stage-span.js";
 import type { Outcomes } from "../../read/query/outcomes.js";
 import { acrossMove } from "../../redis/moves.js";
@@ -298,7 +298,6 @@ export class UploadFile {
 
 /** Frees the buffer of a written chunk, unless a content rule or an in-memory upload may still reference it. */
 function release(data: Uint8Array, upload: { readonly isInFile: boolean }, check: UploadCheck | undefined): void {
-  spend(data.length);
   if (upload.isInFile && !check) free(data);
 }
 

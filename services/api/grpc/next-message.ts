@@ -1,5 +1,6 @@
 import { LimitExceededError } from "../../errors/index.js";
 import { within } from "../../model/async/waiting.js";
+import { spend } from "../../model/spent-buffers.js";
 
 /** The next message; undefined at the end. Throws when none comes for `idleMs`, so that every transfer ends. */
 export async function nextMessage<T>(
@@ -12,5 +13,8 @@ export async function nextMessage<T>(
   const result = await within(idleMs, messages.next(), signal, stalled).catch((error: unknown) => {
     throw signal?.aborted ? signal.reason : error;
   });
-  return result.done ? undefined : result.value;
+  if (result.done) return undefined;
+  const { part } = result.value as { readonly part?: { readonly case?: string; readonly value?: unknown } };
+  if (part?.case === "chunk") spend((part.value as { readonly data: Uint8Array }).data.length);
+  return result.value;
 }

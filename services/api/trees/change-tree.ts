@@ -7,7 +7,7 @@ import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { type LargeChange, type Load, type SubtreeIntent, TREE_PATHS_MAX } from "../../model/large-change.js";
 import { isConditional } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
-import { free, spend } from "../../model/spent-buffers.js";
+import { free } from "../../model/spent-buffers.js";
 import { acrossMove } from "../../redis/moves.js";
 import { pathLimitError } from "../../trees/loads.js";
 import { isFull } from "../../volume/reserve/reserve-use.js";
@@ -175,7 +175,6 @@ class TreeCall {
       if (part.value.crc32c !== undefined && part.value.crc32c !== crc32c(data))
         throw new ChecksumMismatchError({ field: "chunk.crc32c", path: "" });
       await upload?.write(data, due);
-      spend(data.length);
       if (upload?.isInFile) free(data);
     }
     reporter.progress = { stage: "validate", doneCount: 0, pathCount: 0 };

@@ -43,6 +43,7 @@ export class DeltaSpool implements AsyncDisposable {
     await this.file.handle.write(all, this.writtenBytes);
     this.writtenBytes += all.length;
     this.writtenCrc = crc32c(all, this.writtenCrc);
+    // The capture reads into one buffer. These two copies of its bytes are made here.
     spend(2 * all.length);
   }
 
@@ -50,7 +51,6 @@ export class DeltaSpool implements AsyncDisposable {
     let crc = 0;
     for await (const bytes of this.file ? readHandle(this.file.handle, 0, this.writtenBytes) : []) {
       crc = crc32c(bytes, crc);
-      spend(bytes.length);
       yield bytes;
     }
     if (crc !== this.writtenCrc) {

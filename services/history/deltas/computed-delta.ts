@@ -1,7 +1,6 @@
 import { ByteReader } from "../../model/byte-reader.js";
 import type { Content } from "../../model/content.js";
 import { type Delta, isFromBase } from "../../model/delta.js";
-import { spend } from "../../model/spent-buffers.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import type { Throttle } from "../packs/throttle.js";
 import type { Bytes } from "../writers/new-pack.js";
@@ -45,7 +44,6 @@ export async function computeDelta(
   try {
     for await (const bytes of read()) {
       await encoder.add(bytes);
-      spend(bytes.length);
       await throttle?.spend(THROTTLED_SHARE * bytes.length);
     }
     const delta = encoder.end();
@@ -62,11 +60,7 @@ async function* ownIn(content: AsyncIterable<Uint8Array>, { runs }: Delta): Asyn
     yield* content;
   })();
   const reader = new ByteReader(chunks);
-  for (const run of runs)
-    for await (const bytes of reader.pieces(run.length)) {
-      if (!isFromBase(run)) yield bytes;
-      spend(bytes.length);
-    }
+  for (const run of runs) for await (const bytes of reader.pieces(run.length)) if (!isFromBase(run)) yield bytes;
   // Drain the source, which verifies the digest at its end.
   yield* reader.pieces();
 }

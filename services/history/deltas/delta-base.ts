@@ -8,7 +8,7 @@ import { LRUCache } from "lru-cache";
 import { type Content, sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
 import { firstIndex } from "../../model/search.js";
-import { free, spend } from "../../model/spent-buffers.js";
+import { free } from "../../model/spent-buffers.js";
 import { hasBlockChecks, type Store } from "../../storage/objects/store.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { Piece } from "../packs/pack.js";
@@ -143,7 +143,6 @@ export function unpackedDeltaBase(store: Store, id: RevisionId, content: Content
       const parts: Uint8Array[] = [];
       for await (const part of store.read(content, start, pageBytes)) parts.push(part);
       page = Buffer.concat(parts);
-      spend(page.length);
       if (pages.size * pageBytes >= PAGES_KEPT * PAGE_BYTES && pages.size > 1) pages.delete(pages.keys().next().value!);
       pages.set(start, page);
     }

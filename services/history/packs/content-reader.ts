@@ -2,6 +2,7 @@ import { ChunkSize } from "../../memory/chunk-size.js";
 import { eachOf } from "../../model/async/each.js";
 import { asHint } from "../../model/async/hint.js";
 import { lengthOf } from "../../model/delta.js";
+import { spend } from "../../model/spent-buffers.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { AHEAD_BYTES, ContentBlocks, type PieceCopy } from "./content-blocks.js";
@@ -50,6 +51,7 @@ export class ContentReader {
     for (let position = offset; position < end; ) {
       const readsAhead = end - offset === sizeBytes || end - position > AHEAD_BYTES;
       const part = Buffer.allocUnsafeSlow(size.next(end - position));
+      spend(part.length);
       for (let filled = 0; filled < part.length; ) {
         while (pieceAt + pieces[index]!.length <= position + filled) pieceAt += pieces[index++]!.length;
         const piece = pieces[index]!;

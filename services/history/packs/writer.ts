@@ -7,7 +7,6 @@ import type { Content } from "../../model/content.js";
 import { lengthOf, type RevisionId, type Run } from "../../model/delta.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
-import { spend } from "../../model/spent-buffers.js";
 import { toWire } from "../../model/wire.js";
 import { encodeOperation } from "../../storage/journal/record.js";
 import type { Handle, Name } from "../../volume/volume.js";
@@ -147,7 +146,6 @@ export class PackWriter implements AsyncDisposable {
       if (chunker) await this.addChunks(chunker.add(part), chunks);
       else if (!cutter) parts.push(part);
       else for (const [bytes, key] of cutter.add(part)) chunks.push(await this.chunks.add(bytes, key, chunks.at(-1)));
-      spend(part.length);
       await this.throttle.spend(part.length);
     }
     const whole = parts.length === 1 ? parts[0]! : concatenated(parts);

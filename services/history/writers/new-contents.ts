@@ -3,7 +3,6 @@ import { crc32c } from "@node-rs/crc32";
 import { withChecksum } from "../../model/checksummed.js";
 import type { Content } from "../../model/content.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
-import { spend } from "../../model/spent-buffers.js";
 import { linkOnce } from "../../volume/network/repeats.js";
 import { succeeded } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -68,7 +67,6 @@ export class NewContents implements AsyncDisposable {
       digest?.update(part);
       if (part.length > 0) crc = crc32c(part, crc);
       await writer.write(part);
-      spend(part.length);
       await throttle.spend(part.length);
     }
     const matches = typeof proof === "object" ? proof.crc === crc : digest?.digest().equals(sha256!);

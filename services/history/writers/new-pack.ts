@@ -5,7 +5,6 @@ import type { Content } from "../../model/content.js";
 import { isFromBase, lengthOf, type RevisionId } from "../../model/delta.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import { spend } from "../../model/spent-buffers.js";
 import type { HeadEntry, PackedReceipt } from "../../storage/journal/packed.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { openFormat } from "../../storage/protocol/format.js";
@@ -177,10 +176,7 @@ export class NewPack implements AsyncDisposable {
       using reader = this.dependencies.archive.packs.uncached();
       const file = await contentFileAt(reader, name, content);
       // This is the read-back of a content pack that a change has written (I4).
-      for await (const { length } of reader.read(content, piecesOfContentPack(file))) {
-        spend(length);
-        await this.throttle.spend(length);
-      }
+      for await (const { length } of reader.read(content, piecesOfContentPack(file))) await this.throttle.spend(length);
       return await this.contents.link(file);
     });
   }

@@ -4,6 +4,7 @@ import { type FileHandle, mkdir, open, readdir, realpath, rename, rmdir, stat, u
 import path from "node:path";
 import { decodeTime, isValid, ulid } from "ulid";
 import type { DirectoryLocation } from "../../config/mirror-url.js";
+import { spend } from "../../model/spent-buffers.js";
 import { codeOf, succeeded, unless } from "../../volume/volume.js";
 import {
   type Doing,
@@ -84,6 +85,7 @@ export class DirectoryStore implements MirrorStore {
         const { bytesRead } = await call(() => handle.read(chunk, 0, chunk.length, position));
         if (bytesRead === 0) return;
         position += bytesRead;
+        spend(bytesRead);
         yield chunk.subarray(0, bytesRead);
       }
     } catch (error) {

@@ -16,6 +16,7 @@ import {
   paddingOf,
   XATTR,
 } from "../../model/pax.js";
+import { spend } from "../../model/spent-buffers.js";
 import type { TarEntry } from "./entry.js";
 
 const CHUNK_BYTES = 256 * 1024;
@@ -70,6 +71,7 @@ export async function* writeTar(batches: AsyncIterable<readonly WrittenEntry[]>)
     for (let at = 0; at < data.length; ) {
       if (end >= CHUNK_BYTES) {
         full.push(chunk.subarray(0, end));
+        spend(end);
         [chunk, end] = [Buffer.allocUnsafeSlow(chunk.length), 0];
       }
       const taken = Math.min(data.length - at, CHUNK_BYTES - end);

@@ -3,8 +3,9 @@
  * The frame header has the record's sequence number, and a durable sequence: the last record that had been fsynced when
  * the frame was written. A batch is a group of frames that share one fsync.
  */
+
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
-import { freeBuffer } from "../../model/spent-buffers.js";
+import { freeBuffer, spend } from "../../model/spent-buffers.js";
 import { type Handle, unless, type Volume } from "../../volume/volume.js";
 import { decodeFrame, FRAME_HEADER_BYTES, type Frame, frameBytesAt } from "./frame.js";
 import { JOURNAL_START, type Mark, type Position, segmentName } from "./position.js";
@@ -262,6 +263,7 @@ export class JournalReader {
 async function readUpTo(handle: Pick<Handle, "read">, sizeBytes: number, from: number): Promise<Buffer> {
   const window = Buffer.allocUnsafeSlow(sizeBytes);
   const length = await handle.read(window, from);
+  spend(length);
   return length === sizeBytes ? window : Buffer.from(window.buffer.transfer(length));
 }
 

@@ -5,7 +5,6 @@
 import { crc32c } from "@node-rs/crc32";
 import type { BlockSums } from "../../model/content.js";
 import { joinCrc32c } from "../../model/crc32c-join.js";
-import { spend } from "../../model/spent-buffers.js";
 
 /** The smallest block size. It equals the usual chunk size of `readHandle`, so that few chunks span two blocks. */
 const BLOCK_BYTES_MIN = 256 * 1024;
@@ -59,7 +58,6 @@ export async function blockSumsOf(
   if (!summer) return undefined;
   for await (const chunk of chunks) {
     summer.update(chunk);
-    spend(chunk.length);
   }
   return summer.sums;
 }

@@ -142,7 +142,7 @@ export class Store {
             () => new ContentCorruptError(`object ${body.object}`),
           )
         : this.read(content);
-    for await (const chunk of chunks) spend(chunk.length);
+    for await (const _chunk of chunks);
   }
 
   /** Copies the file `source` into the store, durably, and returns the new object's name. */
@@ -445,6 +445,7 @@ export async function* readHandle(handle: Pick<Handle, "read">, from: number, to
   using size = new ChunkSize();
   const readAt = async (position: number): Promise<Uint8Array> => {
     const chunk = Buffer.allocUnsafe(size.next(to - position));
+    spend(chunk.length);
     throwIfCancelled(position - from);
     return chunk.subarray(0, await handle.read(chunk, position));
   };
@@ -473,7 +474,6 @@ export async function digestOf(handle: Handle, sizeBytes: number, signal?: Abort
   for await (const chunk of readHandle(handle, 0, sizeBytes)) {
     signal?.throwIfAborted();
     digest.update(chunk);
-    spend(chunk.length);
   }
   return digest.digest();
 }

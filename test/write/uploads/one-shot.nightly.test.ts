@@ -10,7 +10,8 @@ import { ErrorReason } from "#gen/errors_pb.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { until } from "../../support/eventually.js";
 import { ask } from "../../support/raw.js";
-import { startWorld } from "../../support/world.js";
+import { tempVolume } from "../../support/volume.js";
+import { startWorld, worldOn } from "../../support/world.js";
 import { type Header, keptFiles, received, UploadStream } from "../../system/upload-stream.js";
 
 const MIB = 2 ** 20;
@@ -19,11 +20,14 @@ const BYTES = randomBytes(2 * MIB);
 test("uploads from a source that can be read only once", { timeout: 60_000 }, async (t) => {
   const cleanup = Cleanup.of(t);
   // The memory for calls is enough for two uploads.
-  const { replica, volume } = await startWorld(cleanup, {
-    SAFEFILE_MEMORY_BYTES_MAX: `${256 * MIB}`,
+  const env = {
     SAFEFILE_RECEIVE_WINDOW_BYTES: `${16 * MIB}`,
     SAFEFILE_UPLOADS_KEPT_MAX: "2",
     SAFEFILE_UPLOAD_CLEAN_MS: "50",
+  };
+  const { replica, volume } = await worldOn(cleanup, await tempVolume(cleanup), {
+    env,
+    main: "test/memory/small-replica.js",
   });
   const stream = (uploadId: string, more: Header = {}, address = replica.address) =>
     new UploadStream(cleanup, address, {

@@ -4,7 +4,6 @@ import { metadataOf } from "../../../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../../../model/content.js";
 import { addRun, baseRange, DELTA_CONTENT_BYTES_MIN, type Run } from "../../../model/delta.js";
 import type { Operation } from "../../../model/operation-request.js";
-import { spend } from "../../../model/spent-buffers.js";
 import { ContentCorruptError, readHandle, type Store } from "../../../storage/objects/store.js";
 import type { Head } from "../../../storage/protocol/heads.js";
 import type { Outside } from "../../../volume/scan/consistent-read.js";
@@ -50,7 +49,6 @@ export class ExternalDeltas {
     for await (const chunk of readHandle(file, 0, offset)) {
       signal.throwIfAborted();
       hash.update(chunk);
-      spend(chunk.length);
     }
     if (offset + end.length !== sizeBytes || !isUnchangedOrGrown(stat, await file.stat())) return undefined;
     const sharedBytes = await this.sharedBytesOf(content, hash, offset, end);

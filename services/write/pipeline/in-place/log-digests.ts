@@ -2,7 +2,6 @@ import { createHash, type Hash } from "node:crypto";
 import { Cache } from "../../../memory/cache.js";
 import { type Content, sameBytes } from "../../../model/content.js";
 import type { FilePath } from "../../../model/paths/path.js";
-import { spend } from "../../../model/spent-buffers.js";
 import type { Packed } from "../../../storage/journal/packed.js";
 import { ContentCorruptError, readHandle, type Store } from "../../../storage/objects/store.js";
 import { ignoreDamage } from "../../../storage/protocol/heads.js";
@@ -95,7 +94,6 @@ async function continued(
     for await (const chunk of chunks) {
       signal.throwIfAborted();
       hash.update(chunk);
-      spend(chunk.length);
     }
   } catch (error) {
     if (error instanceof ContentCorruptError) return undefined;
