@@ -104,7 +104,17 @@ func (c *Captures) Unschedule(ctx context.Context, path string, options ...CallO
 
 // Schedules returns the schedules of the volume, sorted by path.
 func (c *Captures) Schedules(ctx context.Context, options ...CallOption) ([]*safefilev1.CaptureSchedule, error) {
-	request := &safefilev1.ListCaptureSchedulesRequest{Volume: settingsOf(c.client, options).volume}
-	answer, err := c.stub.ListCaptureSchedules(ctx, request)
-	return answer.GetSchedules(), err
+	request := &safefilev1.ListCaptureSchedulesRequest{Volume: settingsOf(c.client, options).volume, PageSize: 1000}
+	var schedules []*safefilev1.CaptureSchedule
+	for {
+		answer, err := c.stub.ListCaptureSchedules(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		schedules = append(schedules, answer.GetSchedules()...)
+		request.PageToken = answer.GetNextPageToken()
+		if request.PageToken == "" {
+			return schedules, nil
+		}
+	}
 }

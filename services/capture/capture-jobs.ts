@@ -1,15 +1,18 @@
 import { type Permit, Shares } from "../admission/shares.js";
 import type { JobOrder } from "../jobs/job.js";
-import { Jobs } from "../jobs/jobs.js";
+import { Jobs, type MayFollow } from "../jobs/jobs.js";
+import { Cache } from "../memory/cache.js";
 import { isFull } from "../volume/reserve/reserve-use.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
-import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
+import type { CaptureEntry, CaptureJob, CaptureJobRequest, CaptureView } from "./job.js";
 import { CaptureRunner } from "./runner.js";
 
 /** The jobs that capture trees, for callers and for schedules. */
 export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
   /** The trees that `judge` is checking for mass deletion or damage because their capture job could not be stored. */
   private readonly judging = new Set<string>();
+  /** What decides who may see each job. Schedules keep thousands of jobs, of which most callers may see few. */
+  private readonly owners = new Cache<string, CaptureJobRequest>("captureOwners");
 
   constructor(private readonly dependencies: CaptureJobDependencies) {
     super(dependencies, new Shares("captures", dependencies.limits));
@@ -36,6 +39,20 @@ export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
       .judge({ tree, exclude, signal: this.draining.signal })
       .catch((error: unknown) => warn("a tree on a full volume cannot be judged", "", error));
     this.judging.delete(tree);
+  }
+
+  /** All schedules together run as many captures as one caller may. One that is due beyond that stays due. */
+  get takesScheduled(): boolean {
+    return this.active < this.shares.share;
+  }
+
+  protected override isHidden(id: string, mayFollow: MayFollow<CaptureJobRequest>): boolean {
+    const request = this.owners.get(id);
+    return request !== undefined && !mayFollow(request);
+  }
+
+  protected override noteListed({ id, request: { path, identity, isScheduled = false } }: CaptureJob): void {
+    this.owners.set(id, { path, identity, isScheduled, exclude: [], labels: {} });
   }
 
   protected newRunner(view: CaptureView): CaptureRunner {

@@ -1,14 +1,21 @@
 import { randomBytes } from "node:crypto";
 import { OWN_WORK } from "../admission/shares.js";
 import { hasEnded } from "../jobs/job.js";
+import { nameOf, STEP_SCHEDULES } from "../jobs/schedule-catalog.js";
+import type { ScheduleOutline } from "../jobs/schedule-outline.js";
 import { storedError } from "../jobs/stored-error.js";
+import { waitFor } from "../model/async/waiting.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import type { CaptureJobs } from "./capture-jobs.js";
 import { type CaptureJob, type CaptureView, scheduledPathOf } from "./job.js";
-import { jobKeyOf, nameOf, type Schedule, type ScheduleStore, type StoredSchedule } from "./schedule-store.js";
+import { OWN_INCIDENTS_MAX, ScheduleIncidents } from "./schedule-incidents.js";
+import { jobKeyOf, type Run, runNumberOf } from "./schedule-runs.js";
+import type { ScheduleStore } from "./schedule-store.js";
 
-/** The poll interval grows by this much per schedule, since each poll reads all schedule files. */
-const POLL_MS = 100;
+/** The pause after a review, for each schedule that it has read. */
+const REVIEW_MS = 100;
+/** While due schedules wait for a slot, a poll goes on as long as one becomes free within this time. */
+const SLOT_WAIT_MS = 1_000;
 /** An incident is opened if a capture delays the next scheduled capture, and has logged no progress for this long. */
 const STALLED_MS = 15 * 60_000;
 /**
@@ -17,9 +24,12 @@ const STALLED_MS = 15 * 60_000;
  */
 const STALLED_SHARE = 0.05;
 
+/** Stands for the id of the schedule that started the last capture, if there is no such capture. */
+const NO_RUN = "none";
+
 export interface DueCapturesDependencies {
   readonly schedules: ScheduleStore;
-  readonly jobs: Pick<CaptureJobs, "active" | "shares" | "startAs">;
+  readonly jobs: Pick<CaptureJobs, "takesScheduled" | "startAs">;
   readonly incidents: Pick<Incidents, "open" | "close">;
   /** The wall clock, and a monotonic one. */
   readonly clocks: { wallMs(): number; monotonicMs(): number };
@@ -31,58 +41,69 @@ export interface DueCapturesDependencies {
 interface Seen {
   readonly run: number;
   readonly startMs: number;
+  /** When this replica last found no newer run. */
+  lookedMs: number;
   /**
    * The id of the schedule that started this capture, or tried to. The id changes when a user replaces the schedule.
    */
   readonly scheduleId: string | undefined;
   /**
-   * Set while this capture delays the next one: the number of its newest log entry, and when that entry was first seen.
+   * Set while this capture delays the next one: its job, its newest log entry, and when that entry was first seen.
    */
-  silent?: { readonly entry: number; readonly sinceMs: number };
+  silent?: { readonly id: string; readonly entry: number; readonly sinceMs: number };
 }
+
+interface Due {
+  readonly name: string;
+  readonly overdueMs: number;
+  readonly intervalMs: number;
+}
+
+/**
+ * The orders in which due schedules get a slot, in turns. The first lets none starve. The second keeps a schedule with
+ * a short interval from waiting behind thousands of daily ones.
+ */
+const URGENCIES = [({ overdueMs }: Due) => overdueMs, ({ overdueMs, intervalMs }: Due) => overdueMs / intervalMs];
 
 /**
  * Starts scheduled captures when they are due. Every replica runs this. The runs of a schedule are numbered. Only one
  * replica can create the job for a number, and only after the previous run has ended.
  *
- * Intervals are measured by the monotonic clock, from the poll that first sees a run. The wall clock is used only at
- * the first poll of a schedule. If the wall clock is wrong, one capture comes early, or at most one interval late.
+ * A poll finds the due schedules in memory, and reads only their files. So a replica learns of another one's run when
+ * it takes the schedule for due. Intervals are measured by the monotonic clock. The wall clock only dates a run that is
+ * new to this replica. If it is wrong, one capture comes early, or at most one interval late.
  */
 export class DueCaptures {
   private readonly seen = new Map<string, Seen>();
   /**
-   * The schedules for which this replica has an open incident. The success of a run after `run` closes the incident.
+   * The schedules for which this replica has an open incident, in the order of their next review. The success of a run
+   * after `run` closes the incident.
    */
   private readonly failing = new Map<string, { readonly problem: string; readonly run: number }>();
-  private nextPollMs = Number.NEGATIVE_INFINITY;
+  private readonly incidents: ScheduleIncidents;
+  private nextEnd = Promise.withResolvers<void>();
+  private nextReviewMs = Number.NEGATIVE_INFINITY;
+  private turns = 0;
 
-  constructor(private readonly dependencies: DueCapturesDependencies) {}
+  constructor(private readonly dependencies: DueCapturesDependencies) {
+    const many = `The captures of more than ${OWN_INCIDENTS_MAX} schedules fail. \`safefile schedules\` has the last result of each.`;
+    this.incidents = new ScheduleIncidents(dependencies.incidents, "capture", many);
+    dependencies.schedules.catalog.vanished.subscribe((name) => this.seen.delete(name));
+  }
 
-  async poll(): Promise<void> {
-    const { schedules, clocks } = this.dependencies;
-    if (clocks.monotonicMs() < this.nextPollMs) return;
-    const all = await schedules.all();
-    this.nextPollMs = clocks.monotonicMs() + POLL_MS * all.length;
-    const names = new Set(all.map(({ name }) => name));
-    for (const name of this.seen.keys()) if (!names.has(name)) this.seen.delete(name);
-    for (const name of this.failing.keys()) if (!names.has(name)) this.recovered(name);
-    const due: { stored: StoredSchedule; schedule: Schedule; dueMs: number }[] = [];
-    for (const stored of all) {
-      const { name, schedule, runs } = stored;
-      if (!schedule) {
-        const problem = `The schedule ${schedules.fileOf(name)} is damaged, so its tree is not captured. Store the schedule again with --replace, or remove that file.`;
-        this.failed(name, runs.at(-1) ?? 0, "", problem);
-        continue;
+  async poll(signal?: AbortSignal): Promise<void> {
+    for (let isBehind = true; isBehind && !signal?.aborted; ) {
+      await this.dependencies.schedules.catalog.refresh();
+      this.nextEnd = Promise.withResolvers();
+      try {
+        await this.review();
+        await this.lookAtUnseen();
+      } finally {
+        // A file that cannot be read must not stop the other schedules.
+        isBehind = await this.startDue(signal);
       }
-      await this.checkRecovery(stored);
-      const { startMs, scheduleId } = await this.lastStart(stored);
-      // A schedule that has replaced another one captures at once.
-      const waitMs = scheduleId === schedule.request.scheduleId ? schedule.intervalMs : 0;
-      due.push({ stored, schedule, dueMs: startMs + waitMs });
+      isBehind &&= await waitFor(this.nextEnd.promise, SLOT_WAIT_MS, signal);
     }
-    // The longest overdue comes first, so that none starves when the replica has too few capture slots.
-    for (const { stored, schedule, dueMs } of due.sort((left, right) => left.dueMs - right.dueMs || 0))
-      if (dueMs <= clocks.monotonicMs()) await this.start(stored, schedule);
   }
 
   /** Opens or closes the incident of a schedule when one of its captures has ended in this replica. */
@@ -90,68 +111,150 @@ export class DueCaptures {
     const path = scheduledPathOf(job.request);
     const { state } = status.progress;
     const name = nameOf(path);
+    this.nextEnd.resolve();
     if (state === "SUCCEEDED") this.recovered(name);
     if (state !== "FAILED" && state !== "PARTIALLY_FAILED") return;
     // Report only the reason code. The error's message may name a path that a reader of the incident must not see.
     const failure = status.error?.reason === "PATH_NOT_FOUND" ? "found it gone" : `failed with ${status.error?.reason}`;
     const what = status.error ? failure : "could not capture some entries";
     const problem = `The scheduled capture of ${path || "the volume"} ${what}.`;
-    const run = Number(job.key?.split(".").at(-1));
-    this.failed(name, run, path, problem, ` \`safefile jobs ${job.id}\` has the cause.`);
+    this.failed(name, runNumberOf(job), path, problem, ` \`safefile jobs ${job.id}\` has the cause.`);
   }
 
-  private async lastStart({ name, runs }: StoredSchedule): Promise<Seen> {
+  /** Looks for damaged schedules, hung captures, and failures that are over. */
+  private async review(): Promise<void> {
     const { schedules, clocks } = this.dependencies;
-    const run = runs.at(-1) ?? 0;
+    const { catalog, runs } = schedules;
+    if (clocks.monotonicMs() < this.nextReviewMs) return;
+    this.nextReviewMs = clocks.monotonicMs() + REVIEW_MS * Math.min(STEP_SCHEDULES, catalog.entries.size);
+    if (catalog.entries.size > 0) for (const view of await runs.running()) this.checkStall(view);
+    await catalog.sweep();
+    for (const name of this.failing.keys()) if (!catalog.entries.has(name)) this.recovered(name);
+    for (const [name, { outline }] of catalog.entries) {
+      if (outline) continue;
+      const problem = `The schedule ${schedules.fileOf(name)} is damaged, so its tree is not captured. Store the schedule again with --replace, or remove that file.`;
+      if (this.failing.get(name)?.problem !== problem)
+        this.failed(name, (await runs.of(name)).at(-1)?.number ?? 0, "", problem);
+    }
+    const names = [...this.failing.keys()].slice(0, STEP_SCHEDULES);
+    const found = await runs.ofAll(names);
+    for (const name of names) await this.checkRecovery(name, found.get(name) ?? []);
+    await catalog.save();
+  }
+
+  /** Finds the last runs of some schedules that are new to this replica, first of those that may be due soonest. */
+  private async lookAtUnseen(): Promise<void> {
+    const { schedules, clocks } = this.dependencies;
+    const nowMs = clocks.wallMs();
+    const rankOf = ({ intervalMs, updateTimeMs }: ScheduleOutline) => Math.min(intervalMs, nowMs - updateTimeMs);
+    const unseen = schedules.catalog.outlines.filter(({ name }) => !this.seen.has(name));
+    const names = unseen
+      .sort((left, right) => rankOf(left) - rankOf(right))
+      .slice(0, STEP_SCHEDULES)
+      .map(({ name }) => name);
+    const found = await schedules.runs.ofAll(names);
+    for (const name of names) await this.look(name, found.get(name)?.at(-1));
+  }
+
+  /** Notes that `last` is the newest run of a schedule. */
+  private async look(name: string, last: Run | undefined): Promise<void> {
+    const { schedules, clocks } = this.dependencies;
+    const run = last?.number ?? 0;
     const seen = this.seen.get(name);
     // Never go back to a lower run number: a cached listing on a network volume may lack a run that was already seen.
-    if (seen && seen.run >= run) return seen;
-    const last = await schedules.capture(name, runs.at(-1));
-    const agoMs = last ? Math.max(0, clocks.wallMs() - last.job.createTimeMs) : Number.POSITIVE_INFINITY;
-    const now = { run, startMs: clocks.monotonicMs() - (seen ? 0 : agoMs), scheduleId: last?.job.request.scheduleId };
-    this.seen.set(name, now);
-    return now;
+    if (seen && seen.run >= run) {
+      seen.lookedMs = clocks.monotonicMs();
+      return;
+    }
+    const job = await schedules.runs.job(last);
+    const lookedMs = clocks.monotonicMs();
+    const datedMs = lookedMs - (job ? Math.max(0, clocks.wallMs() - job.createTimeMs) : 0);
+    // The run began after the last look. A wall clock that says otherwise is wrong.
+    const startMs = seen && datedMs < seen.lookedMs ? lookedMs : datedMs;
+    this.seen.set(name, { run, startMs, lookedMs, scheduleId: job ? job.request.scheduleId : NO_RUN });
   }
 
-  private async start(stored: StoredSchedule, { request }: Schedule): Promise<void> {
+  /** Negative if the schedule is not due, or not looked at yet. */
+  private overdueMs({ name, scheduleId, intervalMs }: ScheduleOutline, nowMs: number): number {
+    const seen = this.seen.get(name);
+    // A new schedule captures at once, also if it has replaced another one.
+    return seen ? nowMs - seen.startMs - (seen.scheduleId === scheduleId ? intervalMs : 0) : -1;
+  }
+
+  /** Returns whether due schedules are left. */
+  private async startDue(signal: AbortSignal | undefined): Promise<boolean> {
+    const { schedules, jobs, clocks } = this.dependencies;
+    const nowMs = clocks.monotonicMs();
+    const due: Due[] = [];
+    for (const outline of schedules.catalog.outlines) {
+      const overdueMs = this.overdueMs(outline, nowMs);
+      if (overdueMs >= 0) due.push({ name: outline.name, overdueMs, intervalMs: outline.intervalMs });
+    }
+    const errors: unknown[] = [];
+    for (let left = STEP_SCHEDULES; left > 0 && due.length > 0 && jobs.takesScheduled && !signal?.aborted; left--) {
+      const urgencyOf = URGENCIES[this.turns % URGENCIES.length]!;
+      const at = due.reduce((best, each, index) => (urgencyOf(each) > urgencyOf(due[best]!) ? index : best), 0);
+      const outcome = await this.start(due[at]!.name).catch((error: unknown) => void errors.push(error));
+      if (outcome === "no slot") break;
+      due.splice(at, 1);
+      if (outcome === "started") this.turns += 1;
+    }
+    if (errors.length > 0) throw errors[0];
+    return due.length > 0;
+  }
+
+  private async start(name: string): Promise<"started" | "passed over" | "no slot"> {
     const { schedules, jobs, clocks, onStarted, onNotStarted } = this.dependencies;
-    const { name, runs } = stored;
-    const run = runs.at(-1) ?? 0;
-    const last = await schedules.capture(name, runs.at(-1));
-    if (last && !hasEnded(last.status)) return this.checkStall(name, last);
-    // All schedules together may run only as many captures as one API caller may (`share`), so that callers still find
-    // a free slot. A later poll tries again.
-    if (jobs.active >= jobs.shares.share) return;
+    const schedule = await schedules.named(name);
+    if (!schedule) return "passed over";
+    const runs = await schedules.runs.of(name);
+    await this.look(name, runs.at(-1));
+    const outline = schedules.catalog.entries.get(name)?.outline;
+    if (!outline || this.overdueMs(outline, clocks.monotonicMs()) < 0) return "passed over";
+    const last = await schedules.runs.capture(runs.at(-1));
+    if (last && !hasEnded(last.status)) return "passed over";
+    const run = runs.at(-1)?.number ?? 0;
     const startMs = clocks.monotonicMs();
     try {
-      await schedules.prune(stored);
+      await schedules.runs.prune(runs);
       // Give each capture its own trace id, because the log of a tree groups the operations of a capture by trace id.
       const order = {
-        request: await schedules.resolve(request),
+        request: await schedules.resolve(schedule.request),
         asked: {},
         requestId: "",
         traceId: randomBytes(16).toString("hex"),
         groups: [],
       };
       const { job, isNew } = await jobs.startAs(jobKeyOf(name, run + 1), order, OWN_WORK);
-      this.seen.set(name, { run: run + 1, startMs, scheduleId: job.request.scheduleId });
-      if (isNew) onStarted(job);
+      this.seen.set(name, { run: run + 1, startMs, lookedMs: startMs, scheduleId: job.request.scheduleId });
+      if (!isNew) return "passed over";
+      onStarted(job);
+      return "started";
     } catch (error) {
       const { reason } = storedError(error);
-      if (reason === "LIMIT_EXCEEDED") return;
-      this.seen.set(name, { run, startMs, scheduleId: request.scheduleId });
-      const problem = `The scheduled capture of ${request.path || "the volume"} could not start because of ${reason}.`;
-      this.failed(name, run, request.path, problem);
+      if (reason === "LIMIT_EXCEEDED") return "no slot";
+      const { path, scheduleId } = schedule.request;
+      this.seen.set(name, { run, startMs, lookedMs: startMs, scheduleId });
+      this.failed(
+        name,
+        run,
+        path,
+        `The scheduled capture of ${path || "the volume"} could not start because of ${reason}.`,
+      );
       onNotStarted(error);
+      return "passed over";
     }
   }
 
   /** Opens an incident for a hung capture, which would otherwise block its schedule without ever failing. */
-  private checkStall(name: string, { job, status: { entry } }: CaptureView): void {
+  private checkStall({ job, status: { entry } }: CaptureView): void {
+    const { schedules, clocks } = this.dependencies;
+    const name = nameOf(scheduledPathOf(job.request));
+    const outline = schedules.catalog.entries.get(name)?.outline;
     const seen = this.seen.get(name);
-    const nowMs = this.dependencies.clocks.monotonicMs();
-    if (!seen) return;
-    if (seen.silent?.entry !== entry) seen.silent = { entry, sinceMs: nowMs };
+    const nowMs = clocks.monotonicMs();
+    if (!seen || !outline || this.overdueMs(outline, nowMs) < 0) return;
+    if (seen.silent?.id !== job.id || seen.silent.entry !== entry) seen.silent = { id: job.id, entry, sinceMs: nowMs };
     const { sinceMs } = seen.silent;
     if (nowMs - sinceMs < Math.max(STALLED_MS, STALLED_SHARE * (sinceMs - seen.startMs))) return;
     const { path } = job.request;
@@ -159,16 +262,19 @@ export class DueCaptures {
     const advice = ` Unless it is copying a huge file, end it with \`safefile jobs cancel ${job.id}\`, or restart its replica.`;
     // `checkRecovery` closes an incident when a run after the recorded one succeeds. Record the previous run's number,
     // so that the incident also closes if the stalled run succeeds after all.
-    this.failed(name, seen.run - 1, path, problem, advice);
+    this.failed(name, runNumberOf(job) - 1, path, problem, advice);
   }
 
   /** Closes a schedule's incident if a later capture has succeeded. That capture may have run in another replica. */
-  private async checkRecovery({ name, runs }: StoredSchedule): Promise<void> {
+  private async checkRecovery(name: string, runs: readonly Run[]): Promise<void> {
     const failing = this.failing.get(name);
     if (!failing) return;
+    this.failing.delete(name);
+    this.failing.set(name, failing);
+    if (!this.dependencies.schedules.catalog.entries.get(name)?.outline) return;
     // Check the last two runs: with a short interval, the newest may be running at every poll.
-    for (const run of runs.slice(-2).filter((each) => each > failing.run)) {
-      const view = await this.dependencies.schedules.capture(name, run);
+    for (const run of runs.slice(-2).filter(({ number }) => number > failing.run)) {
+      const view = await this.dependencies.schedules.runs.capture(run);
       if (view?.status.progress.state === "SUCCEEDED") this.recovered(name);
     }
   }
@@ -180,11 +286,11 @@ export class DueCaptures {
   private failed(name: string, run: number, path: string, problem: string, advice = ""): void {
     if (this.failing.get(name)?.problem !== problem) this.recovered(name);
     this.failing.set(name, { problem, run });
-    this.dependencies.incidents.open(`capture ${name}`, { kind: "CAPTURE", path, message: problem + advice });
+    this.incidents.open(name, path, problem + advice);
   }
 
   private recovered(name: string): void {
     this.failing.delete(name);
-    this.dependencies.incidents.close(`capture ${name}`);
+    this.incidents.close(name);
   }
 }

@@ -1,6 +1,8 @@
 import { decodeTime } from "ulid";
 import { allOf } from "../model/async/each.js";
-import type { Volume } from "../volume/volume.js";
+import { ancestorsOf } from "../model/paths/path.js";
+import { makeDirectories } from "../storage/recovery/directories.js";
+import { unless, type Volume } from "../volume/volume.js";
 import { hasEnded, type Job, type JobKind, type JobLogEntry } from "./job.js";
 import { ignoreDamagedJob, JobDamagedError, JobFiles } from "./job-files.js";
 import { storedError } from "./stored-error.js";
@@ -12,8 +14,8 @@ export const isJobId = (text: string): boolean => /^[0-7][0-9A-HJKMNP-TV-Z]{25}$
 
 /** Where an idempotency key is stored: in `requests/`, unless the key has the form `directory/name`. */
 function locationOf(key: string): [directory: string, leaf: string] {
-  const [first = "", second] = key.split("/");
-  return second === undefined ? ["requests", first] : [first, second];
+  const end = key.lastIndexOf("/");
+  return [end < 0 ? "requests" : key.slice(0, end), key.slice(end + 1)];
 }
 
 /**
@@ -42,10 +44,21 @@ export class JobStore<Request, Entry extends JobLogEntry> {
    * Links `job` under its idempotency key, and returns the key's owner. If another job owns the key, `job` is removed.
    */
   async claimKey(job: Job<Request>): Promise<Job<Request>> {
-    if (job.key === undefined || (await this.files.link(`jobs/${job.id}/job`, ...locationOf(job.key)))) return job;
+    if (job.key === undefined || (await this.linkKey(job.id, ...locationOf(job.key)))) return job;
     const first = await this.files.read<Job<Request>>(locationOf(job.key).join("/"));
     if (first.id !== job.id) await this.remove(job.id);
     return first;
+  }
+
+  /** Makes the key's directory if that is missing. False when the key is taken. */
+  private async linkKey(id: string, directory: string, leaf: string): Promise<boolean> {
+    const { files } = this;
+    const link = () => files.link(`jobs/${id}/job`, directory, leaf);
+    const isLinked = await unless(["ENOENT"], link());
+    if (isLinked !== undefined) return isLinked;
+    const places = [directory, ...ancestorsOf(directory)].reverse().map((each) => `${files.top}/${each}`);
+    await makeDirectories(files.volume, places);
+    return await link();
   }
 
   byKey(key: string): Promise<Job<Request> | undefined> {

@@ -81,6 +81,13 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   /** Releases the resources of an ended job. Must be idempotent: any replica retries it until it succeeds. */
   protected async release(_job: Job<Request>): Promise<void> {}
 
+  /** Whether an earlier list has shown that the caller may not see this job, so that `list` need not read it. */
+  protected isHidden(_id: string, _mayFollow: MayFollow<Request>): boolean {
+    return false;
+  }
+
+  protected noteListed(_job: Job<Request>): void {}
+
   /** How many jobs run in this replica. */
   get active(): number {
     return this.running.length;
@@ -250,10 +257,12 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     const { jobs, warn } = this.parts;
     for (const id of await jobs.ids(isActiveOnly ? "active" : "jobs")) {
       if (before !== "" && id >= before) continue;
+      if (this.isHidden(id, mayFollow)) continue;
       const job = await jobs.find(id).catch((error: unknown) => {
         warn(`a ${this.noun} cannot be listed`, id, error);
         return ignoreDamagedJob(error);
       });
+      if (job) this.noteListed(job);
       if (!job || !mayFollow(job.request)) continue;
       const status = await jobs.status(job);
       if (!isActiveOnly || !hasEnded(status)) yield { job, status };

@@ -11,10 +11,13 @@ import { makeDirectories } from "../storage/recovery/directories.js";
 import { membersLeft } from "../storage/recovery/living-replica.js";
 import { renameOnce } from "../volume/network/repeats.js";
 import { readWhole } from "../volume/network/stale-names.js";
+import { orFromReserve, unlessFull } from "../volume/reserve/reserve-use.js";
 import { succeeded, type Volume } from "../volume/volume.js";
 import { KEPT_MS } from "./job-store.js";
+import { isLeftDraft, ScheduleChanges } from "./schedule-changes.js";
 
 export const SCHEDULES = "captures/schedules";
+export const RUNS = "captures/runs";
 const REMOVED = ".removed";
 /**
  * How long a tombstone is kept. It must outlive the stored jobs that its schedule has started, because such a job with
@@ -32,11 +35,27 @@ export interface ScheduleFile {
 export const treeOf = (text: string | Buffer): string | undefined =>
   JSON.parse(checkedText(Buffer.from(text)) ?? "{}").request?.path;
 
+export const tombstoneOf = (name: string): string => name + REMOVED;
+
+export const nameAt = (place: string): string => place.slice(SCHEDULES.length + 1);
+
 export class ScheduleFiles {
   constructor(private readonly volume: Volume) {}
 
   /** Durably renames a schedule to its tombstone. Needs no free space. */
   async remove(place: string): Promise<void> {
+    const { volume } = this;
+    let isRemoved = false;
+    const remove = async (): Promise<void> => {
+      if (!isRemoved) await this.rename(place);
+      isRemoved = true;
+    };
+    // Without an entry in the change log, the other replicas notice the removal when they next read the file.
+    await orFromReserve(() => new ScheduleChanges(volume).record(nameAt(place), remove)).catch(unlessFull);
+    await remove();
+  }
+
+  private async rename(place: string): Promise<void> {
     const { volume } = this;
     // A rename keeps the old mtime, so touch the file first. Otherwise a tool that deletes old files could remove the
     // tombstone while the schedule's jobs remain, and the schedule would be reported as lost.
@@ -47,18 +66,20 @@ export class ScheduleFiles {
 
   /** Writes a tombstone for a schedule that is absent from the volume and must not be reported as lost. */
   addTombstone({ place, text }: ScheduleFile): Promise<void> {
-    return this.putBack({ place: place + REMOVED, text });
+    return this.write({ place: place + REMOVED, text });
   }
 
-  /** Removes the tombstone of the schedule at `place`, which was created again. Also removes all expired tombstones. */
-  async dropTombstones(place: string): Promise<void> {
-    const { volume } = this;
-    for (const leaf of (await volume.list(volume.control(SCHEDULES))) ?? []) {
-      const name = `${SCHEDULES}/${leaf}`;
-      if (!leaf.endsWith(REMOVED)) continue;
-      if (name === place + REMOVED || (await this.changedMs(name)) + TOMBSTONE_MS < Date.now())
-        await succeeded(volume.unlink(volume.control(name)), ["ENOENT"]);
-    }
+  /** Removes the tombstone of the schedule at `place`, which was created again. */
+  async dropTombstone(place: string): Promise<void> {
+    await succeeded(this.volume.unlink(this.volume.control(place + REMOVED)), ["ENOENT"]);
+  }
+
+  /** Removes the file `leaf` beside the schedules if it is an expired tombstone, or a draft that was left behind. */
+  async dropIfExpired(leaf: string): Promise<void> {
+    const place = `${SCHEDULES}/${leaf}`;
+    const changedMs = leaf.endsWith(REMOVED) ? await this.changedMs(place) : 0;
+    if (isLeftDraft(leaf) || (changedMs > 0 && changedMs + TOMBSTONE_MS < Date.now()))
+      await succeeded(this.volume.unlink(this.volume.control(place)), ["ENOENT"]);
   }
 
   /** Whether the file of a schedule that existed at `knownMs` is gone, although no caller has removed it. */
@@ -81,7 +102,11 @@ export class ScheduleFiles {
   /**
    * Durably restores the file of a schedule. Never replaces an intact file, which a caller may have stored meanwhile.
    */
-  async putBack({ place, text }: ScheduleFile): Promise<void> {
+  putBack(file: ScheduleFile): Promise<void> {
+    return new ScheduleChanges(this.volume).record(nameAt(file.place), () => this.write(file));
+  }
+
+  private async write({ place, text }: ScheduleFile): Promise<void> {
     const { volume } = this;
     const draft = volume.control(`${SCHEDULES}/draft.${ulid()}`);
     const name = volume.control(place);

@@ -64,6 +64,7 @@ export const CACHES = {
   // Holds a sorted listing between the requests for its pages.
   listings: { what: "sorted names of large directories", ...per("entry", 100, 30_000), limit: "listEntriesMax" },
   listedFiles: { what: "revisions of listed files", ...per("path", 1_200), limit: 10_000 },
+  captureOwners: { what: "who may see each capture job", ...per("job", 400, 60 * MINUTE_MS), limit: 50_000 },
   reportPages: { what: "sums of the pages of reports", ...inBytes, limit: 16 * MIB },
 } as const satisfies Record<string, CacheKind>;
 

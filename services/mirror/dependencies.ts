@@ -1,6 +1,7 @@
 import type { History } from "../history/history.js";
 import type { Archive } from "../history/store/archive.js";
 import type { TrustedTime } from "../history/time/trusted-time.js";
+import type { ScheduleCatalog } from "../jobs/schedule-catalog.js";
 import type { Scheduler } from "../scheduler/scheduler.js";
 import type { Journals } from "../storage/journal/journals.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
@@ -32,6 +33,7 @@ export interface MirroredParts {
 /** The dependencies shared by the components that upload the history to the mirror. */
 export interface MirrorDependencies extends MirroredParts {
   readonly limits: MirrorLimits;
+  readonly scheduleCatalog: ScheduleCatalog;
   readonly store: MirrorStore;
   readonly reader: MirrorReader;
   readonly sealer: Sealer;

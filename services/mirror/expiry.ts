@@ -7,6 +7,7 @@ import { type MirroredSegment, mirroredSegments, pieceKey } from "./audit-pieces
 import { ContentLists, listKeyOf } from "./content-lists.js";
 import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
 import { holds, isOutOfReach } from "./reader.js";
+import { isPartBefore } from "./schedule-parts.js";
 import { sealed } from "./sealed.js";
 import { filesOf, isContentKey, type MirrorState, ownerOfKey, type StateName } from "./state.js";
 
@@ -96,6 +97,7 @@ export class Expiry {
         !(isContentKey(key) && numberOf(ownerOfKey(key)) <= doubted) &&
         !coming.has(ownerOfKey(key)),
     );
+    files.push(...[...inventory].filter(([key]) => isPartBefore(key, oldest) && !needed.has(key)));
     await eachOf(files, TRANSFERS_PARALLEL, ([key]) => store.remove(key, signal));
     return {
       states: states.length,

@@ -83,7 +83,7 @@ export class Mirror {
   private isLeaving = false;
 
   constructor(
-    parts: MirroredParts,
+    parts: MirroredParts & Pick<MirrorDependencies, "scheduleCatalog">,
     outside: { readonly store: MirrorStore; readonly keys: readonly PackKey[]; readonly volumeId: string },
     readonly limits: MirrorLimits,
     private readonly listener: MirrorListener,

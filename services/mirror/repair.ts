@@ -12,6 +12,7 @@ import { isUnreadable } from "../volume/unreadable.js";
 import { succeeded } from "../volume/volume.js";
 import { isSound } from "./files.js";
 import { continueMirror } from "./lineage.js";
+import { MirroredSchedules } from "./mirrored-schedules.js";
 import { isUnusable, type MirrorReader } from "./reader.js";
 import { RepairFetcher } from "./repair-fetcher.js";
 import { fileOfPack, type MirrorFile, type MirrorState } from "./state.js";
@@ -62,9 +63,10 @@ export class MirrorRepair {
     await this.fetchFor(state.manifest);
   }
 
-  async fetchSchedules({ schedules, timeMs }: MirrorState): Promise<void> {
+  async fetchSchedules(state: MirrorState): Promise<void> {
     const files = new ScheduleFiles(this.packs.volume);
-    for (const file of await files.lostAmong(schedules, timeMs)) {
+    for await (const file of new MirroredSchedules(this.reader, state)) {
+      if ((await files.lostAmong([file], state.timeMs)).length === 0) continue;
       const text = `fetch the schedule of ${JSON.stringify(treeOf(file.text) || ".")} from the mirror`;
       await this.steps.step(text, () => files.putBack(file));
     }

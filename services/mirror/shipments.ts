@@ -1,6 +1,5 @@
 import { detailsNameOf, LossFiles } from "../capture/engine/loss-files.js";
 import type { Current } from "../history/manifest/manifests.js";
-import { SCHEDULES } from "../jobs/schedule-files.js";
 import { capturedUntil } from "../model/captured-state.js";
 import { isIncarnationId } from "../model/operation.js";
 import { openAlarmsIn, type Snapshot } from "../model/snapshot.js";
@@ -14,7 +13,7 @@ import type { MirrorState } from "./state.js";
 /** A manifest to upload to the mirror, with its timestamps and the small files that are uploaded with it. */
 export type Shipment = Pick<
   MirrorState,
-  "manifestName" | "manifest" | "schedules" | "suspects" | "alarms" | "timeMs" | "endMs"
+  "manifestName" | "manifest" | "scheduleParts" | "suspects" | "alarms" | "timeMs" | "endMs"
 >;
 
 /** Produces manifests that are consistent cuts: they have all changes before one point in time, and none after it. */
@@ -58,12 +57,11 @@ export class Shipments {
   }
 
   private async shipmentOf({ name, manifest: current }: Current, timeMs: number): Promise<Shipment> {
-    const schedules = await this.filesIn(SCHEDULES, /^[0-9a-f]{64}$/);
     const suspects = await this.filesIn("incidents", SUSPECTS_NAME);
     const alarms = await this.alarmsIn(current.snapshots ?? []);
     const captures = capturedUntil(current.captures, timeMs);
     const manifest = { ...current, ...(captures && { captures }) };
-    return { manifestName: name, manifest, schedules, suspects, alarms, timeMs, endMs: Math.max(timeMs, Date.now()) };
+    return { manifestName: name, manifest, suspects, alarms, timeMs, endMs: Math.max(timeMs, Date.now()) };
   }
 
   private async alarmsIn(snapshots: readonly Snapshot[]): Promise<MirrorState["alarms"]> {

@@ -2,18 +2,18 @@ import type { ListedPack, Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
 import { isPackDamage } from "../history/packs/failures.js";
 import { PackDamagedError } from "../history/packs/pack.js";
-import { ScheduleFiles } from "../jobs/schedule-files.js";
 import { eachOf } from "../model/async/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
 import { tracedStage } from "../monitoring/telemetry/stage-span.js";
 import { FORMAT_VERSION, openFormat } from "../storage/protocol/format.js";
-import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import { AuditShipper } from "./audit-shipper.js";
 import { ContentLists, encodeList, listKeyOf, withContents } from "./content-lists.js";
 import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
 import { isBroken, looseObjectsOf, readOwn } from "./files.js";
 import { InventoryCache } from "./inventory-cache.js";
 import { MirrorLineage, type NewestState } from "./lineage.js";
+import { isPartKey } from "./schedule-parts.js";
+import { hasSchedulesOf, ScheduleShipper } from "./schedule-shipper.js";
 import { sealed } from "./sealed.js";
 import { type Shipment, Shipments } from "./shipments.js";
 import {
@@ -89,6 +89,7 @@ export class Shipper {
   readonly audit: AuditShipper;
   private readonly shipments: Shipments;
   private readonly holdings: InventoryCache;
+  private readonly schedules: ScheduleShipper;
   /** The keys of files that are damaged or missing on the volume. Their upload is retried only after `forget`. */
   private readonly lost = new Set<string>();
   /** A cache of the separate object files that each pack references, by pack name. */
@@ -105,6 +106,10 @@ export class Shipper {
   ) {
     this.holdings = new InventoryCache(dependencies);
     this.shipments = new Shipments(dependencies);
+    this.schedules = new ScheduleShipper(dependencies, this.holdings, {
+      sent: (sizeBytes) => (this.sentBytes += sizeBytes),
+      fetched: (place) => listener.fetched(place),
+    });
     this.lineage = new MirrorLineage(dependencies, (key) => listener.harmed(`holds a foreign object, ${key}`));
     this.audit = new AuditShipper(dependencies, (sizeBytes) => (this.sentBytes += sizeBytes));
   }
@@ -142,6 +147,7 @@ export class Shipper {
 
   /** Uploads a file while verifying it. If the volume's copy is bad, it throws an error that `isBroken` recognizes. */
   async send(file: MirrorFile, signal: AbortSignal, onSent: (sizeBytes: number) => void = () => undefined) {
+    if (isPartKey(file.key)) return await this.schedules.resend(file, signal);
     const { volume, store, sealer } = this.dependencies;
     const own = this.counted(readOwn(volume, sealer.keys, file), onSent);
     await store.put(file.key, file.isObject ? sealed(sealer, file.key, own) : own, signal);
@@ -168,7 +174,7 @@ export class Shipper {
 
   private isShipped(shipment: Shipment): boolean {
     const state = this.newest?.state;
-    return state !== undefined && stateDigestOf(state) === stateDigestOf(shipment);
+    return state !== undefined && hasSchedulesOf(state, shipment) && stateDigestOf(state) === stateDigestOf(shipment);
   }
 
   /** Whether the mirror's newest state is still the cached one. If not, the caches are reloaded. */
@@ -205,8 +211,8 @@ export class Shipper {
 
   private async shipState(signal: AbortSignal): Promise<Shipment> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const shipment = (await this.shipments.present()) ?? (await this.shipments.take(signal));
-      if (await this.repairSchedules(shipment)) continue;
+      const taken = (await this.shipments.present()) ?? (await this.shipments.take(signal));
+      const shipment = await this.schedules.addTo(taken, this.newest, signal);
       try {
         if (await this.shipOnce(shipment, signal)) return shipment;
       } catch (error) {
@@ -217,30 +223,13 @@ export class Shipper {
   }
 
   /**
-   * Restores capture schedules that the volume has lost, so that the loss is not mirrored. Returns true if it has
-   * restored any, which makes the shipment stale.
-   */
-  private async repairSchedules({ schedules }: Shipment): Promise<boolean> {
-    const state = this.newest?.state;
-    if (!state) return false;
-    const files = new ScheduleFiles(this.dependencies.volume);
-    const changed = state.schedules.filter(({ text }) => !schedules.some((each) => each.text === text));
-    const lost = await files.lostAmong(changed, state.timeMs);
-    for (const file of lost) {
-      await orFromReserve(() => files.putBack(file));
-      this.listener.fetched(file.place);
-    }
-    return lost.length > 0;
-  }
-
-  /**
    * Uploads the files of `shipment`, then the state. False if the mirror has changed meanwhile, or another replica is
    * about to change it.
    */
   private async shipOnce(shipment: Shipment, signal: AbortSignal): Promise<boolean> {
     const { volume, archive, store, sealer } = this.dependencies;
     const { objects, unread } = await this.objectsIn(shipment.manifest);
-    const files = filesOf({ ...shipment, objects });
+    const files = filesOf({ manifest: shipment.manifest, objects });
     const contents = await this.unsettledIn(shipment.manifest, unread, signal);
     // Send the content packs last. Compaction soon replaces the packs that refer to them, but seldom removes them.
     await this.sendAll(files, signal);
@@ -262,7 +251,7 @@ export class Shipper {
     const name = nameState({ ...shipment, timeMs, isPartial: lost.length > 0 });
     // The flags of the format describe this volume alone. For a rebuilt volume, the options of the rebuild decide them.
     const format = { volumeId: (await openFormat(volume)).volumeId, version: FORMAT_VERSION, features: [] };
-    const state: MirrorState = { ...shipment, ...name, format, objects, lost };
+    const state: MirrorState = { ...shipment, ...name, format, objects, lost, schedules: [] };
     await this.lineage.recordIntent(name.manifestName);
     if (await this.lineage.isOvertaken(name)) return false;
     const bytes = encodeState(state);

@@ -6,6 +6,7 @@ import { numberOf } from "../history/manifest/manifests.js";
 import { PACKS_DIRECTORY, type PackRef } from "../history/packs/pack.js";
 import { objectNameOf } from "../storage/objects/store.js";
 import { checkFormat, type Format } from "../storage/protocol/format.js";
+import { fileOfPart, SchedulePart, StoredScheduleFile } from "./schedule-parts.js";
 
 export const STATES = "manifests";
 export const PACKS = "packs";
@@ -41,10 +42,11 @@ export interface MirrorState extends StateName {
   readonly manifest: Manifest;
   readonly objects: readonly LooseObject[];
   /**
-   * The files that define the capture schedules (periodic scans of a tree). `place` is a file name relative to
-   * `.safefile/`.
+   * The files of the capture schedules in a state of a release up to 0.8.0. `place` is a file name relative to
+   * `.safefile/`. Later states have `scheduleParts` instead. `MirroredSchedules` reads both.
    */
   readonly schedules: readonly { readonly place: string; readonly text: string }[];
+  readonly scheduleParts?: readonly SchedulePart[] | undefined;
   /**
    * The files that list suspect snapshots, which may contain damaged data. Such a snapshot was taken while an alarm
    * about mass deletion or damage was open, and the lists outlive the alarm.
@@ -105,17 +107,22 @@ export const ownerOfKey = (key: string): string => key.split(/[/-]/)[1] ?? "";
 export const isContentKey = (key: string): boolean => key.startsWith(`${OBJECTS}/`) && !key.includes("-");
 
 /** The files that a state lists itself. Its packs may also refer to content packs. */
-export const filesOf = ({ manifest, objects }: Pick<MirrorState, "manifest" | "objects">): MirrorFile[] => [
+export const filesOf = ({
+  manifest,
+  objects,
+  scheduleParts = [],
+}: Pick<MirrorState, "manifest" | "objects" | "scheduleParts">): MirrorFile[] => [
   ...[...manifest.packs, ...(manifest.heads ?? [])].map(fileOfPack),
   ...objects.map(fileOfObject),
+  ...scheduleParts.map(fileOfPart),
 ];
 
 /**
- * A digest of what a rebuild uses: states with equal digests rebuild to the same volume. It omits the replicas'
+ * A digest of what a rebuild uses, apart from the schedules: equal digests mean the same volume. It omits the replicas'
  * coordination data, such as journal positions, which changes even on an idle volume.
  */
-export function stateDigestOf(state: Pick<MirrorState, "manifest" | "schedules" | "suspects">): string {
-  const { manifest, schedules, suspects = [] } = state;
+export function stateDigestOf(state: Pick<MirrorState, "manifest" | "suspects">): string {
+  const { manifest, suspects = [] } = state;
   const { packs, heads = [], policies, pins, snapshots = [] } = manifest;
   const files = [...packs, ...heads].map(({ name }) => name);
   // Leave `lastMs`, the time of a tree's latest scan, out of the digest. Even a scan that finds no change advances it,
@@ -125,7 +132,7 @@ export function stateDigestOf(state: Pick<MirrorState, "manifest" | "schedules" 
     .sort((left, right) => left.states[0]!.endMs - right.states[0]!.endMs);
   // Encode and decode to normalize the order of the fields, on which the digest depends.
   const kept = decodeManifest("", encodeManifest("", { ...EMPTY, policies, pins, snapshots, captures }));
-  return hash("sha256", JSON.stringify([files, kept, schedules, suspects]));
+  return hash("sha256", JSON.stringify([files, kept, suspects]));
 }
 
 const plainName = z.string().regex(/^[0-9A-Z][0-9A-Zx.]*$/);
@@ -133,7 +140,8 @@ const Stored = z.object({
   format: z.string(),
   manifest: z.string(),
   objects: z.array(z.object({ pack: plainName, name: plainName, sizeBytes: z.number(), sha256: z.string() })),
-  schedules: z.array(z.object({ place: z.string().regex(/^captures\/schedules\/[0-9a-f]{64}$/), text: z.string() })),
+  schedules: z.array(StoredScheduleFile),
+  scheduleParts: z.array(SchedulePart).optional(),
   suspects: z.array(z.object({ place: z.string().regex(/^incidents\/suspects[\w.-]+$/), text: z.string() })).optional(),
   alarms: z.array(z.object({ incident: plainName, details: z.record(z.string(), z.unknown()) })).optional(),
   lost: z.array(z.string()),
@@ -146,6 +154,7 @@ export function encodeState({
   manifest,
   objects,
   schedules,
+  scheduleParts,
   suspects,
   alarms,
   lost,
@@ -155,6 +164,7 @@ export function encodeState({
     manifest: encodeManifest(manifestName, manifest).toString(),
     objects: objects.map((object) => ({ ...object, sha256: Buffer.from(object.sha256).toString("hex") })),
     schedules,
+    scheduleParts,
     suspects,
     alarms,
     lost,

@@ -80,7 +80,7 @@ export class BackgroundWork {
       "the takeover of restores": () => restores.poll(),
       "the takeover of captures": () => capturing.jobs.poll(),
       "the takeover of tree jobs": () => treeJobs.poll(),
-      "the schedules of captures": () => capturing.dueCaptures.poll(),
+      "the schedules of captures": (signal) => capturing.dueCaptures.poll(signal),
       "the incidents of alarms": () => capturing.alarms.poll(),
       "the guard of the store": () => components.guard.check(),
       "the search for foreign names": (signal) => components.guard.searchForeign(signal),

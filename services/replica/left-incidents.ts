@@ -83,13 +83,13 @@ export class LeftIncidents {
 
   /** Whether a capture of that schedule has succeeded since, or the schedule is gone. */
   private async hasCaptured(name: string, sinceMs: number): Promise<boolean> {
-    const { schedules } = this.components.capturing;
-    const stored = (await schedules.all()).find((each) => each.name === name);
+    const { catalog, runs } = this.components.capturing.schedules;
+    if (!(await catalog.refresh()).entries.has(name)) return true;
     // Check the last two runs, since the newest may not have ended.
-    for (const run of stored?.runs.slice(-2) ?? []) {
-      const { status } = (await schedules.capture(name, run)) ?? {};
+    for (const run of (await runs.of(name)).slice(-2)) {
+      const { status } = (await runs.capture(run)) ?? {};
       if (status?.progress.state === "SUCCEEDED" && (status.endTimeMs ?? 0) > sinceMs) return true;
     }
-    return stored === undefined;
+    return false;
   }
 }

@@ -9,7 +9,7 @@ export const UNPROTECTED =
  */
 export async function isUnprotected({ volume, restores, capturing }: Components): Promise<boolean> {
   if ((await restores.managed.page("", "", 1)).length > 0) return false;
-  if ((await capturing.schedules.all()).length > 0) return false;
+  if ((await capturing.schedules.catalog.refresh()).entries.size > 0) return false;
   if (!(await capturing.jobs.list("", true, () => true).next()).done) return false;
   return (await volume.listLive("")).length > 0;
 }

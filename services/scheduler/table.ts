@@ -171,7 +171,10 @@ export const PERIODIC = {
   "the takeover of restores": { does: "resumes those of dead replicas", ...beat },
   "the takeover of captures": { does: "resumes those of dead replicas", ...beat },
   "the takeover of tree jobs": { does: "resumes those of dead replicas", ...beat },
-  "the schedules of captures": { does: "starts those that are due; each number goes to one replica", ...beat },
+  "the schedules of captures": {
+    does: "starts those that are due, and keeps the catalog of schedules; each number goes to one replica",
+    ...beat,
+  },
   "the incidents of alarms": { does: "records those that a kill or a rebuild has left out", ...beat },
   "the guard of the store": {
     does: "closes the store to other users again, and ends the replica if the store is wiped or replaced",

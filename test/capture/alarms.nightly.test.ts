@@ -328,7 +328,7 @@ test("a schedule keeps restore points and its excludes, and a tree that is gone 
   assert.deepEqual([alarm?.gone, alarm?.filesDeleted], [true, 2n]);
   await run(0, "unschedule", "up/app");
   await run(2, "capture", "up", "--keep-last", "2");
-  await assert.rejects(client.captures.schedule("up", 1_000, { keep: { hourly: 501 } }), /500 restore points/);
+  await assert.rejects(client.captures.schedule("up", 1_000, { keep: { hourly: 100_001 } }), /100000 restore points/);
 });
 
 test("the capture of a snapshot further up raises the alarm of a small scheduled tree", async () => {

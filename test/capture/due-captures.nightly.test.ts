@@ -3,20 +3,23 @@
  */
 
 import assert from "node:assert/strict";
-import { readdir, writeFile } from "node:fs/promises";
+import { mkdir, readdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { CaptureJobs } from "../../services/capture/capture-jobs.js";
 import type { CaptureJobDependencies } from "../../services/capture/dependencies.js";
 import { DueCaptures } from "../../services/capture/due-captures.js";
 import { CAPTURES } from "../../services/capture/job.js";
-import { nameOf, RUNS_KEPT, ScheduleStore } from "../../services/capture/schedule-store.js";
+import { RUNS_KEPT } from "../../services/capture/schedule-runs.js";
+import { ScheduleStore } from "../../services/capture/schedule-store.js";
 import { VolumeFullError } from "../../services/errors/index.js";
 import { JobStore } from "../../services/jobs/job-store.js";
+import { nameOf, ScheduleCatalog } from "../../services/jobs/schedule-catalog.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { Cleanup } from "../support/cleanup.js";
 import { until } from "../support/eventually.js";
 import { tempVolume } from "../support/volume.js";
+import { scheduleOf, writeRun, writeSchedule } from "./generated-schedules.js";
 
 const MINUTE_MS = 60_000;
 const INTERVAL_MS = 10 * MINUTE_MS;
@@ -28,10 +31,12 @@ async function site(t: TestContext) {
   const root = await tempVolume(cleanup);
   const volume = cleanup.closing(await PosixVolume.open(root, "local", assert.fail));
   const store = new JobStore(volume, CAPTURES);
-  const schedules = new ScheduleStore(store, async () => undefined);
+  const newSchedules = () => new ScheduleStore(store, new ScheduleCatalog(volume), async () => undefined);
+  const schedules = newSchedules();
   const state = {
     monotonicMs: 0,
     started: 0,
+    paths: [] as string[],
     running: [] as PromiseWithResolvers<void>[],
     open: new Map<string, string>(),
   };
@@ -58,13 +63,15 @@ async function site(t: TestContext) {
     } satisfies Partial<Record<keyof CaptureJobDependencies, unknown>> &
       Pick<CaptureJobDependencies, "onEnded"> as never);
     const dueCaptures: DueCaptures = new DueCaptures({
-      ...{ schedules, jobs, onNotStarted: assert.ifError },
+      ...{ schedules: newSchedules(), jobs, onNotStarted: assert.ifError },
       incidents: {
         open: (key, { message }) => void (state.open.has(id + key) || state.open.set(id + key, message)),
         close: (key) => void state.open.delete(id + key),
       },
       clocks: { wallMs: () => Date.now() + clock.aheadMs, monotonicMs: () => state.monotonicMs },
-      onStarted: () => void state.started++,
+      onStarted: ({ request }) => {
+        state.started = state.paths.push(request.path);
+      },
     });
     return dueCaptures;
   };
@@ -86,7 +93,7 @@ async function site(t: TestContext) {
   const set = (scheduleId?: string) =>
     schedules.set({ request: { ...request, scheduleId }, intervalMs: INTERVAL_MS, updateTimeMs: 0 });
   await set();
-  return { directory: path.join(root, ".safefile/captures"), schedules, state, replica, after, end, set };
+  return { root, directory: path.join(root, ".safefile/captures"), schedules, state, replica, after, end, set };
 }
 
 test("one replica starts each capture, none while the last one runs, and the old ones go", async (t) => {
@@ -97,14 +104,14 @@ test("one replica starts each capture, none while the last one runs, and the old
   for (let round = 0; round < 3; round++) assert.equal(await after(INTERVAL_MS, ...all), 0, "the first one still runs");
   await end();
   assert.equal(await after(MINUTE_MS, ...all), 1, "what was missed is made up for once");
-  for (let round = 0; round < RUNS_KEPT + 3; round++) {
+  for (let round = 0; round < RUNS_KEPT.max + 3; round++) {
     await end();
     assert.equal(await after(MINUTE_MS, ...all), 0);
     assert.equal(await after(INTERVAL_MS, ...all), 1);
   }
   await end();
-  assert.equal((await readdir(path.join(directory, "jobs"))).length, RUNS_KEPT);
-  assert.equal((await readdir(path.join(directory, "schedules"))).length, RUNS_KEPT + 1);
+  assert.equal((await readdir(path.join(directory, "jobs"))).length, RUNS_KEPT.max);
+  assert.equal((await readdir(path.join(directory, "runs", nameOf("").slice(0, 2)))).length, RUNS_KEPT.max);
   assert.deepEqual([await schedules.remove(""), await schedules.remove("")], [true, false]);
   assert.equal(await after(YEAR_MS, ...all), 0);
 });
@@ -188,4 +195,47 @@ test("a failing schedule is one incident, until a capture succeeds in any replic
   assert.equal(await after(INTERVAL_MS, one), 1);
   await end();
   assert.equal(state.open.size, 0);
+});
+
+test("the runs that lie beside their schedule, as up to 0.8.0, count and go like any others", async (t) => {
+  const { root, directory, schedules, replica, after, end } = await site(t);
+  const schedule = (await schedules.of(""))!;
+  for (let run = 1; run <= RUNS_KEPT.max; run++) writeRun(root, schedule, `schedules/${nameOf("")}.${run}`);
+  const one = replica("one");
+  assert.equal(await after(0, one), 0);
+  assert.equal(await after(INTERVAL_MS, one), 1);
+  await end();
+  const newest = `${nameOf("")}.${RUNS_KEPT.max + 1}`;
+  assert.deepEqual(await readdir(path.join(directory, "runs", newest.slice(0, 2))), [newest]);
+  assert.equal((await readdir(path.join(directory, "jobs"))).length, RUNS_KEPT.max);
+});
+
+test("many due schedules take half of the slots without a pause, and none starves another", async (t) => {
+  const { root, schedules, state, replica } = await site(t);
+  await schedules.remove("");
+  const slow = Array.from({ length: 30 }, (_, at) => `slow-${at}`);
+  const quick = Array.from({ length: 8 }, (_, at) => `quick-${at}`);
+  for (const tree of [...slow, ...quick]) {
+    await mkdir(path.join(root, tree));
+    const { request, ...rest } = scheduleOf(tree, quick.includes(tree) ? 1_000 : undefined);
+    writeSchedule(root, { ...rest, request: { ...request, keep: undefined } });
+  }
+  const stop = new AbortController();
+  const polled = replica("one").poll(stop.signal);
+  // The quick schedules alone could fill all slots, since each capture takes as long as their interval.
+  while (!slow.every((tree) => state.paths.includes(tree))) {
+    await until(() => state.running.length >= 4);
+    assert.equal(state.running.length, 4);
+    assert(state.started <= 2 * slow.length + 2 * quick.length, "the slow ones get every other slot");
+    state.monotonicMs += 1_000;
+    state.running.shift()!.resolve();
+  }
+  stop.abort();
+  await polled;
+  const repeats = state.paths.length - new Set(state.paths).size;
+  assert(repeats >= slow.length / 2, "the quick ones do not wait for all slow ones");
+  await until(async () => {
+    for (const each of state.running.splice(0)) each.resolve();
+    return (await readdir(path.join(root, ".safefile/captures/active"))).length === 0;
+  });
 });

@@ -74,6 +74,9 @@ exceptions:
   - why: These clients have no function for the two questions. Programs ask them through the generated stubs.
     clients: [go, python, java, rust]
     fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
+  - why: These clients list all schedules. Programs narrow the list through the generated stubs.
+    clients: [go, python, java, rust]
+    fields: [ListCaptureSchedulesRequest.path]
   - why: Only the console asks for a verdict without a comparison. Programs get theirs from `status`.
     fields: [ListCaptureSchedulesRequest.include_verdict, ListCaptureSchedulesRequest.comparison_tokens]
   - why: The steps of a small transaction take bytes in these clients, so they have no source with a mode.
@@ -115,6 +118,7 @@ exceptions:
       - ListLocksRequest.page_token
       - ListIncidentsRequest.page_token
       - ListCapturesRequest.page_token
+      - ListCaptureSchedulesRequest.page_token
       - ListTreeJobsRequest.page_token
       - ListPastRequest.page_token
       - ListDeletedRequest.page_token

@@ -15,6 +15,7 @@ const EXPECTED_MAX = 100;
 const EXPECTED_LENGTH_MAX = 1_024;
 /** A longer list of patterns is shown as their number. */
 const SHOWN_PATTERNS_MAX = 8;
+const SHOWN_ENTRIES_MAX = 20;
 
 /** Packs .gitignore patterns into one entry of a request's `exclude` list, marked by the GITIGNORE prefix. */
 export const gitignoreOf = (patterns: readonly string[]): string[] =>
@@ -67,7 +68,13 @@ export const excludeWords = ({ exclude = [], excludeFrom = [] }: ExcludeFlags): 
  */
 export function noteStored({ output }: CommandContext, used: readonly string[], asked: readonly string[]): void {
   const stored = used.slice(asked.length);
-  if (stored.length > 0) output.note(`It leaves out what a schedule excludes: ${stored.map(excludeText).join(", ")}.`);
+  if (stored.length > 0) output.note(`It leaves out what a schedule excludes: ${storedText(stored)}.`);
+}
+
+/** Summarizes the excludes that come from schedules. A tree may have thousands of schedules below it. */
+export function storedText(stored: readonly string[]): string {
+  const more = stored.length > SHOWN_ENTRIES_MAX ? ", and more, which `safefile schedules` lists" : "";
+  return stored.slice(0, SHOWN_ENTRIES_MAX).map(excludeText).join(", ") + more;
 }
 
 /** Summarizes one entry of an `exclude` list for text output. `--json` shows the full entry. */

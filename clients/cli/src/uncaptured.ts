@@ -1,7 +1,7 @@
 import { EntryState, FileType, SafefileError } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { shownName } from "./names.js";
-import { excludeText } from "./tree-excludes.js";
+import { storedText } from "./tree-excludes.js";
 
 /**
  * The time and the number of found files after which `uncapturedIn` stops. That function searches for live files whose
@@ -59,7 +59,7 @@ export function uncapturedText(found: Uncaptured, output: CommandContext["output
   // The service sends the excluded globs in its last message. If the search stopped early, they are unknown, so use a
   // general wording.
   const excluded = isCounted
-    ? `what a schedule excludes: ${storedExclude.map(excludeText).join(", ")}`
+    ? `what a schedule excludes: ${storedText(storedExclude)}`
     : "any files that a schedule excludes";
   if (files > 0) {
     const rest = storedExclude.length > 0 || !isCounted ? `. The mirror also lacks ${excluded}` : "";

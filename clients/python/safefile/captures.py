@@ -126,5 +126,6 @@ class Captures(Service):
 
     def schedules(self, **options: Unpack[CallOptions]) -> Sequence[v1.CaptureSchedule]:
         """The schedules of the volume, sorted by path."""
-        request = v1.ListCaptureSchedulesRequest(volume=self._volume(options))
-        return self._ask(self._stub.ListCaptureSchedules, request, options).schedules
+        request = v1.ListCaptureSchedulesRequest(volume=self._volume(options), page_size=1000)
+        pages = self._connection.pages(self._stub.ListCaptureSchedules, request, options)
+        return [each for page in pages for each in page.schedules]

@@ -107,9 +107,17 @@ impl Captures {
 
     /// The schedules of the volume, sorted by path.
     pub async fn schedules(&self, options: &CallOptions) -> Result<Vec<v1::CaptureSchedule>> {
-        let request =
-            v1::ListCaptureSchedulesRequest { volume: self.client.caller.volume(options), ..Default::default() };
-        let stub = |channel, request| async move { captures(channel).list_capture_schedules(request).await };
-        Ok(self.client.call(request, options, stub).await?.schedules)
+        let (mut schedules, mut page_token) = (Vec::new(), String::new());
+        loop {
+            let volume = self.client.caller.volume(options);
+            let request = v1::ListCaptureSchedulesRequest { volume, page_size: 1000, page_token, ..Default::default() };
+            let stub = |channel, request| async move { captures(channel).list_capture_schedules(request).await };
+            let page = self.client.call(request, options, stub).await?;
+            schedules.extend(page.schedules);
+            if page.next_page_token.is_empty() {
+                return Ok(schedules);
+            }
+            page_token = page.next_page_token;
+        }
     }
 }

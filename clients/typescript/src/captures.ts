@@ -143,8 +143,15 @@ export class Captures {
       .deleted;
   }
 
-  async schedules(options: CallOptions = {}): Promise<CaptureSchedule[]> {
-    return (await this.#call(methods().listCaptureSchedules, { volume: this.#volumeOf(options) }, options)).schedules;
+  /** The schedules of the volume, sorted by path. With `path`, only those at, above and below it. */
+  async schedules(options: CallOptions & { readonly path?: string } = {}): Promise<CaptureSchedule[]> {
+    const request = { volume: this.#volumeOf(options), path: options.path ?? "", pageSize: 1_000 };
+    const found: CaptureSchedule[] = [];
+    for await (const page of pages((pageToken) =>
+      this.#call(methods().listCaptureSchedules, { ...request, pageToken }, options),
+    ))
+      found.push(...page.schedules);
+    return found;
   }
 
   /**
@@ -152,8 +159,8 @@ export class Captures {
    * last capture, the number of snapshots to restore from, and any problem.
    */
   async coverage(path: string, options: CallOptions = {}): Promise<TreeCoverage[]> {
-    const volume = this.#volumeOf(options);
-    const answer = await this.#call(methods().listCaptureSchedules, { volume, coveragePath: path }, options);
+    const request = { volume: this.#volumeOf(options), coveragePath: path, pageSize: 1 };
+    const answer = await this.#call(methods().listCaptureSchedules, request, options);
     return present(answer.coverage).trees;
   }
 

@@ -39,6 +39,21 @@ export interface Coverage {
 const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
 const msOf = (time: Timestamp | undefined): number => (time ? timestampMs(time) : 0);
 
+/** `path` and the trees above it. */
+const lineOf = (path: string): string[] =>
+  path === "" ? [""] : [path, ...lineOf(path.slice(0, Math.max(0, path.lastIndexOf("/"))))];
+
+/** Returns a function that finds the items at and above a tree, in their order. There may be thousands of both. */
+function atAndAbove<Item extends { readonly path: string }>(items: readonly Item[]): (tree: string) => Item[] {
+  const places = new Map<string, number[]>();
+  for (const [at, { path }] of items.entries()) if (!places.get(path)?.push(at)) places.set(path, [at]);
+  return (tree) =>
+    lineOf(tree)
+      .flatMap((each) => places.get(each) ?? [])
+      .sort((left, right) => left - right)
+      .map((at) => items[at] as Item);
+}
+
 /** Whether one of two trees contains the other. */
 export const overlaps = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
 
@@ -62,16 +77,18 @@ export function coverageOf(
   const all = listed.snapshots.map((each) => (each.pathHidden ? { ...each, path } : each));
   const snapshots = all.filter(({ role }) => role === SnapshotRole.UNSPECIFIED || role === SnapshotRole.RESTORE_POINT);
   const hasAlarmAbove = all.some(({ role, pathHidden }) => pathHidden && role === SnapshotRole.GOOD_STATE);
-  const trees = schedules.map((each) => each.path).filter((tree) => overlaps(tree, path));
-  for (const tree of [...listed.captures, ...snapshots].map((each) => each.path).sort())
-    if (!trees.some((above) => (isWithin(path, tree) ? tree === above : isWithin(tree, above)))) trees.push(tree);
-  if (hasAlarmAbove && trees.length === 0) trees.push(path);
-  const coverage = trees.map((tree): Coverage => {
-    const has = (each: { readonly path: string }): boolean => isWithin(tree, each.path);
-    const schedule = schedules.find((each) => each.path === tree);
-    const states = listed.captures.filter(has).sort((left, right) => msOf(left.confirmTime) - msOf(right.confirmTime));
+  const trees = new Set(schedules.map((each) => each.path).filter((tree) => overlaps(tree, path)));
+  for (const tree of [...new Set([...listed.captures, ...snapshots].map((each) => each.path))].sort())
+    if (isWithin(path, tree) || !lineOf(tree).some((above) => trees.has(above))) trees.add(tree);
+  if (hasAlarmAbove && trees.size === 0) trees.add(path);
+  const scheduleOf = new Map(schedules.map((each) => [each.path, each] as const).reverse());
+  const statesOf = atAndAbove(listed.captures);
+  const snapshotsOf = atAndAbove(snapshots);
+  const coverage = [...trees].map((tree): Coverage => {
+    const schedule = scheduleOf.get(tree);
+    const states = statesOf(tree).sort((left, right) => msOf(left.confirmTime) - msOf(right.confirmTime));
     const job = schedule?.lastCapture;
-    const restorePoints = snapshots.filter(has);
+    const restorePoints = snapshotsOf(tree);
     // Find the time of the last complete capture. That of a parent tree may be hidden from the caller, and so be
     // missing from `listed.captures`. So also consider the schedule's last job and the last snapshot.
     const jobMs = job?.progress?.state === CaptureState.SUCCEEDED ? msOf(job.endTime) : 0;

@@ -31,7 +31,10 @@ export function useJudgement(): Judgement {
     String(round),
     async (signal) => {
       const comparisonTokens = [...kept.tokens.values()];
-      const answer = await captures.listCaptureSchedules({ includeVerdict: true, comparisonTokens }, { signal });
+      const answer = await captures.listCaptureSchedules(
+        { includeVerdict: true, comparisonTokens, pageSize: 1 },
+        { signal },
+      );
       // A comparison that has ended meanwhile would be asked for again.
       if (comparisonTokens.join() === [...kept.tokens.values()].join()) kept.compare(answer.pathsToCompare);
       return answer;

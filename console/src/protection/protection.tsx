@@ -1,7 +1,6 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { ShieldCheck } from "lucide-preact";
 import { useState } from "preact/hooks";
-import { overlaps } from "#coverage";
 import {
   type CaptureProblem,
   type CaptureSchedule,
@@ -14,7 +13,7 @@ import {
 } from "#gen/capture_service_pb.js";
 import { FileType } from "#gen/common_pb.js";
 import { captures } from "../data/api.js";
-import { useQuery } from "../data/query.js";
+import { usePages } from "../data/query.js";
 import { useScan } from "../data/scan.js";
 import { Entry } from "../files/entries.js";
 import { Unsteady } from "../files/revision.js";
@@ -35,6 +34,9 @@ const STATES = new Map<EntryState, readonly [string, Tone]>([
   [EntryState.UNPROTECTED, ["Unprotected", "warn"]],
 ]);
 
+/** A tree has the excludes of all schedules below it, which may be thousands. */
+const EXCLUDES_MAX = 20;
+
 /** An entry may have the lines of a .gitignore. */
 const excludeText = (exclude: readonly string[]): string =>
   visible(
@@ -51,11 +53,10 @@ const excludeText = (exclude: readonly string[]): string =>
 /** What no revision holds: entries without history, and what other programs have changed or deleted. */
 export function Protection({ path }: { path: string }) {
   const scan = useScan(noStatus, (found, signal, show) => readStatus(path, found, signal, show));
-  const schedules = useQuery(
+  const schedules = usePages(
     path,
-    async (signal) =>
-      (await captures.listCaptureSchedules({}, { signal })).schedules.filter((each) => overlaps(path, each.path)),
-    30_000,
+    (pageToken, signal) => captures.listCaptureSchedules({ path, pageSize: 100, pageToken }, { signal }),
+    { everyMs: 30_000 },
   );
   const [isAsking, setIsAsking] = useState(false);
   const [captureId, setCaptureId] = useState("");
@@ -92,7 +93,10 @@ export function Protection({ path }: { path: string }) {
       {counts?.gone && <Notice tone="bad">Nothing is at this path now.</Notice>}
       {scan.isDone && <Figures status={scan.found} />}
       {counts && counts.storedExclude.length > 0 && (
-        <small>Without what a schedule excludes: {excludeText(counts.storedExclude)}</small>
+        <small>
+          Without what a schedule excludes: {excludeText(counts.storedExclude.slice(0, EXCLUDES_MAX))}
+          {counts.storedExclude.length > EXCLUDES_MAX && ", and more"}
+        </small>
       )}
       <Card title="Not in the history" actions={actions}>
         <Scanning scan={scan}>
@@ -124,7 +128,9 @@ export function Protection({ path }: { path: string }) {
       </Card>
       {problems.length > 0 && <Problems problems={problems} />}
       <Problem error={schedules.error} />
-      {schedules.data && <Schedules schedules={schedules.data} />}
+      {schedules.data && (
+        <Schedules schedules={schedules.data.flatMap((page) => page.schedules)} more={schedules.more} />
+      )}
       {isAsking && (
         <CaptureDialog path={path} room={counts?.room} onStarted={onStarted} onClose={() => setIsAsking(false)} />
       )}
@@ -197,10 +203,11 @@ const Problems = ({ problems }: { problems: readonly CaptureProblem[] }) => (
   </Card>
 );
 
-const Schedules = ({ schedules }: { schedules: readonly CaptureSchedule[] }) => (
+const Schedules = ({ schedules, more }: { schedules: readonly CaptureSchedule[]; more: (() => void) | undefined }) => (
   <Card title="Scheduled captures">
     <Table
       rows={schedules}
+      more={more}
       keyOf={({ path }) => path}
       columns={{
         Tree: ({ path, exclude }) => (

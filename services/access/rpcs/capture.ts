@@ -97,7 +97,7 @@ export const CAPTURE_RPCS = {
   },
   ListCaptureSchedules: {
     needs: nothing,
-    uses: { coverage_path: "filter", comparison_tokens: "position" },
+    uses: { path: "filter", page_token: "position", coverage_path: "filter", comparison_tokens: "position" },
     quotas: ["calls"],
     traffic: "plain",
     audit: "read",

@@ -33,7 +33,7 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
     const entriesMax = request.entriesMax || Number.POSITIVE_INFINITY;
     // If the coverage cannot be read, for example because a job record is damaged, still compare the tree.
     const { shown = [], hidden = [] } = (await coveredAt(on, [tree], rights).catch(unlessVolumeFails)) ?? {};
-    const tally = new Tally([...shown, ...hidden].filter(({ schedule }) => schedule).map(({ path }) => path));
+    const tally = new Tally(new Set([...shown, ...hidden].filter(({ schedule }) => schedule).map(({ path }) => path)));
     const onEntry = tally.add.bind(tally);
     const startMs = Date.now();
     for await (const event of on.status.of({ tree, exclude, fold: request.fold, entriesMax, signal, onEntry })) {

@@ -8,7 +8,7 @@ import type { ApiDependencies } from "../dependencies.js";
  */
 export async function admitLongLists(on: ApiDependencies, asked: { readonly exclude: readonly string[] }) {
   if (longListBytesOf([asked]) === 0) return;
-  const scheduled = (await on.schedules.all()).flatMap(({ schedule }) => schedule?.request ?? []);
+  const scheduled = await on.schedules.withLongLists();
   const stored = [...(await on.history.snapshots()), ...scheduled];
   if (longListBytesOf([...stored, asked]) <= Math.max(LONG_LISTS_BYTES_MAX, longListBytesOf(stored))) return;
   throw new LimitExceededError({

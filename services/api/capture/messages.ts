@@ -6,10 +6,13 @@ import { CAPTURES, type CaptureJobRequest, type CaptureView, type JobProgress, N
 import type { Problem } from "../../capture/problems.js";
 import type { Schedule } from "../../capture/schedule-store.js";
 import type { MayFollow } from "../../jobs/jobs.js";
-import { shownExclude, splitExclude } from "../../model/patterns/exclude.js";
+import { abbreviationOf, shownExclude, splitExclude } from "../../model/patterns/exclude.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
 import { followedBy, toCompletion, toJobFields } from "../jobs.js";
+
+/** A tree inherits the excludes of all schedules below it. Those beyond this size are abbreviated as one entry. */
+const INHERITED_BYTES_MAX = 1024 * 1024;
 
 /**
  * Returns a test for whether the caller may see a capture, which is a job that records a tree's current files in the
@@ -25,11 +28,24 @@ export const captureFollowedBy =
  * ancestor directory, and may reveal names anywhere below it. Those are shown only if the caller may read all of that
  * directory.
  */
-export const shownExcludes = (exclude: readonly string[], rights: Rights): string[] =>
-  exclude.map(shownExclude).filter((entry) => {
+export function shownExcludes(exclude: readonly string[], rights: Rights): string[] {
+  const shown: string[] = [];
+  const abbreviated: string[] = [];
+  let inheritedBytes = 0;
+  for (const entry of exclude.map(shownExclude)) {
     const { tree } = splitExclude(entry);
-    return tree === undefined || rights.mayReadAll(tree);
-  });
+    if (tree === undefined) shown.push(entry);
+    else if (rights.mayReadAll(tree)) {
+      inheritedBytes += Buffer.byteLength(entry);
+      (inheritedBytes > INHERITED_BYTES_MAX ? abbreviated : shown).push(entry);
+    }
+  }
+  return abbreviated.length > 0 ? [...shown, abbreviationOf(abbreviated.join("\n"))] : shown;
+}
+
+/** It takes the right to read the whole tree, because a schedule's globs and counts tell of all of it. */
+export const mayKnowSchedule = (path: string, rights: Rights): boolean =>
+  rights.mayAdminister() || rights.mayReadAll(path);
 
 export const toRoom = ({ neededBytes, freeBytes }: CaptureRoom): v1.CaptureRoom =>
   create(v1.CaptureRoomSchema, { neededBytes: BigInt(neededBytes), freeBytes: BigInt(freeBytes) });

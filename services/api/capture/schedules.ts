@@ -1,18 +1,19 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { toTreeCoverage } from "@safefile/client/internal/coverage";
 import { ulid } from "ulid";
-import type { RestorePoints } from "#gen/capture_service_pb.js";
+import { type RestorePoints, VerdictSchema } from "#gen/capture_service_pb.js";
 import { unnamedExcludes } from "../../model/patterns/exclude.js";
 import { withoutLongLists } from "../../model/patterns/long-excludes.js";
 import { KEEP_RULES, type Keep, pointsMaxOf } from "../../model/restore-points.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { AnswerBudget } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkGlobs, checkVolume, refuse, refuseContradiction } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
 import { overview } from "../verdict/overview.js";
-import { coverageAt, schedulesFor } from "./coverage.js";
+import { treeCoverageAt } from "./coverage.js";
 import { admitLongLists } from "./long-lists.js";
 import { toSchedule } from "./messages.js";
+import { schedulePage } from "./schedule-page.js";
 import { readTree } from "./tree.js";
 
 const INTERVAL_MS_MIN = 1_000;
@@ -22,7 +23,7 @@ const INTERVAL_MS_MIN = 1_000;
  * well below their lifetime.
  */
 const INTERVAL_MS_MAX = 7 * 24 * 3_600_000;
-/** The limit on the total size of one schedule's exclude globs, so that all schedules fit into one response. */
+/** The limit on the total size of one schedule's exclude globs, because each of its captures and restore points stores them. */
 const GLOB_BYTES_MAX = 16 * 1024;
 
 /** The RPCs about the schedules of captures. */
@@ -53,7 +54,7 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
       keep,
     };
     const schedule = { request, intervalMs, updateTimeMs: Date.now() };
-    await on.schedules.set(schedule);
+    await on.schedules.set(schedule, signal);
     return { schedule: toSchedule(schedule) };
   },
 
@@ -64,14 +65,16 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
     return { deleted };
   },
 
-  async listCaptureSchedules({ volume, coveragePath, includeVerdict, comparisonTokens }, context) {
+  async listCaptureSchedules(request, context) {
+    const { volume, coveragePath, includeVerdict, comparisonTokens } = request;
     const { rights } = context;
     checkVolume(volume, on.volumeName);
-    const schedules = await schedulesFor(on, rights);
-    const answer = { schedules, ...(includeVerdict && (await overview(on, comparisonTokens, context))) };
-    if (coveragePath === undefined) return answer;
-    const path = canonicalDirectory(coveragePath, "coverage_path");
-    return { ...answer, coverage: { trees: (await coverageAt(on, path, schedules, rights)).map(toTreeCoverage) } };
+    const judged = includeVerdict ? await overview(on, comparisonTokens, context) : undefined;
+    const budget = new AnswerBudget();
+    if (judged) budget.takes(VerdictSchema, judged.verdict);
+    const path = coveragePath === undefined ? undefined : canonicalDirectory(coveragePath, "coverage_path");
+    const coverage = path === undefined ? undefined : { trees: await treeCoverageAt(on, path, rights, budget) };
+    return { ...(await schedulePage(on, request, rights, budget)), ...judged, coverage };
   },
 });
 

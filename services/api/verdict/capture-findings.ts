@@ -2,13 +2,15 @@ import { durationMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import { ageText, type Coverage } from "@safefile/client/internal/coverage";
 import { isWithin } from "../../model/paths/path.js";
 import { durationText } from "../../model/when.js";
-import { coverageAt, schedulesFor } from "../capture/coverage.js";
+import { coverageAt } from "../capture/coverage.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { ALL_RIGHTS, type Rights } from "../grpc/rights.js";
 import { counted, type Finding, NONE_SEEN } from "./finding.js";
 
 /** How many trees get findings of their own, unless they have a problem. */
 const TREES_MAX = 5;
+/** The same for trees with a problem. The findings must fit into one message. */
+const PROBLEMS_MAX = 100;
 
 /** How captures cover some trees. */
 export interface Covered {
@@ -19,9 +21,8 @@ export interface Covered {
 
 export async function coveredAt(on: ApiDependencies, trees: readonly string[], rights: Rights): Promise<Covered> {
   const seenWith = async (each: Rights, paths: readonly string[]): Promise<Coverage[]> => {
-    const schedules = await schedulesFor(on, each);
     const found = new Map<string, Coverage>();
-    for (const path of paths) for (const one of await coverageAt(on, path, schedules, each)) found.set(one.path, one);
+    for (const path of paths) for (const one of await coverageAt(on, path, each)) found.set(one.path, one);
     return [...found.values()];
   };
   const shown = await seenWith(rights, trees);
@@ -39,13 +40,16 @@ export function captureFindings(covered: Covered | undefined, rights: Rights): F
   const isAdministrator = rights.mayAdminister();
   // The right to administer shows all schedules, but not the captures and snapshots of trees that it may not read.
   const seesAll = rights.mayReadAll("");
-  const listed = shown.filter(({ problem }, at) => problem || at < TREES_MAX);
+  const listed = shown.filter(({ problem }, at) => problem || at < TREES_MAX).slice(0, PROBLEMS_MAX);
   const lacksSchedule = ({ path }: Coverage): boolean =>
     isAdministrator && !shown.some((each) => each.schedule && isWithin(path, each.path));
   const captures = listed.map((tree) => lastCapture(tree, lacksSchedule(tree)));
   if (shown.length > listed.length) {
-    const text = `and ${counted(shown.length - listed.length, "more tree")}, which \`safefile status --json\` lists`;
-    captures.push({ topic: "CAPTURES", level: "SAFE", text });
+    const troubled = shown.filter(({ problem }) => problem).length - listed.filter(({ problem }) => problem).length;
+    const more =
+      counted(shown.length - listed.length, "more tree") + (troubled > 0 ? `, ${troubled} with a problem` : "");
+    const text = `and ${more}, which \`safefile status --json\` lists`;
+    captures.push({ topic: "CAPTURES", level: troubled > 0 ? "AT_RISK" : "SAFE", text });
   }
   // What such a capture has left out may belong to others. The comparison finds what concerns the caller.
   if (hidden.some(({ isBehind }) => isBehind)) {

@@ -1,7 +1,7 @@
 import { Protection } from "#gen/capture_service_pb.js";
 import type { StatusEntry } from "../../capture/fold.js";
 import type { StatusCounts } from "../../capture/status.js";
-import { isWithin } from "../../model/paths/path.js";
+import { treesAbove } from "../../model/paths/path.js";
 
 /**
  * A tree with a schedule is PENDING its next capture while less than this fraction of its entries were changed or
@@ -15,14 +15,14 @@ export class Tally {
   private hasUnscheduled = false;
 
   /** `scheduled` has the trees of all schedules, also of those that the caller may not see. */
-  constructor(private readonly scheduled: readonly string[]) {}
+  constructor(private readonly scheduled: ReadonlySet<string>) {}
 
   add({ path, type, state }: StatusEntry): void {
     // Ignore a directory that the history does not know. A write creates missing parent directories without recording
     // them, so such directories occur even in a tree whose files are all in the history.
     if (type === "directory" && state === "new") return;
     this.hasFiles = true;
-    this.hasUnscheduled ||= !this.scheduled.some((tree) => isWithin(path, tree));
+    this.hasUnscheduled ||= ![path, ...treesAbove(path)].some((tree) => this.scheduled.has(tree));
   }
 
   protectionOf({ examined, new: added, changed, deleted, failed }: StatusCounts): Protection {

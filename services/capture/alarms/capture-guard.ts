@@ -59,7 +59,7 @@ interface AssessmentResult extends Pick<LossAssessment, "filter" | "versions" | 
 export class CaptureGuard {
   constructor(
     private readonly dependencies: AssessmentDependencies & SteadinessDependencies,
-    private readonly schedules: Pick<ScheduleStore, "all">,
+    private readonly schedules: Pick<ScheduleStore, "overlapping">,
   ) {}
 
   /** For the capture of a snapshot. Keep it until the snapshot is made. */
@@ -161,11 +161,8 @@ export class CaptureGuard {
    */
   private async watchedBy({ tree, exclude = [] }: CaptureRequest): Promise<WatchedTree[]> {
     const trees = new Map<string, WatchedTree>([[tree, { path: tree, exclude, intervalMs: 0 }]]);
-    for (const { schedule } of await this.schedules.all())
-      if (schedule && treesOverlap(schedule.request.path, tree)) {
-        const { path, exclude } = schedule.request;
-        trees.set(path, { path, exclude, intervalMs: schedule.intervalMs });
-      }
+    for (const { request, intervalMs } of await this.schedules.overlapping(tree))
+      trees.set(request.path, { path: request.path, exclude: request.exclude, intervalMs });
     return [...trees.values()].sort((left, right) => left.path.length - right.path.length);
   }
 

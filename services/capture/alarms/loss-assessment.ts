@@ -3,7 +3,7 @@ import { memory } from "../../memory/budget.js";
 import { batchesOf } from "../../model/async/each.js";
 import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { type Items, repeatable } from "../../model/async/sequences.js";
-import { type FilePath, isWithin } from "../../model/paths/path.js";
+import { type FilePath, isWithin, treesAbove } from "../../model/paths/path.js";
 import { leavesNothing } from "../../model/record.js";
 import { type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
@@ -84,6 +84,7 @@ export class LossAssessment implements Disposable {
   private readonly moveCandidates = new MoveCandidates();
   private readonly classifier: LossClassifier;
   private readonly trees: Seen[];
+  private readonly treesWith: (path: string) => readonly Seen[];
   private readonly drawn = memory.draw("judgement", 0);
 
   /** `watched` has the outermost tree first. A partial assessment sees only some files of a walk from `beganMs`. */
@@ -99,6 +100,7 @@ export class LossAssessment implements Disposable {
       const isWhole = !isPartial && isWithin(each.path, request.tree);
       return { ...each, files: isWhole ? 0 : Infinity, isEmpty: isWhole, hasSuspects: false };
     });
+    this.treesWith = finderOf(this.trees);
   }
 
   /** The callback that the walk calls for each entry. */
@@ -108,8 +110,7 @@ export class LossAssessment implements Disposable {
     if (stat?.type === "file" && item.verdict === "open")
       this.moveCandidates.add({ ...stat, path: item.path, isNew: !holdsFile(item.head) });
     if (item.verdict === "open") this.filter.add(item);
-    for (const tree of this.trees) {
-      if (!isWithin(item.path, tree.path)) continue;
+    for (const tree of this.treesWith(item.path)) {
       tree.files += Number(holdsFile(item.head));
       tree.hasSuspects ||= isSuspect(item);
       if (stat && stat.type !== "directory" && stat.sizeBytes > 0) tree.isEmpty = false;
@@ -176,13 +177,14 @@ export class LossAssessment implements Disposable {
     for (const path of new Set(open.map(({ good }) => good.path)))
       if (treesOverlap(path, request.tree) && !trees.some((each) => each.path === path))
         others.push(await loadTally(dependencies, { path, exclude: [], intervalMs: 0 }));
+    const treesWith = finderOf(trees);
     for await (const suspects of batchesOf(this.suspects(found), BATCH)) {
       request.signal?.throwIfAborted();
       const unknown = new Map<Suspect, typeof trees>();
       for (const suspect of suspects) {
         await yieldIfDue();
         if (rebuilt?.has(differenceKeyOf(suspect.head, suspect.walked?.stat))) continue;
-        const lacking = trees.filter(({ path, tally }) => isWithin(suspect.path, path) && !tally.recognizes(suspect));
+        const lacking = treesWith(suspect.path).filter(({ tally }) => !tally.recognizes(suspect));
         if (lacking.length > 0 && !others.some((tally) => tally.recognizes(suspect))) unknown.set(suspect, lacking);
         else this.noteDamage(suspect, classifier.successorOf(suspect));
       }
@@ -298,6 +300,14 @@ export class LossAssessment implements Disposable {
       (change.content ? intervalMs > 0 || isDeployed : change.captured !== undefined || !leavesNothing(change))
     );
   }
+}
+
+/** Returns a function that finds the trees which hold a path. A capture may have thousands of schedules below it. */
+function finderOf<Tree extends WatchedTree>(trees: readonly Tree[]): (path: string) => readonly Tree[] {
+  // Nearly every capture has one tree, and asks for each of its files.
+  if (trees.length === 1) return (path) => (isWithin(path, trees[0]!.path) ? trees : []);
+  const byPath = Map.groupBy(trees, ({ path }): string => path);
+  return (path) => [path, ...treesAbove(path)].reverse().flatMap((each) => byPath.get(each) ?? []);
 }
 
 async function isCoveredBy(trees: readonly WatchedTree[], path: string): Promise<boolean> {

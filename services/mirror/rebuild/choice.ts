@@ -4,6 +4,7 @@ import { allOf } from "../../model/async/each.js";
 import { MirrorDamagedError } from "../blocks.js";
 import { ContentLists } from "../content-lists.js";
 import { holds, type Inventory, isForeignObject, type MirrorReader } from "../reader.js";
+import { isPartKey } from "../schedule-parts.js";
 import { filesOf, isContentKey, type MirrorFile, type MirrorState, type StateName } from "../state.js";
 import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/store.js";
 import { many, type RebuildReport, timeText } from "./report.js";
@@ -103,9 +104,12 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
   );
 }
 
-/** Whether a required file is missing. Head tables are not required: they can be rebuilt from the packs. */
+/**
+ * Whether a required file is missing. Head tables are not required: they can be rebuilt from the packs.
+ * Neither are the parts with the schedules, which are not worth the changes that an earlier state lacks.
+ */
 const isMissed = (file: MirrorFile, inventory: Inventory): boolean =>
-  !file.name.endsWith(".heads") && !holds(inventory, file);
+  !file.name.endsWith(".heads") && !isPartKey(file.key) && !holds(inventory, file);
 
 function revisionsOf({ manifest }: MirrorState, missing: readonly MirrorFile[]): number {
   const gone = new Set(missing.map(({ name }) => name));

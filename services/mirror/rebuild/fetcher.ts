@@ -11,13 +11,14 @@ import { historyOf } from "../../volume/store/history-root.js";
 import { succeeded } from "../../volume/volume.js";
 import { MirrorDamagedError } from "../blocks.js";
 import { ContentLists } from "../content-lists.js";
+import { MirroredSchedules } from "../mirrored-schedules.js";
 import { isForeignObject, type MirrorReader } from "../reader.js";
 import { filesOf, type MirrorFile, type MirrorState } from "../state.js";
 import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/store.js";
 import { markClosed } from "./first-manifest.js";
 import { makeHeads } from "./new-heads.js";
 import type { RebuildDirectory } from "./rebuild-directory.js";
-import { type RebuildProgress, type RebuildReport, sizeText } from "./report.js";
+import { many, type RebuildProgress, type RebuildReport, sizeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 
 /** The number of concurrent downloads. One connection to an object store is slow, while a few saturate a disk. */
@@ -46,7 +47,8 @@ export class RebuildFetcher {
   async state(state: MirrorState): Promise<string[]> {
     const { volume } = this.workDir;
     const shards = async (directory: string) => (await this.namesIn(directory)).filter((name) => !name.includes("."));
-    const flaws = await this.fetchAll(filesOf(state), [PACKS_DIRECTORY, ...(await shards("objects"))]);
+    const stored = filesOf({ ...state, scheduleParts: [] });
+    const flaws = await this.fetchAll(stored, [PACKS_DIRECTORY, ...(await shards("objects"))]);
     // The packs say which content packs they refer to.
     using packs = new Packs(volume, { keys: this.reader.keys }, () => undefined);
     const { files, unknown } = await new ContentLists(this.reader, packs).of(state.manifest.packs);
@@ -107,13 +109,26 @@ export class RebuildFetcher {
     return [...losses, ...tables.map(({ what }) => `the list of some live files: ${what}. ${unnamed}`)];
   }
 
-  /**
-   * Replaces the contents of `directory` in `.safefile/` by `files`, small text files that are embedded in the state.
-   */
-  async replace(directory: "captures" | "incidents", files: MirrorState["schedules"]): Promise<void> {
+  /** Writes the capture schedules of `state`. Reports and returns the losses. */
+  async schedules(state: Pick<MirrorState, "schedules" | "scheduleParts">): Promise<string[]> {
+    const losses: string[] = [];
+    const files = new MirroredSchedules(this.reader, state, ({ count }, why) => {
+      if (why instanceof MirrorFileUnreadableError && !isForeignObject(why) && !this.allowIncomplete) throw why;
+      losses.push(`${many(count, "schedule")}: ${why.message}. \`safefile schedules\` lists the others`);
+    });
+    await this.replace("captures", files);
+    for (const loss of losses) this.report.lose(loss);
+    return losses;
+  }
+
+  /** Replaces the contents of `directory` in `.safefile/` by `files`, which are small text files. */
+  async replace(
+    directory: "captures" | "incidents",
+    files: MirrorState["schedules"] | MirroredSchedules,
+  ): Promise<void> {
     const { volume } = this.workDir;
     await removeTree(volume, directory);
-    for (const { place, text } of files) {
+    for await (const { place, text } of files) {
       await this.makeParents(place);
       await volume.createWith(volume.control(place), text, false);
     }

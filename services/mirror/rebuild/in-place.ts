@@ -3,7 +3,7 @@
  * a manifest in the mirror. The volume keeps its id and its mirror.
  */
 import { numberOf } from "../../history/manifest/manifests.js";
-import { ScheduleFiles } from "../../jobs/schedule-files.js";
+import { nameAt, SCHEDULES, ScheduleFiles } from "../../jobs/schedule-files.js";
 import { formatLeft } from "../../storage/protocol/format.js";
 import { FOUND } from "../../storage/protocol/found.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
@@ -12,6 +12,7 @@ import { RepairMark } from "../../storage/recovery/repair-mark.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { DamagedStore } from "../damaged-store.js";
 import { continueMirror, hasIntent } from "../lineage.js";
+import { MirroredSchedules } from "../mirrored-schedules.js";
 import { isOutOfReach, type MirrorReader } from "../reader.js";
 import type { MirrorState, StateName } from "../state.js";
 import { many, timeText } from "./report.js";
@@ -84,6 +85,8 @@ export interface MirrorEnd {
   readonly last: StateName;
   /** The newest readable state. */
   readonly newest: MirrorState;
+  /** Those of `newest`. */
+  readonly schedules: MirroredSchedules;
 }
 
 /** Finds the last state in the mirror. `reader` must show the mirror as it is now, not older object versions. */
@@ -91,26 +94,28 @@ export async function mirrorEndOf(reader: MirrorReader, chosen: MirrorState): Pr
   const later = (await reader.names(undefined, chosen.key)).filter(
     ({ epoch }) => epoch < chosen.epoch + EPOCHS_AHEAD_MAX,
   );
-  const end = { url: reader.store.url, last: later[0] ?? chosen };
+  const endWith = (newest: MirrorState): MirrorEnd => ({
+    url: reader.store.url,
+    last: later[0] ?? chosen,
+    newest,
+    schedules: new MirroredSchedules(reader, newest),
+  });
   for (const name of later)
     try {
-      return { ...end, newest: await reader.open(name) };
+      return endWith(await reader.open(name));
     } catch (error) {
       if (!isOutOfReach(error)) throw error;
     }
-  return { ...end, newest: chosen };
+  return endWith(chosen);
 }
 
 /** Lets the next replica keep using the old mirror and the old Redis key space, and makes it rebuild the index. */
-export async function continueVolume(
-  volume: Volume,
-  chosen: MirrorState,
-  { url, last, newest }: MirrorEnd,
-): Promise<void> {
-  // Add tombstones for the capture schedules that `newest` has but `chosen` lacks. Otherwise the next upload would
-  // consider those schedules lost, and restore them from the mirror.
-  for (const file of newest.schedules)
-    if (!chosen.schedules.some(({ place }) => place === file.place)) await new ScheduleFiles(volume).addTombstone(file);
+export async function continueVolume(volume: Volume, { url, last, schedules }: MirrorEnd): Promise<void> {
+  // Add tombstones for the capture schedules that the newest state has but the rebuilt one lacks. Otherwise the next
+  // upload would consider those schedules lost, and restore them from the mirror.
+  const rebuilt = new Set(await volume.list(volume.control(SCHEDULES)));
+  for await (const file of schedules)
+    if (!rebuilt.has(nameAt(file.place))) await new ScheduleFiles(volume).addTombstone(file);
   await continueMirror(volume, url, last);
   const mark = new RepairMark(volume);
   await mark.begin();

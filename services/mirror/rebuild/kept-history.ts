@@ -14,7 +14,7 @@ import { Packs } from "../../history/packs/packs.js";
 import { isFromBeforeMove } from "../../history/pairing.js";
 import { Archive } from "../../history/store/archive.js";
 import { assertKeys } from "../../history/store/locked-packs.js";
-import { SCHEDULES } from "../../jobs/schedule-files.js";
+import { RUNS, SCHEDULES } from "../../jobs/schedule-files.js";
 import { capturedUntil } from "../../model/captured-state.js";
 import { isIncarnationId, isOperationId } from "../../model/operation.js";
 import { Catalog } from "../../monitoring/audit/catalog.js";
@@ -130,6 +130,7 @@ export async function continueHistory(
     report.say(`${volume.roots?.historyPath}/found has ${many(kept, "content")} of changes that no pack has.`);
   for (const name of JOBS_OF_THE_TREE) await removeTree(volume, name);
   // Remove the past runs of the capture schedules, so that each schedule is due at once and captures the current files.
+  await removeTree(volume, RUNS);
   for (const name of await list(volume, SCHEDULES))
     if (/\.\d+$/.test(name)) await removeTree(volume, `${SCHEDULES}/${name}`);
   const { keptForRepair, forgottenPacks } = manifest;

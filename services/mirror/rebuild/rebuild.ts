@@ -2,6 +2,7 @@
  * Rebuilds a lost volume. The source is either a "state" (an uploaded manifest) in the mirror, or the history root (the
  * volume's history on a second file system). docs/internals/rebuild.md has the steps.
  */
+
 import assert from "node:assert/strict";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { Manifests } from "../../history/manifest/manifests.js";
@@ -16,6 +17,7 @@ import { RebuildMark } from "../../storage/recovery/rebuild-mark.js";
 import { Filler } from "../../volume/fill/filler.js";
 import { openHistoryRoot } from "../../volume/store/history-directory.js";
 import { inEachRoot, shownName } from "../../volume/store/history-root.js";
+import { MirroredSchedules } from "../mirrored-schedules.js";
 import { PastBucket } from "../past-bucket.js";
 import { MirrorReader } from "../reader.js";
 import { openStore } from "../stores/open-store.js";
@@ -283,13 +285,13 @@ class FromMirror extends Rebuild {
     const losses = await fetching.state(state);
     // With `--path`, restore no capture schedules. Only that one tree gets live files, so a scheduled scan of any other
     // tree would record all its files as deleted.
-    await fetching.replace("captures", this.tree === "" ? state.schedules : []);
+    losses.push(...(await fetching.schedules(this.tree === "" ? state : { schedules: [] })));
     await fetching.replace("incidents", state.suspects ?? []);
     await writeAlarmDetails(volume, state);
-    if (end) await continueVolume(volume, state, end);
+    if (end) await continueVolume(volume, end);
     await volume.syncAll();
     const keepsFiles = end && (await volume.listLive("")).length > 0;
-    const schedules = state.schedules.length;
+    const schedules = new MirroredSchedules(this.reader, state).count;
     return {
       options,
       timeMs: state.timeMs,

@@ -121,6 +121,9 @@ export function longListOf(entry: string): string | undefined {
   return body.startsWith(DEFLATED) ? body : undefined;
 }
 
+/** Stands for patterns that are too long for a response. */
+export const abbreviationOf = (text: string): string => DIGEST + createHash("sha256").update(text).digest("hex");
+
 /** Replaces the body of an entry, and keeps its `in:` prefix. */
 export const withBody = (entry: string, body: string): string => within(splitExclude(entry).tree, body);
 
@@ -130,7 +133,7 @@ export const withBody = (entry: string, body: string): string => within(splitExc
  */
 export function shownExclude(entry: string): string {
   const list = longListOf(entry);
-  if (list) return withBody(entry, DIGEST + createHash("sha256").update(list).digest("hex"));
+  if (list) return withBody(entry, abbreviationOf(list));
   const { body } = splitExclude(entry);
   if (body.includes("://") || !isShallow(body)) return withBody(entry, globIn(body));
   const anchored = isOfName(body) ? `/${body}` : body;

@@ -1,6 +1,6 @@
 import { ArgumentInvalidError } from "../../errors/index.js";
-import { mapInSlices, yieldIfDue } from "../../model/async/event-loop.js";
-import { isBelow, isWithin } from "../../model/paths/path.js";
+import { groupInSlices, mapInSlices, yieldIfDue } from "../../model/async/event-loop.js";
+import { isBelow, isWithin, treesAbove } from "../../model/paths/path.js";
 import { comparable } from "../../model/paths/spelling.js";
 import { DEEP, globIn, isOfName, meaningsOf, splitExclude } from "../../model/patterns/exclude.js";
 import type { Gitignore } from "../../model/patterns/gitignore.js";
@@ -100,7 +100,8 @@ export interface PathScope {
  * Selects the paths of a scope. Globs are parsed at their first use, which throws ARGUMENT_INVALID for an invalid one.
  */
 export class TreeGlobs {
-  private readonly matchers: { include?: Promise<Matcher[]>; exclude?: Promise<Matcher[]> } = {};
+  /** By the trees to which they are relative. A scope may have the excludes of thousands of schedules below it. */
+  private readonly matchers: { [Field in "include" | "exclude"]?: Promise<Map<string, Matcher[]>> } = {};
   /** For each include with two meanings, the globs that read it as a .gitignore would. */
   private deeper: readonly (readonly [glob: string, TreeGlobs])[] | undefined;
 
@@ -160,17 +161,23 @@ export class TreeGlobs {
   }
 
   private async some(field: "include" | "exclude", path: string, asked: Asked): Promise<boolean> {
-    const within = (tree: string): string => comparable(path.slice(tree ? tree.length + 1 : 0));
-    const relative = within(this.scope.path);
-    this.matchers[field] ??= matchersOf(this.scope[field], field);
-    for (const matcher of await this.matchers[field]) {
-      const { tree = this.scope.path, hasBelow } = matcher;
-      if ((asked === "below" && !hasBelow) || !isBelow(path, tree)) continue;
-      const match = matcher(tree === this.scope.path ? relative : within(tree), asked);
-      let step = match.next();
-      for (; !step.done; step = match.next()) await yieldIfDue();
-      await yieldIfDue();
-      if (step.value) return true;
+    const top = this.scope.path;
+    this.matchers[field] ??= matchersOf(this.scope[field], field).then((all) =>
+      groupInSlices(all, ({ tree = top }) => tree),
+    );
+    const byTree = await this.matchers[field];
+    for (const tree of byTree.size > 1 ? treesAbove(path) : byTree.keys()) {
+      const matchers = byTree.get(tree);
+      if (!matchers || !isBelow(path, tree)) continue;
+      const relative = comparable(path.slice(tree ? tree.length + 1 : 0));
+      for (const matcher of matchers) {
+        if (asked === "below" && !matcher.hasBelow) continue;
+        const match = matcher(relative, asked);
+        let step = match.next();
+        for (; !step.done; step = match.next()) await yieldIfDue();
+        await yieldIfDue();
+        if (step.value) return true;
+      }
     }
     return false;
   }

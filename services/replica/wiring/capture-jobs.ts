@@ -32,15 +32,12 @@ export function buildCapturing(
 ) {
   const { trail, incidents, log } = options;
   const store = new JobStore(engine.volume, CAPTURES);
-  const schedules = new ScheduleStore(store, (path) => deploymentOf(engine.files, path));
+  const schedules = new ScheduleStore(store, engine.scheduleCatalog, (path) => deploymentOf(engine.files, path));
   const files = new LossFiles(engine.volume);
   const alarms = new Alarms(engine.history, incidents, files, (incident, alarm) =>
     log.warn({ incident, alarm }, "an alarm is open"),
   );
-  const captureGuard = new CaptureGuard(
-    { ...engine, files, alarms, limits, wallMs: () => Date.now() },
-    { all: () => schedules.resolved() },
-  );
+  const captureGuard = new CaptureGuard({ ...engine, files, alarms, limits, wallMs: () => Date.now() }, schedules);
   const jobs: CaptureJobs = new CaptureJobs({
     ...engine,
     jobs: store,
@@ -78,7 +75,7 @@ export function buildCapturing(
     jobs,
     schedules,
     dueCaptures,
-    lostSchedules: new LostSchedules(store, incidents),
+    lostSchedules: new LostSchedules(engine.volume, schedules, incidents),
     alarms,
     captureGuard,
     status: new Status(engine),

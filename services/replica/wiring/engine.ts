@@ -12,6 +12,7 @@ import { Resender } from "../../index/feed/resender.js";
 import { Tails } from "../../index/feed/tails.js";
 import type { Index } from "../../index/redis/index.js";
 import { damageLeftMs, lastSoundMs } from "../../integrity/verify/bookmark.js";
+import { ScheduleCatalog } from "../../jobs/schedule-catalog.js";
 import { Breaking } from "../../locks/client-locks/breaking.js";
 import { ClientLocks } from "../../locks/client-locks/client-locks.js";
 import { Dependents } from "../../locks/client-locks/dependents.js";
@@ -362,6 +363,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     reclaimer,
     history,
     captures,
+    scheduleCatalog: new ScheduleCatalog(volume),
     scheduler,
     time,
     index,

@@ -8,6 +8,8 @@ import { MOVED_FOREIGN, ruleOf } from "./store-names.js";
 
 /** How many characters of its old name a moved entry keeps. The new name has a prefix, and must fit in 255 bytes. */
 const KEPT_CHARS_MAX = 50;
+/** The search does not enter the directories in this one. Schedules keep up to 20,000 of them. */
+const UNSEARCHED = "captures/jobs";
 
 /** A listing of `directory` without its foreign names. */
 export function ownAmong(directory: Name, names: string[] | undefined): string[] | undefined {
@@ -53,7 +55,7 @@ async function* foreignBelow(volume: Volume, controlPath: string, signal?: Abort
   for (const name of names.sort()) {
     const below = controlPath === "." ? name : `${controlPath}/${name}`;
     if (!own?.test(name)) yield below;
-    else if (ruleOf(below)) yield* foreignBelow(volume, below, signal);
+    else if (ruleOf(below) && controlPath !== UNSEARCHED) yield* foreignBelow(volume, below, signal);
   }
 }
 

@@ -56,11 +56,14 @@ const FILTERED = [
 /** As FILTERED, but listings are not filtered: the readers of these directories skip unknown names themselves. */
 const UNFILTERED = [
   ["\\.", TOP],
-  [JOBS, "jobs|active|requests|schedules|losses"],
+  [JOBS, "jobs|active|requests|schedules|runs|changes|losses"],
   ["captures/losses", `rebuilt|tree\\.[0-9a-f]{64}|alarm\\.${ID}|${DRAFT}`],
   [`${JOBS}/(jobs|active)`, ID],
   [`${JOBS}/requests`, "[0-9a-f]+"],
-  ["captures/schedules", `[0-9a-f]{64}(\\.(\\d+|removed))?|${DRAFT}`],
+  ["captures/schedules", `[0-9a-f]{64}(\\.(\\d+|removed))?|catalog|${DRAFT}`],
+  ["captures/runs", SHARD],
+  [`captures/runs/${SHARD}`, "[0-9a-f]{64}\\.\\d+"],
+  ["captures/changes", `\\d+|${DRAFT}`],
   ["incidents", `${ID}(\\.resolved)?|suspects\\..+|${DRAFT}`],
   ["locks", `[\\w-]{12,32}\\.[pv]?\\d+(\\.(\\d+|broken|unreleased))?|${DRAFT}`],
   ["dependents", `[\\w-]{12,32}\\.\\d+\\.${OPERATION}\\.(${HASH}|claim|manifest)(\\.releasable)?`],

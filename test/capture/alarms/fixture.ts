@@ -32,7 +32,7 @@ export async function alarmFixture(
   const clock = { aheadMs: 0 };
   const wallMs = () => Date.now() + clock.aheadMs;
   const limits = { alarmPercent: 20, alarmFilesMin };
-  const captureGuard = new CaptureGuard({ ...core, files, alarms, limits, wallMs }, { all: async () => [] });
+  const captureGuard = new CaptureGuard({ ...core, files, alarms, limits, wallMs }, { overlapping: async () => [] });
 
   const shell = (tree: string, script: string): void =>
     void execFileSync("bash", ["-ec", `mkdir -p ${tree}; cd ${tree}; ${script}`], { cwd: root, stdio: "pipe" });

@@ -1,4 +1,4 @@
-import { type CaptureSchedule, CaptureState, type ScheduleOptions } from "@safefile/client";
+import { type CaptureSchedule, CaptureService, CaptureState, type ScheduleOptions } from "@safefile/client";
 import { durationText } from "#services/model/when.js";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
@@ -22,12 +22,15 @@ export function keepOf({ keepLast, keepHourly, keepDaily, keepWeekly, keepMonthl
 
 /** `capture [PATH] --every DURATION` */
 export async function schedule(
-  { client, output, signal }: CommandContext,
+  { client, volume, output, signal }: CommandContext,
   path: string,
   intervalMs: number,
   options: Pick<ScheduleOptions, "exclude" | "keep" | "replace">,
 ): Promise<void> {
-  const before = (await client.captures.schedules({ signal })).find((each) => each.path === path);
+  // The schedules above the path come first. Thousands may lie below it.
+  const request = { volume, path, pageSize: path.split("/").length + 1 };
+  const near = await client.call(CaptureService.method.listCaptureSchedules, request, { signal });
+  const before = near.schedules.find((each) => each.path === path);
   const stored = await client.captures.schedule(path, intervalMs, { ...options, signal });
   const earlier = before?.exclude.map(excludeText).join(", ");
   if (earlier && options.replace) output.note(`The schedule replaces one with these excludes: ${earlier}.`);

@@ -14,7 +14,7 @@ import type { ExcludeFlags } from "../excludes.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import { nameOf } from "../shown.js";
-import { excludeText, excludeWords, treeExcludes } from "../tree-excludes.js";
+import { excludeWords, storedText, treeExcludes } from "../tree-excludes.js";
 import { unsteadyDocument } from "../unsteady.js";
 import { entries, problemDocument, problemLine, spaceDocument, spaceText, treeText } from "./shown.js";
 import { statusDetails } from "./status-details.js";
@@ -63,9 +63,7 @@ export async function status(context: CommandContext, typed: string | undefined,
       ...(summary.restoreWarnings.length > 0 && { restoreWarnings: summary.restoreWarnings }),
     },
     unlisted > 0n ? `and ${unlisted} more, which --all lists` : undefined,
-    storedExclude.length > 0
-      ? `without what a schedule excludes: ${storedExclude.map(excludeText).join(", ")}`
-      : undefined,
+    storedExclude.length > 0 ? `without what a schedule excludes: ${storedText(storedExclude)}` : undefined,
     gone ? `${treeText(path)} is gone: nothing is there. ${output.proposal`log ${path}`} has its history` : undefined,
     isProtected
       ? `${treeText(path)}${summary.safe ? " is protected" : ""}: ${entries(entriesExamined)}, none differs from its history`

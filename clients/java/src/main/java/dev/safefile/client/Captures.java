@@ -15,6 +15,7 @@ import dev.safefile.v1.SetCaptureScheduleRequest;
 import dev.safefile.v1.StartCaptureRequest;
 import dev.safefile.v1.WatchCaptureRequest;
 import dev.safefile.v1.WatchCaptureResponse;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import java.util.function.Consumer;
@@ -160,8 +161,15 @@ public final class Captures {
 
     public List<CaptureSchedule> schedules(Consumer<CallOptions> fill) {
         CallOptions given = Calls.filled(new CallOptions(), fill);
-        var sent = ListCaptureSchedulesRequest.newBuilder().setVolume(client.volume(given));
-        return client.ask(CaptureServiceGrpc.getListCaptureSchedulesMethod(), sent.build(), given)
-                .getSchedulesList();
+        var sent = ListCaptureSchedulesRequest.newBuilder()
+                .setVolume(client.volume(given))
+                .setPageSize(1000);
+        List<CaptureSchedule> found = new ArrayList<>();
+        do {
+            var page = client.ask(CaptureServiceGrpc.getListCaptureSchedulesMethod(), sent.build(), given);
+            found.addAll(page.getSchedulesList());
+            sent.setPageToken(page.getNextPageToken());
+        } while (!sent.getPageToken().isEmpty());
+        return List.copyOf(found);
     }
 }
