@@ -75,7 +75,7 @@ exceptions:
     clients: [go, python, java, rust]
     fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
   - why: These clients list all schedules. Programs narrow the list through the generated stubs.
-    clients: [go, python, java, rust]
+    clients: [python, java]
     fields: [ListCaptureSchedulesRequest.path]
   - why: Only the console asks for a verdict without a comparison. Programs get theirs from `status`.
     fields: [ListCaptureSchedulesRequest.include_verdict, ListCaptureSchedulesRequest.comparison_tokens]
