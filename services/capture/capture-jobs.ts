@@ -1,10 +1,11 @@
 import type { Permit } from "../admission/shares.js";
 import type { JobOrder } from "../jobs/job.js";
 import { JobQueue } from "../jobs/job-queue.js";
-import { Jobs } from "../jobs/jobs.js";
+import { Jobs, type MayFollow } from "../jobs/jobs.js";
+import { Cache } from "../memory/cache.js";
 import { isFull } from "../volume/reserve/reserve-use.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
-import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
+import type { CaptureEntry, CaptureJob, CaptureJobRequest, CaptureView } from "./job.js";
 import { CaptureRunner } from "./runner.js";
 
 /** The lane of all scheduled captures. No identity has this name. */
@@ -14,6 +15,8 @@ const SCHEDULES = "\0schedules";
 export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
   /** The trees that `judge` is checking for mass deletion or damage because their capture job could not be stored. */
   private readonly judging = new Set<string>();
+  /** What decides who may see each job. Schedules keep thousands of jobs, of which most callers may see few. */
+  private readonly owners = new Cache<string, CaptureJobRequest>("captureOwners");
 
   constructor(private readonly dependencies: CaptureJobDependencies) {
     super(dependencies, new JobQueue("captures", dependencies.limits));
@@ -49,6 +52,15 @@ export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
 
   protected override laneOf({ identity, isScheduled }: CaptureJobRequest): string {
     return isScheduled ? SCHEDULES : identity;
+  }
+
+  protected override isHidden(id: string, mayFollow: MayFollow<CaptureJobRequest>): boolean {
+    const request = this.owners.get(id);
+    return request !== undefined && !mayFollow(request);
+  }
+
+  protected override noteListed({ id, request: { path, identity, isScheduled = false } }: CaptureJob): void {
+    this.owners.set(id, { path, identity, isScheduled, exclude: [], labels: {} });
   }
 
   protected newRunner(view: CaptureView): CaptureRunner {

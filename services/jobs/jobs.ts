@@ -87,6 +87,13 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     return identity;
   }
 
+  /** Whether an earlier list has shown that the caller may not see this job, so that `list` need not read it. */
+  protected isHidden(_id: string, _mayFollow: MayFollow<Request>): boolean {
+    return false;
+  }
+
+  protected noteListed(_job: Job<Request>): void {}
+
   /** How many jobs run in this replica, without those that wait for their turn. */
   get active(): number {
     return this.queue.running;
@@ -264,10 +271,12 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     const { jobs, warn } = this.parts;
     for (const id of await jobs.ids(isActiveOnly ? "active" : "jobs")) {
       if (before !== "" && id >= before) continue;
+      if (this.isHidden(id, mayFollow)) continue;
       const job = await jobs.find(id).catch((error: unknown) => {
         warn(`a ${this.noun} cannot be listed`, id, error);
         return ignoreDamagedJob(error);
       });
+      if (job) this.noteListed(job);
       if (!job || !mayFollow(job.request)) continue;
       const status = await jobs.status(job);
       if (!isActiveOnly || !hasEnded(status)) yield { job, status };

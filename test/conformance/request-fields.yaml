@@ -81,6 +81,9 @@ exceptions:
   - why: Only the console and the mount list the states of captures. Programs list the jobs.
     clients: [typescript, python]
     fields: [ListSnapshotsRequest.only_captures, ListSnapshotsRequest.capture_time]
+  - why: These clients list all schedules. Programs narrow the list through the generated stubs.
+    clients: [python, java]
+    fields: [ListCaptureSchedulesRequest.path]
   - why: Only the console asks for a verdict without a comparison. Programs get theirs from `status`.
     fields: [ListCaptureSchedulesRequest.include_verdict, ListCaptureSchedulesRequest.comparison_tokens]
   - why: The steps of a small transaction take bytes in these clients, so they have no source with a mode.
@@ -125,6 +128,7 @@ exceptions:
       - ListLocksRequest.page_token
       - ListIncidentsRequest.page_token
       - ListCapturesRequest.page_token
+      - ListCaptureSchedulesRequest.page_token
       - ListTreeJobsRequest.page_token
       - ListPastRequest.page_token
       - ListDeletedRequest.page_token

@@ -1,7 +1,6 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { ShieldCheck } from "lucide-preact";
 import { useState } from "preact/hooks";
-import { overlaps } from "#coverage";
 import {
   type CaptureProblem,
   type CaptureSchedule,
@@ -14,7 +13,7 @@ import {
 } from "#gen/capture_service_pb.js";
 import { FileType } from "#gen/common_pb.js";
 import { captures } from "../data/api.js";
-import { useQuery } from "../data/query.js";
+import { usePages } from "../data/query.js";
 import { linkTo, remember } from "../data/route.js";
 import { useScan } from "../data/scan.js";
 import { Entry } from "../files/entries.js";
@@ -37,6 +36,9 @@ const STATES = new Map<EntryState, readonly [string, Tone]>([
   [EntryState.UNPROTECTED, ["Unprotected", "warn"]],
 ]);
 
+/** A tree has the excludes of all schedules below it, which may be thousands. */
+const EXCLUDES_MAX = 20;
+
 /** An entry may have the lines of a .gitignore. */
 const excludeText = (exclude: readonly string[]): string =>
   visible(
@@ -53,11 +55,10 @@ const excludeText = (exclude: readonly string[]): string =>
 /** What no revision holds: entries without history, and what other programs have changed or deleted. */
 export function Protection({ path, started = "" }: { path: string; started?: string | undefined }) {
   const scan = useScan(noStatus, (found, signal, show) => readStatus(path, found, signal, show));
-  const schedules = useQuery(
+  const schedules = usePages(
     path,
-    async (signal) =>
-      (await captures.listCaptureSchedules({}, { signal })).schedules.filter((each) => overlaps(path, each.path)),
-    30_000,
+    (pageToken, signal) => captures.listCaptureSchedules({ path, pageSize: 100, pageToken }, { signal }),
+    { everyMs: 30_000 },
   );
   const [isAsking, setIsAsking] = useState(false);
   const [captureId, setCaptureId] = useState(started);
@@ -95,7 +96,10 @@ export function Protection({ path, started = "" }: { path: string; started?: str
       {counts?.gone && <Notice tone="bad">Nothing is at this path now.</Notice>}
       {scan.isDone && <Figures status={scan.found} />}
       {counts && counts.storedExclude.length > 0 && (
-        <small>Without what a schedule excludes: {excludeText(counts.storedExclude)}</small>
+        <small>
+          Without what a schedule excludes: {excludeText(counts.storedExclude.slice(0, EXCLUDES_MAX))}
+          {counts.storedExclude.length > EXCLUDES_MAX && ", and more"}
+        </small>
       )}
       <Card title="Not in the history" actions={actions}>
         <Scanning scan={scan}>
@@ -127,7 +131,9 @@ export function Protection({ path, started = "" }: { path: string; started?: str
       </Card>
       {problems.length > 0 && <Problems problems={problems} />}
       <Problem error={schedules.error} />
-      {schedules.data && <Schedules tree={path} schedules={schedules.data} />}
+      {schedules.data && (
+        <Schedules tree={path} schedules={schedules.data.flatMap((page) => page.schedules)} more={schedules.more} />
+      )}
       {isAsking && (
         <CaptureDialog path={path} room={counts?.room} onStarted={onStarted} onClose={() => setIsAsking(false)} />
       )}
@@ -200,10 +206,11 @@ const Problems = ({ problems }: { problems: readonly CaptureProblem[] }) => (
   </Card>
 );
 
-const Schedules = ({ tree, schedules }: { tree: string; schedules: readonly CaptureSchedule[] }) => (
+const Schedules = ({ tree, schedules, more }: { tree: string; schedules: readonly CaptureSchedule[]; more: (() => void) | undefined }) => (
   <Card title="Scheduled captures">
     <Table
       rows={schedules}
+      more={more}
       keyOf={({ path }) => path}
       columns={{
         Tree: ({ path, exclude }) => (

@@ -8,7 +8,7 @@ import type { ApiDependencies } from "../dependencies.js";
  */
 export async function admitLongLists(on: ApiDependencies, asked: { readonly exclude: readonly string[] }) {
   if (longListBytesOf([asked]) === 0) return;
-  const stored = (await on.schedules.all()).flatMap(({ schedule }) => schedule?.request ?? []);
+  const stored = await on.schedules.withLongLists();
   if (longListBytesOf([...stored, asked]) <= Math.max(LONG_LISTS_BYTES_MAX, longListBytesOf(stored))) return;
   throw new LimitExceededError({
     field: "exclude",

@@ -19,6 +19,7 @@ import { RebuildMark } from "../../storage/recovery/rebuild-mark.js";
 import { Filler } from "../../volume/fill/filler.js";
 import { openHistoryRoot } from "../../volume/store/history-directory.js";
 import { inEachRoot, shownName } from "../../volume/store/history-root.js";
+import { MirroredSchedules } from "../mirrored-schedules.js";
 import { PastBucket } from "../past-bucket.js";
 import { MirrorReader } from "../reader.js";
 import { openStore } from "../stores/open-store.js";
@@ -295,13 +296,13 @@ class FromMirror extends Rebuild {
     const losses = [...(await fetching.state(state)), ...(await completeCatalog(volume, report))];
     // With `--path`, restore no capture schedules. Only that one tree gets live files, so a scheduled scan of any other
     // tree would record all its files as deleted.
-    await fetching.replace("captures", this.tree === "" ? state.schedules : []);
+    losses.push(...(await fetching.schedules(this.tree === "" ? state : { schedules: [] })));
     await fetching.replace("incidents", state.suspects ?? []);
     await writeAlarmDetails(volume, state);
-    if (end) await continueVolume(volume, state, end);
+    if (end) await continueVolume(volume, end);
     await volume.syncAll();
     const keepsFiles = end && (await volume.listLive("")).length > 0;
-    const schedules = state.schedules.length;
+    const schedules = new MirroredSchedules(this.reader, state).count;
     return {
       options,
       timeMs: state.timeMs,
