@@ -1,7 +1,6 @@
 /** The command takes paths, times and the way back as people give them. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, test } from "node:test";
@@ -92,19 +91,14 @@ test("in a subdirectory, a script is refused a path that may count from there", 
   assert.equal(await text("same"), "same");
 });
 
-test("on a terminal it asks", { skip }, async () => {
-  await write("asked/twice", "twice");
-  const answer = (input: string) =>
-    spawnSync("script", ["-qec", `'${NODE}' '${MAIN}' rm twice`, "/dev/null"], {
-      cwd: `${volume}/asked`,
-      env: { ...process.env, ...env },
-      input,
-      encoding: "utf8",
-    });
-  assert.match(answer("no\n").stdout, /Type yes to go on.*Nothing was changed/s);
-  assert.ok(existsSync(`${volume}/twice`));
-  assert.equal(answer("yes\n").status, 0);
-  assert.deepEqual([existsSync(`${volume}/twice`), await names("asked")], [false, ["twice"]]);
+test("on a terminal in a subdirectory, a prune without a path is refused", { skip }, async () => {
+  await write("asked/file");
+  const { status, stdout } = spawnSync("script", ["-qec", `'${NODE}' '${MAIN}' prune`, "/dev/null"], {
+    cwd: `${volume}/asked`,
+    env: { ...process.env, ...env },
+    encoding: "utf8",
+  });
+  assert.deepEqual([status, /means the whole volume/.test(stdout)], [2, true], stdout);
 });
 
 test("restore brings back a revision, a deleted file, and a directory at a point", async () => {

@@ -99,22 +99,27 @@ export class ServedVolume {
     return this.known.get(path)!;
   }
 
+  /** Whether anything exists at or below `path`. Only paths that the caller may read count. */
+  async has(path: string): Promise<boolean> {
+    const { client, signal } = this.context;
+    for (const each of await this.readableAt(path)) if (await answers(client.stat(each, { signal }))) return true;
+    return false;
+  }
+
   private async lookFor(path: string): Promise<boolean> {
     const { client, signal } = this.context;
-    const reported = await this.version();
-    // Answer "no" without a call if the caller may read nothing at or below `path`. The user did not ask for this
-    // lookup, so it must not appear as a denied call in the audit trail.
-    const isNear = (tree: string) => tree === "" || `${path}/`.startsWith(`${tree}/`) || tree.startsWith(`${path}/`);
-    if (!reported.readablePaths.some(isNear)) return false;
-    const answers = (call: Promise<unknown>): Promise<boolean> =>
-      call.then(Boolean, (error: unknown) => {
-        if (error instanceof SafefileError && NO.some((each) => each === error.reason || each === error.status))
-          return false;
-        throw error;
-      });
-    return (
-      (await answers(client.stat(path, { signal }))) || (await answers(client.history.deleted(path, { signal }).next()))
-    );
+    if ((await this.readableAt(path)).length === 0) return false;
+    return (await this.has(path)) || (await answers(client.history.deleted(path, { signal }).next()));
+  }
+
+  /**
+   * The trees at or below `path` that the caller may read. The user did not ask for a lookup, so it must not appear as a
+   * denied call in the audit trail.
+   */
+  private async readableAt(path: string): Promise<string[]> {
+    const { readablePaths } = await this.version();
+    if (readablePaths.some((tree) => tree === "" || `${path}/`.startsWith(`${tree}/`))) return [path];
+    return readablePaths.filter((tree) => tree.startsWith(`${path}/`));
   }
 
   private version(): Promise<GetVersionResponse> {
@@ -130,3 +135,10 @@ export class ServedVolume {
  * deleted tree pick the wrong path, but that restore needs the index too, and so fails anyway.
  */
 const NO = ["PATH_NOT_FOUND", "PATH_INVALID", "PERMISSION_DENIED", "INDEX_UNAVAILABLE"];
+
+const answers = (call: Promise<unknown>): Promise<boolean> =>
+  call.then(Boolean, (error: unknown) => {
+    if (error instanceof SafefileError && NO.some((each) => each === error.reason || each === error.status))
+      return false;
+    throw error;
+  });

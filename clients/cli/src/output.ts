@@ -13,6 +13,8 @@ export interface Streams {
 const HOME = "\x1b[H";
 const CLEAR_LINE = "\x1b[K";
 const CLEAR_BELOW = "\x1b[J";
+/** Matches the start of a proposed command, with … for each value, if the next value is a path that it changes. */
+const BEFORE_CHANGED_PATH = /^(restore( .* --to)?|rollback|undo|releases|unschedule|put -|rm -r|(cp -r|mv)( …)?) $/s;
 
 /**
  * Prints a command's output. Results go to stdout, as text or (with --json) as JSON. Everything else goes to stderr.
@@ -21,6 +23,8 @@ const CLEAR_BELOW = "\x1b[J";
  * server can control the terminal or forge a line. Only `bytes`, which prints file contents, does not escape.
  */
 export class Output {
+  /** Spells a path for a proposed change. Below the root of the volume, a relative one would be refused. */
+  changedPath = (path: string): string => path;
   readonly #pointNotes = new Set<string>();
 
   constructor(
@@ -128,7 +132,10 @@ export class Output {
   proposal(texts: TemplateStringsArray, ...values: readonly (string | number | bigint)[]): string {
     // Write an empty value as ".", and put "./" before a value that begins with a dash and would look like an option.
     // Only paths can have these forms, and the rewritten path means the same.
-    const words = values.map(String).map((word) => shellWord(word.startsWith("-") ? `./${word}` : word || "."));
+    const isChanged = (at: number) => BEFORE_CHANGED_PATH.test(texts.slice(0, at + 1).join("…"));
+    const words = values
+      .map((value, at) => (isChanged(at) ? this.changedPath(String(value)) : String(value)))
+      .map((word) => shellWord(word.startsWith("-") ? `./${word}` : word || "."));
     const line = texts.map((text, at) => text + (words[at] ?? "")).join("");
     return `\`${["safefile", line, ...this.accessWords.map(shellWord)].join(" ")}\``;
   }

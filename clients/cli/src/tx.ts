@@ -2,11 +2,10 @@ import path from "node:path";
 import type { TransactionChange, TransactionStep } from "@safefile/client";
 import { changeOptions } from "./change.js";
 import { type CommandContext, count } from "./command-context.js";
-import { ServedVolume } from "./host-volume.js";
 import { readDocument } from "./local-content.js";
 import { fileDocument, resultDocument, revisionDocument } from "./shown.js";
 import { readSteps } from "./steps.js";
-import { absoluteMeant } from "./typed-paths.js";
+import type { TypedPaths } from "./typed-paths.js";
 
 export interface TxFlags {
   readonly requestId?: string;
@@ -15,10 +14,10 @@ export interface TxFlags {
 }
 
 /** `tx FILE` */
-export async function tx(context: CommandContext, local: string, options: TxFlags): Promise<void> {
+export async function tx(context: CommandContext, local: string, options: TxFlags, paths: TypedPaths): Promise<void> {
   const { client, output, signal, now } = context;
   const document = await readDocument(local, signal);
-  await replaceHostPaths(context, document);
+  await convertPaths(paths, document);
   const steps = await readSteps(document, local === "-" ? "." : path.dirname(local), now());
   const validateOnly = options.dryRun ?? false;
   const { result, items } = await client.transaction(steps, { ...changeOptions(options), validateOnly, signal });
@@ -30,12 +29,11 @@ export async function tx(context: CommandContext, local: string, options: TxFlag
   output.warn(result.warnings);
 }
 
-/** Converts host paths in the steps to volume paths. Malformed steps are skipped; `readSteps` reports them. */
-async function replaceHostPaths(context: CommandContext, document: unknown): Promise<void> {
-  const volume = new ServedVolume(context);
+/** Reads the paths of the steps as those of a command line. Malformed steps are skipped; `readSteps` reports them. */
+async function convertPaths(paths: TypedPaths, document: unknown): Promise<void> {
   for (const step of Array.isArray(document) ? document : [])
     for (const name of ["path", "target"])
-      if (typeof step?.[name] === "string") step[name] = await absoluteMeant(context, volume, step[name]);
+      if (typeof step?.[name] === "string" && step[name] !== "") step[name] = await paths.meantBy(step[name]);
 }
 
 /** Formats a step for a dry run. A "check" step changes nothing, so it gets no line. */

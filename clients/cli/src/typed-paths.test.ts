@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { mkdir, mkdtemp, realpath, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
+import { Command } from "commander";
 import type { CommandContext } from "./command-context.js";
 import { type HostLocation, ServedVolume } from "./host-volume.js";
-import { absoluteMeant } from "./typed-paths.js";
+import { TypedPaths } from "./typed-paths.js";
 
 /** The volume as seen by a caller without read permission. */
 class Unreadable extends ServedVolume {
@@ -17,7 +18,7 @@ test("a path that the volume has itself is refused also for a caller that may on
   t.after(() => rm(root, { recursive: true }));
   await mkdir(`${root}/.safefile`);
   const context = {} as CommandContext;
-  const meant = () => absoluteMeant(context, new Unreadable(context), `${root}/a`);
+  const meant = () => new TypedPaths(context, new Command("rm"), "/", new Unreadable(context)).meantBy(`${root}/a`);
   assert.equal(await meant(), "a");
   await mkdir(`${root}${root}`, { recursive: true });
   await assert.rejects(meant(), /has two meanings/);

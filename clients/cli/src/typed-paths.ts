@@ -2,7 +2,7 @@
  * Maps the paths on the command line to volume paths. Paths are relative to the volume's root. Users also type host
  * paths, so an absolute path inside the mounted volume is converted. A relative path is not resolved against the
  * working directory, because scripts rely on it starting at the root. A path that may mean something else is refused,
- * with a spelling for each meaning. On a terminal, a change asks instead.
+ * with a spelling for each meaning.
  */
 import { posix } from "node:path";
 import { SafefileError } from "@safefile/client";
@@ -12,14 +12,13 @@ import { type CommandContext, volumePath } from "./command-context.js";
 import { CliError, EXIT, failureOf } from "./failure.js";
 import { type HostLocation, hostEntry, locationsOf, ServedVolume } from "./host-volume.js";
 import { shellWord, shownName } from "./names.js";
-import { agrees } from "./question.js";
 
 /** The names of the arguments that are paths of the volume. */
 export const PATH_NAMES: ReadonlySet<string> = new Set(["path", "paths", "source", "target"]);
 
 const always = (): boolean => true;
 
-/** The commands that modify a path, each with a predicate for the options under which it does. */
+/** The commands that modify a path or plan to, each with a predicate for the options under which it does. */
 const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
   ...Object.fromEntries(
     [
@@ -39,7 +38,7 @@ const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
         "sync",
         "deploy",
       ],
-      ...["import", "restore", "rollback", "undo", "prune", "purge", "unpin", "unschedule"],
+      ...["import", "restore", "rollback", "undo", "prune", "purge", "unpin", "unschedule", "tx"],
     ].map((name) => [name, always]),
   ),
   releases: ({ back, to }) => back || to,
@@ -67,18 +66,14 @@ const inVolume = (path: string, typed: string): string => (path === "" || typed.
 export class TypedPaths {
   /** A hint to append to a "not found" error. */
   private hint: string | undefined;
-  /** Whether the command has asked about a relative path already, and got a yes. Once is enough. */
-  private hasAsked = false;
-  private readonly volume: ServedVolume;
 
   constructor(
     private readonly context: CommandContext,
     private readonly command: Command,
     /** `$PWD`, the fallback if the working directory has been deleted. */
     private readonly shellDirectory: string | undefined,
-  ) {
-    this.volume = new ServedVolume(context);
-  }
+    private readonly volume = new ServedVolume(context),
+  ) {}
 
   /**
    * Converts the host paths in `args` to volume paths, then runs `action`. `args` are in commander's order: the
@@ -87,6 +82,7 @@ export class TypedPaths {
   async run(args: readonly unknown[], action: (args: readonly unknown[]) => Promise<void>): Promise<void> {
     const { command } = this;
     const given = [...args];
+    this.context.output.changedPath = (path) => (this.isBelowRoot() ? fromRoot(path) : path);
     for (const [at, argument] of command.registeredArguments.entries()) {
       if (!this.isPath(argument.name())) continue;
       const meant: string[] = [];
@@ -95,7 +91,7 @@ export class TypedPaths {
       command.args.splice(at, meant.length, ...meant);
     }
     // Without a path, these commands act on the whole volume, but a user in a subdirectory may expect them to act only
-    // there. Check "." as if it had been typed, which asks for confirmation in that case.
+    // there. Check "." as if it had been typed, which is refused in that case.
     if (["prune", "unschedule"].includes(command.name()) && !given[0] && this.context.output.isAttended)
       await this.meantBy(".");
     for (const option of command.options.filter(({ flags }) => flags.endsWith("<path>"))) {
@@ -114,14 +110,15 @@ export class TypedPaths {
     return PATH_NAMES.has(name) && !(command.name() === "ln" && name === "target");
   }
 
-  private async meantBy(typed: string): Promise<string> {
+  /** The path in the volume that `typed` means. Throws if it may mean something else. */
+  async meantBy(typed: string): Promise<string> {
     const isOfHost = /^(\/|\.\.(\/|$))/.test(typed);
     const directory = typed.startsWith("/") ? "/" : this.workingDirectory();
     if (directory === undefined || typed === "/" || typed.startsWith(EXACT)) return typed;
     const locations = locationsOf(posix.resolve(directory, unspelled(typed)));
     const [location] = locations;
     if (location && isOfHost) return await hostPathMeant(this.context, this.volume, typed, locations);
-    if (Object.hasOwn(CHANGES, this.command.name()) || STORES.includes(this.command.name())) refuseHostPath(typed);
+    if (this.changes || STORES.includes(this.command.name())) await this.refuseHostPath(typed);
     if (isOfHost) this.hint ??= `${FROM_ROOT}, and on this host ${shownName(typed)} lies in no volume.`;
     if (!location || location.root === directory || typed.split("/").includes("..")) return typed;
     if (await this.leadsOnlyInto(location, typed, directory)) return inVolume(location.path, typed);
@@ -144,8 +141,7 @@ export class TypedPaths {
 
   private get changes(): boolean {
     const name = this.command.name();
-    const flags = this.command.opts();
-    return !flags.dryRun && Object.hasOwn(CHANGES, name) && Boolean(CHANGES[name]!(flags));
+    return Object.hasOwn(CHANGES, name) && Boolean(CHANGES[name]!(this.command.opts()));
   }
 
   private workingDirectory(): string | undefined {
@@ -156,30 +152,44 @@ export class TypedPaths {
     }
   }
 
+  /** Whether the working directory lies inside a volume, and is not its root. */
+  private isBelowRoot(): boolean {
+    const directory = this.workingDirectory();
+    return directory !== undefined && Boolean(locationsOf(directory)[0]?.path);
+  }
+
+  /** A change is refused whatever the two places hold, because a script must not work on one day and destroy the next. */
   private async checkRelative(typed: string, directory: string, locations: readonly HostLocation[]): Promise<void> {
-    const { context, changes } = this;
-    const { output } = context;
-    const path = volumePath(typed);
-    const { root, path: here } = locations[0]!;
     const [first = ""] = typed.split("/");
-    const isAsked = changes && output.isAttended;
-    const isServed = async () => [locations[0], "unknown"].includes(await this.volume.among(locations));
-    // A path that was deleted here counts, too: `purge` and `restore` are mostly about such paths.
-    const mayMeanHere =
-      hostEntry(directory, first) ||
-      (isAsked && !hostEntry(root, first)) ||
-      (changes && `${directory}/`.startsWith(`${root}/`) && (await isServed()) && (await this.volume.hasOrHad(here)));
-    if (!mayMeanHere) {
-      this.hint ??= `${FROM_ROOT}. For ${shownName(typed)} as seen from here, write ${spellingOf(here, typed)}`;
+    if (!(this.changes && this.isBelowRoot()) && !hostEntry(directory, first)) {
+      this.hint ??= `${FROM_ROOT}. For ${shownName(typed)} as seen from here, write ${spellingOf(locations[0]!.path, typed)}`;
       return;
     }
-    if ((this.hasAsked && path !== "") || !(await isServed())) return;
+    const served = await this.volume.among(locations);
+    if (served === undefined) return;
+    const { root, path: here } = served === "unknown" ? locations[0]! : served;
+    const path = volumePath(typed);
     const what = path === "" ? "the whole volume" : shownName(posix.join(root, path));
-    const sentence = `${shownName(typed)} means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
-    this.hasAsked = isAsked && (await agrees(context, `${sentence}. Type yes to go on with ${what}:`));
-    if (this.hasAsked) return;
-    const spellings = `${spellingOf(here, typed)} for the latter, or ${spellingOf(path, typed)} for the former`;
-    throw refusal(sentence, `${FROM_ROOT}: write ${spellings}.`);
+    throw refusal(
+      `${shownName(typed)} means ${what}, not ${shownName(posix.resolve(directory, typed))}`,
+      `${FROM_ROOT}: write ${spellingOf(here, typed)} for the latter, or ${spellingOf(path, typed)} for the former.`,
+    );
+  }
+
+  /**
+   * Refuses a path that looks like one of the host, but lies in no volume. An absolute path is the volume's all the same
+   * if nothing is there on the host, and the volume has its first name or once had the path.
+   */
+  private async refuseHostPath(typed: string): Promise<void> {
+    if (!looksLikeHostPath(typed)) return;
+    const path = volumePath(typed);
+    const [first = ""] = path.split("/");
+    const isFree = typed.startsWith("/") && !hostEntry(unspelled(typed));
+    if (isFree && ((await this.volume.has(first)) || (await this.volume.hasOrHad(path)))) return;
+    throw refusal(
+      `${shownName(typed)} looks like a path of this host, but lies outside the volume`,
+      `For that path in the volume, write ${spellingOf(path, typed)}. For the host's ${shownName(typed)}, use \`safefile get\` or \`safefile put\`.`,
+    );
   }
 
   private withHint(error: unknown): unknown {
@@ -191,39 +201,24 @@ export class TypedPaths {
   }
 }
 
-/**
- * Converts `typed` to a volume path if it is an absolute host path inside the volume. Otherwise returns it unchanged.
- */
-export async function absoluteMeant(context: CommandContext, volume: ServedVolume, typed: string): Promise<string> {
-  if (typed.startsWith(EXACT)) return typed;
-  const locations = typed.startsWith("/") ? locationsOf(posix.resolve(unspelled(typed))) : [];
-  if (locations.length === 0) refuseHostPath(typed);
-  return locations.length > 0 ? await hostPathMeant(context, volume, typed, locations) : typed;
-}
-
 function looksLikeHostPath(typed: string): boolean {
   const [, first] = /^\/+([^/.][^/]*)/.exec(typed) ?? [];
   // `~/` counts as a host path, too, because a shell does not expand the tilde in `--to=~/old`.
   return first ? hostEntry("/", first) !== undefined : /^(~\/|[a-z]:\\|file:\/)/i.test(typed);
 }
 
-/** Writes a path of the volume as a shell word that has one meaning in any directory. It ends as `typed` does. */
-function spellingOf(path: string, typed: string): string {
-  const word = `/${path}${path !== "" && /(^|\/)\.?$/.test(typed) ? "/" : ""}`;
-  return shellWord(looksLikeHostPath(word) ? EXACT + word.slice(1) : word);
+/** Writes a path of the volume so that it has one meaning in any directory. */
+function fromRoot(path: string): string {
+  if (path.startsWith("/")) return path;
+  return looksLikeHostPath(`/${path}`) ? EXACT + path : `/${path}`;
 }
+
+/** `fromRoot` as a shell word that ends as `typed` does. */
+const spellingOf = (path: string, typed: string): string =>
+  shellWord(fromRoot(path !== "" && /(^|\/)\.?$/.test(typed) ? `${path}/` : path));
 
 const refusal = (sentence: string, advice: string): CliError =>
   new CliError(`${sentence}. Nothing was changed.`, EXIT.usage, { details: [advice] });
-
-/** Refuses a path that looks like one of the host, but lies in no volume. */
-function refuseHostPath(typed: string): void {
-  if (!looksLikeHostPath(typed)) return;
-  throw refusal(
-    `${shownName(typed)} looks like a path of this host, but lies outside the volume`,
-    `For that path in the volume, write ${spellingOf(volumePath(typed), typed)}. For the host's ${shownName(typed)}, use \`safefile get\` or \`safefile put\`.`,
-  );
-}
 
 async function hostPathMeant(
   context: CommandContext,

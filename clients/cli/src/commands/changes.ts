@@ -11,7 +11,8 @@ import * as move from "../move.js";
 import type { PutOptions } from "../put/file.js";
 import { put, putOutput } from "../put/put.js";
 import { parseRevisionName } from "../revision-name.js";
-import { tx } from "../tx.js";
+import { type TxFlags, tx } from "../tx.js";
+import { TypedPaths } from "../typed-paths.js";
 import { parseWhen } from "../when.js";
 import {
   changing,
@@ -178,5 +179,9 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .description("make all changes that a JSON file (stdin: -) lists, or none")
     .option("--dry-run", "only list the changes, and check whether they would be committed")
     .addHelpText("after", TX_HELP)
-    .action(connected(tx));
+    .action(
+      connected((context, file: string, flags: TxFlags, command: Command) =>
+        tx(context, file, flags, new TypedPaths(context, command, around.env.PWD)),
+      ),
+    );
 }
