@@ -33,10 +33,10 @@ profiles:
     assert.equal(fake.seen.at(-1)?.caller, undefined);
     assert.equal(fake.seen.at(-1)?.authorization, "Bearer from-profile");
   }
-  const unnamed = await run(["--profile", "nameless", "ls"]);
+  const unnamed = await run(["--profile", "nameless", "ls", "--timeout", "3s"]);
   assert.equal(unnamed.code, 5);
   assert.match(unnamed.stderr, /no TLS connection: .*127\.0\.0\.1.*\n.*--server-name/);
-  const plain = await run(["--address", fake.address, "ls"]);
+  const plain = await run(["--address", fake.address, "ls", "--timeout", "3s"]);
   assert.equal(plain.code, 5);
   assert.match(plain.stderr, /a replica that speaks TLS: then give --ca/);
 });

@@ -19,3 +19,15 @@ test("a command fails with its question about its path, and does not go on by a 
     assert.match(stderr, /a passing failure/);
   }
 });
+
+test("in a script, a command repeats a call for as long as the libraries do", async (t) => {
+  const fake = await FakeServer.start(Cleanup.of(t));
+  fake.put("a", "text");
+  const starting = () => {
+    throw fault(status.UNAVAILABLE, "RECOVERY_STATE", "The replica is replaying.");
+  };
+  // At a terminal, the fifth attempt is the last.
+  fake.plant("StatFile", ...Array.from({ length: 5 }, () => starting));
+  const { code, stderr } = await runHere(["stat", "a"], { SAFEFILE_ADDRESS: fake.address });
+  assert.equal(code, 0, stderr);
+});

@@ -105,7 +105,7 @@ for (const [code, status, reason, outcome] of [
 
 test("without a server the command exits with 5 and says how to start a replica", async () => {
   const address = `127.0.0.1:${await freePort()}`;
-  const { stderr } = await exitsWith(5, ["ls"], { address });
+  const { stderr } = await exitsWith(5, ["ls", "--timeout", "2s"], { address });
   assert.match(stderr, /No Safefile replica answers/);
   assert.match(stderr, /safefile-server DIR/);
   assert.ok(stderr.includes(address));

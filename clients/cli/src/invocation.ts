@@ -11,6 +11,9 @@ import { withRealCause } from "./real-cause.js";
 import { Stdout } from "./stdout.js";
 import { TypedPaths } from "./typed-paths.js";
 
+/** These take about two seconds. */
+const BRIEF_ATTEMPTS_MAX = 5;
+
 interface GlobalOptions {
   readonly volume?: string;
   /** In milliseconds. */
@@ -53,20 +56,25 @@ export class Invocation {
    */
   readonly connected =
     <A extends unknown[]>(action: (context: CommandContext, ...args: A) => Promise<void>, pathUse?: PathUse) =>
-    (...args: [...A, Command]): Promise<void> =>
-      this.withClient((context) => {
-        const command = args.at(-1) as Command;
-        return new TypedPaths(context, command, this.around.env.PWD).run(args, async (meant) => {
+    (...args: [...A, Command]): Promise<void> => {
+      const command = args.at(-1) as Command;
+      const work = (context: CommandContext) =>
+        new TypedPaths(context, command, this.around.env.PWD).run(args, async (meant) => {
           try {
             await withRelease(context, meant, pathUse, (given) => action(context, ...(given as A)));
           } catch (error) {
             throw await withRealCause(error, context, command);
           }
         });
-      });
+      // A person at a terminal, or a probe, should learn within seconds that no server is there.
+      return this.withClient(work, !this.output.isAttended && command.name() !== "health");
+    };
 
-  /** Opens a client for `work`, and closes it afterwards. */
-  async withClient<T>(work: (context: CommandContext) => Promise<T>): Promise<T> {
+  /**
+   * Opens a client for `work`, and closes it afterwards. If `isPatient`, it repeats calls for as long as the libraries
+   * do, so that a script outlasts the restart of a replica.
+   */
+  async withClient<T>(work: (context: CommandContext) => Promise<T>, isPatient = false): Promise<T> {
     const { volume, timeout: timeoutMs, progress } = this.options;
     const { env, signal, now } = this.around;
     const access = await accessFor(this.program, env);
@@ -76,8 +84,7 @@ export class Invocation {
     // their locks has been lost, so the client sends the lock ids with it. `slice(1)` drops the innermost lock, which
     // is already sent as --lock-id (by default from SAFEFILE_LOCK_ID).
     const fencingLockIds = lockScopeOf(env, this.address)?.lockIds.slice(1);
-    // A person at a terminal should learn within seconds that no server is there.
-    const retry = { attemptsMax: 5 };
+    const retry = isPatient ? { ...(timeoutMs && { timeMsMax: timeoutMs }) } : { attemptsMax: BRIEF_ATTEMPTS_MAX };
     const client = new SafefileClient({
       ...options,
       retry,
