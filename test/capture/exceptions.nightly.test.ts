@@ -43,5 +43,5 @@ test("such excludes are refused, also if they come in two calls", async () => {
   shell(volume, "mkdir new");
   await assert.rejects(client.captures.schedule("new", HOUR_MS, { exclude: ["!a", "!b"] }), /leaves out everything/);
   await client.captures.schedule("new", HOUR_MS, { exclude: ["*.key"] });
-  await assert.rejects(client.captures.schedule("new", HOUR_MS, { exclude: ["!pub.key"] }), /makes no exception/);
+  await assert.rejects(client.captures.schedule("new", HOUR_MS, { exclude: ["!pub.key"] }), /needed to drop "\*.key"/);
 });

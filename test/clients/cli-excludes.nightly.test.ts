@@ -84,7 +84,7 @@ test("a pattern that would have no effect is refused, and one that matches nothi
   assert.match(await ends(0, "capture typos --exclude *.kye --exclude *.key"), /"\*.kye" matches nothing/);
 });
 
-test("a change of a schedule keeps what it does not name, unless it replaces the schedule", async () => {
+test("a schedule keeps its excludes if a change names none, and drops some only if it is replaced", async () => {
   write(`${volume}/timed`, ["keys/id.key", "tmp/a.txt", "b.txt"]);
   const stored = async (flags: string) => {
     await ends(0, `capture timed ${flags}`);
@@ -94,10 +94,11 @@ test("a change of a schedule keeps what it does not name, unless it replaces the
   await client.captures.schedule("timed", 1_000_000, { exclude: ["keys"], keep: { last: 2, daily: 7 } });
   assert.deepEqual(await stored("--every 1h"), [3_600_000, ["keys"], "20700"]);
   assert.match(await ends(0, "schedules"), /--keep-daily 7, without the glob keys/);
-  const added = await stored("--every 1h --keep-daily 3 --exclude tmp");
-  assert.deepEqual(added, [3_600_000, ["keys", "gitignore://tmp"], "20300"]);
-  const [, longer] = await stored("--every 1h --exclude tmp --exclude *.o");
-  assert.deepEqual(longer, ["keys", "gitignore://tmp\n*.o"]);
+  assert.match(await ends(2, "capture timed --every 1h --exclude tmp"), /--replace is needed to drop "keys"/);
+  const added = await stored("--every 1h --keep-daily 3 --exclude keys --exclude *.o --exclude !a.o");
+  assert.deepEqual(added, [3_600_000, ["gitignore://keys\n*.o\n!a.o"], "20300"]);
+  assert.match(await ends(2, "capture timed --every 2h --exclude keys --exclude *.o"), /to drop "!a.o"/);
+  assert.deepEqual(await stored("--every 1h"), added);
   assert.deepEqual(await stored("--every 2h --replace --keep-weekly 1"), [7_200_000, [], "00010"]);
 
   for (const file of fs.globSync(`${volume}/.safefile/captures/schedules/${"?".repeat(64)}`))

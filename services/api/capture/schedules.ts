@@ -2,12 +2,12 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import { toTreeCoverage } from "@safefile/client/internal/coverage";
 import { ulid } from "ulid";
 import type { RestorePoints } from "#gen/capture_service_pb.js";
-import { unnamedExcludes } from "../../model/patterns/exclude.js";
+import { unnamedPatterns } from "../../model/patterns/exclude.js";
 import { withoutLongLists } from "../../model/patterns/long-excludes.js";
 import { KEEP_RULES, type Keep, pointsMaxOf } from "../../model/restore-points.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory, checkGlobs, checkVolume, refuse, refuseContradiction } from "../grpc/fields.js";
+import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
 import { overview } from "../verdict/overview.js";
 import { coverageAt, schedulesFor } from "./coverage.js";
@@ -24,6 +24,9 @@ const INTERVAL_MS_MIN = 1_000;
 const INTERVAL_MS_MAX = 7 * 24 * 3_600_000;
 /** The limit on the total size of one schedule's exclude globs, so that all schedules fit into one response. */
 const GLOB_BYTES_MAX = 16 * 1024;
+/** How many patterns an error names, and their length. */
+const NAMED_MAX = 5;
+const NAMED_LENGTH_MAX = 100;
 
 /** The RPCs about the schedules of captures. */
 export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
@@ -32,7 +35,7 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
     const { exclude } = await readTree(on, { ...sent, path });
     const scheduled = canonicalDirectory(sent.path);
     const before = sent.replace ? undefined : await on.schedules.toChange(scheduled);
-    const tree = { path: scheduled, exclude: await withEarlier(exclude, before?.request.exclude ?? []) };
+    const tree = { path: scheduled, exclude: excludesAfter(exclude, before?.request.exclude ?? []) };
     const intervalMs = sent.interval ? durationMs(sent.interval) : (before?.intervalMs ?? 0);
     if (intervalMs < INTERVAL_MS_MIN || intervalMs > INTERVAL_MS_MAX)
       refuse("interval", "must be from 1 second to 7 days");
@@ -75,14 +78,20 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
   },
 });
 
-/** Adds the `earlier` excludes that the request does not name. Without them, the history would get their files. */
-async function withEarlier(sent: readonly string[], earlier: readonly string[]): Promise<readonly string[]> {
+/**
+ * The excludes of a changed schedule. A request that names only some of the `earlier` ones is refused: if the others went,
+ * the history could get secrets, and if they stayed, files that the caller now wants would have no history.
+ */
+function excludesAfter(sent: readonly string[], earlier: readonly string[]): readonly string[] {
   if (sent.length === 0) return earlier;
-  const kept = unnamedExcludes(earlier, sent);
-  if (kept.length === 0) return sent;
-  const all = await checkGlobs([...kept, ...sent], "exclude");
-  await refuseContradiction(all);
-  return all;
+  const unnamed = unnamedPatterns(earlier, sent);
+  if (unnamed.length === 0) return sent;
+  const named = unnamed.slice(0, NAMED_MAX).map((each) => JSON.stringify(each.slice(0, NAMED_LENGTH_MAX)));
+  const more = unnamed.length > NAMED_MAX ? ` and ${unnamed.length - NAMED_MAX} more` : "";
+  return refuse(
+    "replace",
+    `is needed to drop ${named.join(", ")}${more} from the excludes of the schedule. With it, name the schedule's keep rules again. Or name all of its excludes`,
+  );
 }
 
 /**

@@ -231,7 +231,7 @@ export async function readExcludes(exclude: readonly string[]): Promise<readonly
 }
 
 /** Refuses excludes in their stored form that together leave out everything. */
-export async function refuseContradiction(exclude: readonly string[]): Promise<void> {
+async function refuseContradiction(exclude: readonly string[]): Promise<void> {
   const glob = await contradictionIn(exclude);
   if (glob !== undefined)
     refuse(

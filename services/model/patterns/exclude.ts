@@ -84,20 +84,18 @@ export function isPlainGlob(entry: string): boolean {
 export const excludesFor = (to: string, from: string, exclude: readonly string[]): readonly string[] =>
   exclude.map((entry) => (to === from || splitExclude(entry).tree !== undefined ? entry : `${IN}${from}//${entry}`));
 
-/**
- * Returns the entries of `earlier` that have a pattern which `later` does not name. An entry stays whole, because its
- * exceptions depend on the order of its lines.
- */
-export function unnamedExcludes(earlier: readonly string[], later: readonly string[]): string[] {
-  const named = new Set(later.flatMap(patternsOf));
-  return earlier.filter((entry) => patternsOf(entry).some((pattern) => !named.has(pattern)));
+/** The globs and .gitignore lines of `earlier` that `later` does not have. */
+export function unnamedPatterns(earlier: readonly string[], later: readonly string[]): string[] {
+  const named = new Map(later.flatMap(patternsOf));
+  return earlier.flatMap(patternsOf).flatMap(([key, text]) => (named.has(key) ? [] : text));
 }
 
-/** Splits an entry into one for each line that excludes something. */
-function patternsOf(entry: string): string[] {
+/** The patterns of an entry, each after a key that is equal for those that match the same. */
+function patternsOf(entry: string): [key: string, text: string][] {
   const { tree, isGitignore, text } = parseExclude(entry);
-  if (!isGitignore) return [entry];
-  return text.split("\n").flatMap((line) => (/^([!#]|\s*$)/.test(line) ? [] : within(tree, GITIGNORE + line)));
+  const texts = isGitignore ? text.split("\n").filter((line) => !/^(#|\s*$)/.test(line)) : [text];
+  // Only ! at the start, and braces or parentheses, mean something else in a glob than in a line.
+  return texts.map((each) => [within(tree, isGitignore && /^!|[{(]/.test(each) ? GITIGNORE + each : each), each]);
 }
 
 const within = (tree: string | undefined, entry: string): string =>

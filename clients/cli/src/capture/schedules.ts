@@ -31,7 +31,7 @@ export async function schedule(
   const stored = await client.captures.schedule(path, intervalMs, { ...options, signal });
   const earlier = before?.exclude.map(excludeText).join(", ");
   if (earlier && options.replace) output.note(`The schedule replaces one with these excludes: ${earlier}.`);
-  if (stored.exclude.length > (options.exclude?.length ?? 0))
+  if (stored.exclude.length > 0 && !options.exclude?.length)
     output.note("The schedule keeps its earlier excludes. --replace drops them.");
   if (before?.keep && !stored.keep)
     output.note(`The schedule replaces one with${keepWords(before)}. Its snapshots stay, and no new ones are made.`);

@@ -1054,8 +1054,8 @@ export type SetCaptureScheduleRequest = Message<"safefile.v1.SetCaptureScheduleR
 
   /**
    * As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore does not count.
-   * Captures, snapshots and GetStatus of the tree use them, too. They are added to the schedule's excludes. An earlier
-   * entry goes only if these have all of its patterns.
+   * Captures, snapshots and GetStatus of the tree use them, too. Empty keeps the schedule's excludes. Others take
+   * their place: INVALID_ARGUMENT without `replace` if they lack one of its patterns.
    *
    * @generated from field: repeated string exclude = 3;
    */
