@@ -48,6 +48,7 @@ from safefile.tree_jobs import TreeJobs
 from safefile.tree_transaction import TREE_PATHS_MAX, TreeTransaction
 from safefile.trouble import Trouble
 from safefile.update_state import Updated
+from safefile.v1.capture_service_pb2 import RestorePoints
 from safefile.v1.common_pb2 import FileInfo, Incident, MutationResult, Point, Revision
 from safefile.v1.file_ops_service_pb2 import FileEdit
 from safefile.v1.lock_service_pb2 import LockTarget
@@ -85,6 +86,7 @@ __all__ = [
     "Reader",
     "Resource",
     "RestoreOptions",
+    "RestorePoints",
     "RetentionPolicy",
     "RetryPolicy",
     "Revision",

@@ -16,6 +16,9 @@ from safefile.v1.common_pb2 import MutationResult
 # Larger contents wait in a temporary file.
 _MEMORY_BYTES_MAX = 8 * 1024 * 1024
 
+SILENT_EXITS = (SystemExit, GeneratorExit)
+"""These end a `with` block without a traceback, so nothing else tells of what the block has dropped."""
+
 Commit: TypeAlias = Callable[[IO[bytes]], MutationResult | None]
 """Commits what was written. Returns None when that is left to a transaction, or when there was nothing to change."""
 
@@ -84,10 +87,14 @@ class Draft(io.BufferedIOBase):
             self.commit()
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        if kind is not None:
-            self.discard()
-        elif not self.closed:
+        if self.closed:
+            return
+        if kind is None:
             self.commit()
+        elif issubclass(kind, SILENT_EXITS):
+            self._give_up(f"was never closed (its block ended with {kind.__name__})")
+        else:
+            self.discard()
 
     def __del__(self) -> None:
         self._is_dropped = True

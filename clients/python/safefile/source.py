@@ -44,8 +44,20 @@ def spend(source: object) -> None:
             _spent[id(source)] = source
 
 
+class PathWithMode(os.PathLike[str]):
+    """A local file whose copy gets another mode than its own, if that copy is new."""
+
+    def __init__(self, path: str, mode: int) -> None:
+        self._path, self.mode = path, mode
+
+    def __fspath__(self) -> str:
+        return self._path
+
+
 def mode_of(source: object) -> int | None:
     """The permission bits of a local file. None for any other source. If the file is missing, opening it reports so."""
+    if isinstance(source, PathWithMode):
+        return source.mode
     # The mode of a temporary file without a name says nothing about its content. Windows has no modes.
     path = source if isinstance(source, os.PathLike) else getattr(source, "name", None)
     with contextlib.suppress(OSError, ValueError, AttributeError):

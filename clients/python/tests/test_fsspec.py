@@ -127,7 +127,7 @@ def test_directories_links_and_odd_names(fs: Any, replica: Replica, folder: str)
         fs.rm(f"{folder}/to")
     fs.rmdir(f"{folder}/to/from")
     fs.client.link(f"{folder}/to/link", "../a")
-    assert [(each["type"], each["destination"]) for each in fs.ls(f"{folder}/to/link")] == [("link", "../a")]
+    assert [(each["type"], each["destination"]) for each in fs.ls(f"{folder}/to/link")] == [("file", "../a")]
     (replica.volume / folder / "to" / ".nfs0001").touch()
     with pytest.warns(RuntimeWarning, match=r"lacks b'\.nfs0001'"):
         assert fs.ls(f"{folder}/to", detail=False) == [f"{folder}/to/link"]

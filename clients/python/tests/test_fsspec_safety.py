@@ -5,6 +5,7 @@ import contextlib
 import inspect
 import os
 import pickle
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -100,7 +101,7 @@ def test_get_replaces_a_local_file_as_a_whole(fs: Any, folder: str, tmp_path: Pa
         assert pipe.read() == b"new"
 
 
-def test_get_of_a_tree_copies_links_and_skips_pipes(fs: Any, replica: Replica, folder: str, tmp_path: Path) -> None:
+def test_get_of_a_tree_follows_links_and_skips_pipes(fs: Any, replica: Replica, folder: str, tmp_path: Path) -> None:
     fs.pipe({f"{folder}/a": b"a", f"{folder}/z": b"z"})
     fs.client.link(f"{folder}/latest", "a")
     os.mkfifo(replica.volume / folder / "pipe")
@@ -108,39 +109,64 @@ def test_get_of_a_tree_copies_links_and_skips_pipes(fs: Any, replica: Replica, f
         with pytest.warns(RuntimeWarning, match="was skipped") as warned:
             fs.get(source, str(tmp_path / name), recursive=recursive)
         assert (len(warned), sorted(os.listdir(tmp_path / name))) == (1, ["a", "latest", "z"])
-        assert os.readlink(tmp_path / name / "latest") == "a"
-    with pytest.raises(OSError, match="link"):
-        fs.get(f"{folder}/latest", str(tmp_path / "one"))
+        assert ((tmp_path / name / "latest").is_symlink(), (tmp_path / name / "latest").read_text()) == (False, "a")
 
 
-def test_get_of_a_tree_writes_through_no_link_of_an_earlier_one(fs: Any, folder: str, tmp_path: Path) -> None:
-    (tmp_path / "other").mkdir()
+def test_get_of_a_tree_writes_through_no_local_link(fs: Any, folder: str, tmp_path: Path) -> None:
+    for name in ("other", "copy"):
+        (tmp_path / name).mkdir()
     (tmp_path / "other" / "a").write_text("mine")
-    fs.client.link(f"{folder}/directory", "../other")
-    fs.client.link(f"{folder}/file", "../other/a")
-    fs.get(f"{folder}/", str(tmp_path / "copy"), recursive=True)
-    assert (tmp_path / "copy" / "file").read_text() == "mine"
-    fs.rm(folder, recursive=True)
+    (tmp_path / "copy" / "directory").symlink_to("../other")
+    (tmp_path / "copy" / "file").symlink_to("../other/a")
     fs.pipe({f"{folder}/directory/a": b"new", f"{folder}/file": b"new"})
     fs.get(f"{folder}/", str(tmp_path / "copy"), recursive=True)
     texts = [(tmp_path / name).read_text() for name in ("other/a", "copy/directory/a", "copy/file")]
     assert texts == ["mine", "new", "new"]
 
 
-@pytest.mark.parametrize("is_atomic", [False, True])
-def test_put_of_a_tree_copies_links(fs: Any, folder: str, tmp_path: Path, is_atomic: bool) -> None:
-    (tmp_path / "real").mkdir()
-    (tmp_path / "real" / "a").write_bytes(b"a")
-    links = {"directory": "real", "file": "real/a", "dangling": "nothing"}
-    for name, target in links.items():
-        (tmp_path / name).symlink_to(target)
-    # A plain file stands where that link will be copied.
-    fs.pipe(f"{folder}/file", b"a")
-    with fs.transaction if is_atomic else contextlib.nullcontext():
-        fs.put(f"{tmp_path}/", folder, recursive=True)
-    assert {name: fs.info(f"{folder}/{name}")["destination"] for name in links} == links
-    fs.put(str(tmp_path / "file"), f"{folder}/named", recursive=True)
-    assert fs.cat(f"{folder}/named") == b"a"
+@pytest.mark.parametrize("way", ["put", "transaction", "get"])
+def test_what_is_private_stays_so_in_an_open_directory(
+    fs: Any, replica: Replica, folder: str, tmp_path: Path, way: str
+) -> None:
+    source, target = (replica.volume / folder, tmp_path) if way == "get" else (tmp_path, replica.volume / folder)
+    fs.pipe({f"{folder}/{name}": b"" for name in (("new", "old", "sub/a") if way == "get" else ("old",))})
+    (tmp_path / "old").touch(0o644)
+    if way != "get":
+        (source / "sub").mkdir(0o755)
+        for name in ("new", "sub/a"):
+            (source / name).touch(0o644)
+    source.chmod(0o700)
+    target.chmod(0o755)
+    atomic = fs.transaction if way == "transaction" else contextlib.nullcontext()
+    call, paths = (fs.get, (f"{folder}/", str(target))) if way == "get" else (fs.put, (f"{source}/", folder))
+    with pytest.warns(RuntimeWarning, match="private directory") as warned, atomic:
+        call(*paths, recursive=True)
+    modes = [(target / name).stat().st_mode & 0o777 for name in ("", "new", "old", "sub", "sub/a")]
+    assert (modes, len(warned)) == ([0o755, 0o600, 0o600, 0o700, 0o644], 3)
+
+
+def test_the_copy_of_a_private_directory_is_private(fs: Any, folder: str) -> None:
+    fs.makedirs(f"{folder}/keys", mode=0o700)
+    fs.pipe(f"{folder}/keys/a", b"")
+    fs.cp(f"{folder}/keys", f"{folder}/copy", recursive=True)
+    assert [fs.info(f"{folder}/{name}")["mode"] for name in ("copy", "copy/a")] == [0o700, 0o644]
+
+
+def test_an_exit_within_a_block_names_what_it_drops(fs: Any, folder: str) -> None:
+    def in_file() -> None:
+        with fs.open(folder, "w") as file:
+            file.write("all done")
+            sys.exit(0)
+
+    def in_transaction() -> None:
+        with fs.transaction:
+            fs.pipe(folder, b"all done")
+            sys.exit(0)
+
+    for program in (in_file, in_transaction):
+        with pytest.warns(RuntimeWarning, match=f"{folder} was never"), pytest.raises(SystemExit):
+            program()
+    assert not fs.exists(folder)
 
 
 def test_a_dropped_writer_commits_nothing(fs: Any, folder: str) -> None:

@@ -14,6 +14,7 @@ from safefile.options import CallOptions, RestoreOptions
 from safefile.path import StrPath, path_of
 from safefile.restore_error import restore_error
 from safefile.v1 import recovery_service_pb2 as v1
+from safefile.v1.recovery_service_pb2 import UndoSelector
 
 OnProgress = Callable[[v1.RestoreProgress], object | Awaitable[object]]
 OnItem = Callable[[v1.RestoreItem], object | Awaitable[object]]
@@ -39,7 +40,7 @@ class AwaitedRestores(History):
     async def run_undo(
         self,
         path: StrPath,
-        changes: v1.UndoSelector,
+        changes: UndoSelector,
         *,
         on_progress: OnProgress | None = None,
         on_item: OnItem | None = None,

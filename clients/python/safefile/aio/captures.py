@@ -16,6 +16,7 @@ from safefile.options import CallOptions, CaptureOptions, duration_of
 from safefile.path import StrPath, path_of
 from safefile.requests import texts
 from safefile.v1 import capture_service_pb2 as v1
+from safefile.v1.capture_service_pb2 import RestorePoints
 from safefile.v1.capture_service_pb2_grpc import CaptureServiceStub
 
 
@@ -100,14 +101,14 @@ class Captures(Service):
         interval: float,
         *,
         exclude: Iterable[str] = (),
-        keep: v1.RestorePoints | None = None,
+        keep: RestorePoints | None = None,
         replace: bool = False,
         **options: Unpack[CallOptions],
     ) -> v1.CaptureSchedule:
         """Has `path` captured every `interval` seconds.
 
-        `keep` says which of its captures stay as snapshots. An earlier schedule for the path keeps its excludes and
-        each rule that the call does not name, unless `replace` is true.
+        `keep` says which of its captures stay as snapshots. Unless `replace` is true, an earlier schedule keeps each
+        rule that the call does not name, and its excludes if the call names none. Naming only some of them is refused.
         """
         request = v1.SetCaptureScheduleRequest(
             volume=self._volume(options),

@@ -32,6 +32,7 @@ from safefile.path import StrPath, path_of, paths_of
 from safefile.settings import PAGE_SIZE, Settings
 from safefile.v1 import recovery_service_pb2 as v1
 from safefile.v1.common_pb2 import MutationResult, Revision
+from safefile.v1.recovery_service_pb2 import RetentionPolicy, UndoSelector
 from safefile.v1.recovery_service_pb2_grpc import RecoveryServiceStub
 
 A = TypeVar("A")
@@ -134,18 +135,18 @@ class History:
         )
         return (await self._connection.change(self._recovery.PinRevision, request, options)).revision
 
-    async def get_retention(self, **options: Unpack[CallOptions]) -> Sequence[v1.RetentionPolicy]:
+    async def get_retention(self, **options: Unpack[CallOptions]) -> Sequence[RetentionPolicy]:
         """The retention policies of the volume, sorted by path."""
         request = v1.GetRetentionRequest(volume=self._volume(options))
         return (await self._ask(self._recovery.GetRetention, request, options)).policies
 
     async def set_retention(
         self,
-        policies: Iterable[v1.RetentionPolicy] = (),
+        policies: Iterable[RetentionPolicy] = (),
         *,
         remove_paths: Iterable[StrPath] = (),
         **options: Unpack[CallOptions],
-    ) -> Sequence[v1.RetentionPolicy]:
+    ) -> Sequence[RetentionPolicy]:
         """Sets and removes the retention policies of some paths, and returns all policies."""
         request = v1.SetRetentionRequest(
             volume=self._volume(options), policies=policies, remove_paths=paths_of(remove_paths)
@@ -157,7 +158,7 @@ class History:
         path: StrPath = "",
         *,
         dry_run: bool = False,
-        policies: Iterable[v1.RetentionPolicy] = (),
+        policies: Iterable[RetentionPolicy] = (),
         trust_clock: bool = False,
         **options: Unpack[CallOptions],
     ) -> v1.ApplyRetentionResponse:
@@ -268,7 +269,7 @@ class History:
         return await self._start(requests.start_restore(self._volume(options), path, options), options)
 
     async def undo(
-        self, path: StrPath, changes: v1.UndoSelector, **options: Unpack[RestoreOptions]
+        self, path: StrPath, changes: UndoSelector, **options: Unpack[RestoreOptions]
     ) -> v1.StartRestoreResponse:
         """Starts a job that takes back a restore, an import, an operation, or changes by caller or labels.
 

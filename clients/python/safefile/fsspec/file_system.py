@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import errno
 import os
+import posixpath
 import stat
+import warnings
+from collections.abc import Callable
 from glob import has_magic
 from pathlib import Path
 from typing import IO, Any, cast
@@ -19,16 +23,20 @@ from safefile.draft import Draft
 from safefile.files import binary_mode_of, draft_of, refusal, text_of, write_whole
 from safefile.fsspec import options as given
 from safefile.fsspec.compression import compressing
+from safefile.fsspec.entries import MISSING
+from safefile.fsspec.links import LinkError
+from safefile.fsspec.local_file import local_mode
 from safefile.fsspec.parquet_cleanup import spare_local_files
 from safefile.fsspec.portable_reader import PortableReader
 from safefile.fsspec.reading import ReadingFileSystem
 from safefile.fsspec.transaction import SafefileTransaction, lineage_of
+from safefile.fsspec.tree_copy import TreeCopy
 from safefile.fsspec.write_cache import gives_up_half_written
 from safefile.options import ChangeOptions
 from safefile.path import path_of
-from safefile.source import mode_of
+from safefile.source import PathWithMode, mode_of
 from safefile.tree_transaction import TreeTransaction
-from safefile.v1.common_pb2 import MutationResult
+from safefile.v1.common_pb2 import FILE_TYPE_DIRECTORY, MutationResult
 
 
 class SafefileFileSystem(ReadingFileSystem):
@@ -73,7 +81,11 @@ class SafefileFileSystem(ReadingFileSystem):
         path, revision = self._split(path, version_id)
         compression = get_compression(path, compression)
         if mode == "rb":
-            reader = PortableReader(self, path, revision, cast(Any, options))
+
+            def reader_of(path: str) -> PortableReader:
+                return PortableReader(self, path, revision, cast(Any, options))
+
+            reader = reader_of(path) if revision else self._links.read(path, given.for_listing(options), reader_of)
             return reader if compression is None else compr[compression](reader, mode="r")
         self._check_changeable(path, revision)
         return self._draft(path, mode, autocommit, compression, cast(ChangeOptions, options))
@@ -82,13 +94,29 @@ class SafefileFileSystem(ReadingFileSystem):
         with self.open(path, "xb" if given.creates(mode) else "wb", **options) as file:
             file.write(value)
 
-    def put(self, lpath: Any, rpath: Any, recursive: bool = False, *others: Any, **options: Any) -> None:
-        """Within a tree, it copies links as links. It follows a link that the caller names, or that a glob matches."""
-        given_paths = [
-            os.path.abspath(make_path_posix(each)) for each in (lpath if isinstance(lpath, list) else [lpath])
-        ]
-        named = set(LocalFileSystem().expand_path(given_paths)) if recursive else None
-        super().put(lpath, rpath, recursive, *others, **options, named=named)
+    def put(
+        self,
+        lpath: Any,
+        rpath: Any,
+        recursive: bool = False,
+        callback: Any = DEFAULT_CALLBACK,
+        maxdepth: int | None = None,
+        **options: Any,
+    ) -> None:
+        """Sends what links lead to."""
+        if not recursive:
+            super().put(lpath, rpath, False, callback, maxdepth, **options)
+            return
+        local = LocalFileSystem()
+        paths = [os.path.abspath(make_path_posix(each)) for each in (lpath if isinstance(lpath, list) else [lpath])]
+        tree = TreeCopy(paths if isinstance(rpath, list) else local.expand_path(paths), local_mode, self._widest_mode)
+        # With maxdepth, fsspec passes no directory to put_file. A glob may have all its matches at the last level.
+        with contextlib.suppress(FileNotFoundError):
+            for each in local.expand_path(paths, True, maxdepth - 1) if maxdepth and maxdepth > 1 else ():
+                if each not in tree.named and os.path.islink(each) and os.path.isdir(each):
+                    warnings.warn(f"{each} is a link to a directory, which maxdepth leaves out.", RuntimeWarning, 2)
+        super().put(lpath, rpath, True, callback, maxdepth, **options, tree=tree)
+        tree.end()
 
     def put_file(
         self,
@@ -97,31 +125,98 @@ class SafefileFileSystem(ReadingFileSystem):
         callback: Any = DEFAULT_CALLBACK,
         mode: str = "overwrite",
         *,
-        named: set[str] | None = None,
+        tree: TreeCopy | None = None,
         **options: Any,
     ) -> None:
         options = given.without_tuning(options) | ({"if_revision": 0} if given.creates(mode) else {})
-        if named is not None and os.path.islink(lpath) and os.path.abspath(lpath) not in named:
-            self._link(self._live(rpath), os.readlink(lpath), options)
-            return
-        if os.path.isdir(lpath):
-            # The owner may always write, or the replica could not fill the directory. Windows has no modes.
-            bits = os.stat(lpath).st_mode
-            copied = {"mode": bits & 0o777 | 0o700, "sticky": bool(bits & stat.S_ISVTX), "keep_rights": True}
-            self._make_directory(rpath, True, given.for_directory(options), copied if os.name == "posix" else {})
-            return
-        if gives_up_half_written(rpath):
-            return
-        path, size_bytes = self._live(rpath), os.path.getsize(lpath)
+        if tree is not None:
+            source = os.path.abspath(lpath)
+            # fsspec enters a link to a directory only if the caller has named it.
+            enters = os.path.islink(source) and source not in tree.named
+            self._put_entry(source, self._live(rpath), callback, options, tree, enters)
+        elif os.path.isdir(lpath):
+            self._put_directory(lpath, rpath, options, None)
+        elif not gives_up_half_written(rpath):
+            self._put_content(lpath, self._live(rpath), callback, options)
+
+    def _put_entry(
+        self, source: str, path: str, callback: Any, options: given.Options, tree: TreeCopy, enters: bool
+    ) -> None:
+        with tree.entry():
+            if os.path.islink(source) and not os.path.exists(source):
+                raise LinkError(source, f"leads to {os.readlink(source)!r}, which cannot be read")
+            if not os.path.isdir(source):
+                copied = named = None
+                if tree.is_exposed(source, path):
+                    # A file that is replaced would keep its own mode, so it needs a named one.
+                    there = self._mode_if_any(path)
+                    wanted = local_mode(source) if there is None else there
+                    if (narrowed := tree.narrowed(source, path, wanted)) != wanted:
+                        copied, named = narrowed, None if there is None else narrowed
+                self._put_content(source, path, callback, options, copied, named)
+                return
+            self._put_directory(source, path, options, tree)
+            if not enters:
+                return
+            real = os.path.realpath(source)
+            if os.path.islink(source) and any(each.resolve().is_relative_to(real) for each in Path(source).parents):
+                warnings.warn(f"{source} is a link to a directory above it, and is not entered.", RuntimeWarning, 2)
+                return
+            for name in sorted(os.listdir(source)):
+                self._put_entry(f"{source}/{name}", posixpath.join(path, name), DEFAULT_CALLBACK, options, tree, True)
+
+    def _put_directory(self, source: str, path: str, options: given.Options, tree: TreeCopy | None) -> None:
+        # Windows has no modes.
+        mode = os.stat(source).st_mode & (0o777 | stat.S_ISVTX) if os.name == "posix" else None
+        self._copy_directory(source, self._live(path), mode, options, tree)
+
+    def _copy_directory(
+        self, source: str, path: str, mode: int | None, options: given.Options, tree: TreeCopy | None
+    ) -> None:
+        """Makes a directory with the mode of its source. One that exists keeps its own."""
+
+        def bits() -> given.Options:
+            if mode is None:
+                return {}
+            # The owner may always write, or the replica could not fill the directory.
+            copied = mode & 0o777 | 0o700
+            if tree is not None:
+                copied = tree.made[path] = tree.narrowed(source, path, copied, is_directory=True)
+            return {"mode": copied, "sticky": bool(mode & stat.S_ISVTX), "keep_rights": True}
+
+        self._make_directory(path, True, given.for_directory(options), bits)
+
+    def _put_content(
+        self,
+        source: str,
+        path: str,
+        callback: Any,
+        options: given.Options,
+        copied: int | None = None,
+        named: int | None = None,
+    ) -> None:
+        """A new file gets `copied` in place of the mode of its source. One that exists gets `named`."""
+        size_bytes = os.path.getsize(source)
         callback.set_size(size_bytes)
         if self._intrans:
-            with open(lpath, "rb") as content:
-                self.transaction.write(path, content, options, mode_of(content))
+            with open(source, "rb") as content:
+                self.transaction.write(path, content, options, mode_of(content) if copied is None else copied, named)
             callback.absolute_update(size_bytes)
         else:
+            local = Path(source) if copied is None else PathWithMode(source, copied)
             self._fenced().upload(
-                path, Path(lpath), size_bytes=size_bytes, on_progress=callback.absolute_update, **options
+                path, local, mode=named, size_bytes=size_bytes, on_progress=callback.absolute_update, **options
             )
+
+    def _mode_if_any(self, path: str) -> int | None:
+        try:
+            return self._mode_at(path) & 0o777
+        except (*MISSING, PermissionError):
+            return None
+
+    def _widest_mode(self, path: str) -> int:
+        """A directory whose mode is not known counts as open."""
+        return self._mode_if_any(path) or 0o777
 
     def touch(self, path: str, truncate: bool = True, **options: Any) -> None:
         path, now = self._live(path), datetime.datetime.now(datetime.UTC)
@@ -142,10 +237,13 @@ class SafefileFileSystem(ReadingFileSystem):
 
     def makedirs(self, path: str, exist_ok: bool = False, mode: int | None = None, **options: Any) -> None:
         # This is the default of os.mkdir and of pathlib, which leaves the mode to the file system.
-        self._make_directory(path, exist_ok, options, {"mode": None if mode == 0o777 else mode})
+        self._make_directory(path, exist_ok, options, lambda: {"mode": None if mode == 0o777 else mode})
 
-    def _make_directory(self, path: str, exist_ok: bool, options: given.Options, bits: given.Options) -> None:
-        options = given.for_change("mkdir", options, self._intrans) | bits
+    def _make_directory(
+        self, path: str, exist_ok: bool, options: given.Options, bits: Callable[[], given.Options]
+    ) -> None:
+        """`bits` gives the options about the mode. It is called only if the directory is missing."""
+        options = given.for_change("mkdir", options, self._intrans)
         # fsspec makes the parent of each file that it writes. Looking first needs neither a lock nor a right there.
         path = self._live(path)
         found = None if self._intrans and self.transaction.removes(path) else self._type_of(path)
@@ -153,6 +251,7 @@ class SafefileFileSystem(ReadingFileSystem):
             return
         if found is not None:
             raise refusal(path, "ALREADY_EXISTS", "exists already")
+        options |= bits()
         if self._intrans:
             self.transaction.add(path, lambda steps: steps.make_directory(path, **options), "directory")
         else:
@@ -160,7 +259,7 @@ class SafefileFileSystem(ReadingFileSystem):
 
     def rmdir(self, path: str) -> None:
         path = self._live(path)
-        if self.info(path)["type"] != "directory":
+        if self.info(path, follow_links=False)["type"] != "directory":
             raise refusal(path, "PATH_INVALID", "is no directory", what="not-a-directory")
         if self._intrans:
             self.transaction.remove(path, recursive=False)
@@ -174,28 +273,53 @@ class SafefileFileSystem(ReadingFileSystem):
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
         """A directory goes with all that is in it as one change, unless `maxdepth` is given."""
         if recursive and maxdepth is not None:
-            for each in reversed(self.expand_path(path, recursive=True, maxdepth=maxdepth)):
-                (self.rmdir if self.isdir(each) else self.rm_file)(each)
+            for each in reversed(self.expand_path(path, recursive=True, maxdepth=maxdepth, follow_links=False)):
+                (self.rmdir if self._own_type_of(each) == "directory" else self.rm_file)(each)
             return
         removed: set[str] = set()
-        for each in self.expand_path(path):
+        for each in self.expand_path(path, follow_links=False):
             if removed.isdisjoint(lineage_of(each)):
                 self._remove(self._live(each), recursive)
                 removed.add(each)
 
-    def cp_file(self, path1: str, path2: str, version_id: int | str | None = None, **options: Any) -> None:
+    def copy(self, path1: Any, path2: Any, recursive: bool = False, *others: Any, **options: Any) -> None:
+        """Copies what links lead to."""
+        if not recursive:
+            super().copy(path1, path2, False, *others, **options)
+            return
+        if not isinstance(path2, list):
+            path1, path2 = self._pinned(path1, path_of(path2), self.isdir)
+        tree = TreeCopy(self._named(path1, path2), self._mode_at, self._widest_mode)
+        super().copy(path1, path2, True, *others, **options, tree=tree)
+        tree.end()
+
+    def cp_file(
+        self,
+        path1: str,
+        path2: str,
+        version_id: int | str | None = None,
+        *,
+        tree: TreeCopy | None = None,
+        **options: Any,
+    ) -> None:
         """`etag` and `if_revision` are about the target."""
         options = given.for_change("cp", options, self._intrans)
         (source, revision), target = self._split(path1, version_id), self._live(path2)
         copy = given.for_target(options) | {"revision": revision, "overwrite": True}
         if self._intrans and not revision:
             self.transaction.check_untouched(source)
-        if not revision and self.info(source)["type"] == "directory":
-            self.makedirs(target, exist_ok=True, **given.for_directory(options))
-        elif self._intrans:
-            self.transaction.add(target, lambda steps: steps.copy(source, target, **copy))
-        else:
-            self._fenced().copy(source, target, **copy)
+        with tree.entry() if tree else contextlib.nullcontext():
+            found = None if revision else self._links.resolve(source, {})
+            real = found.path if found else source
+            if self._intrans and found:
+                self.transaction.check_untouched(real)
+            if found and found.file.type == FILE_TYPE_DIRECTORY:
+                mode = found.file.mode | (stat.S_ISVTX if found.file.sticky else 0) if real else None
+                self._copy_directory(source, target, mode, options, tree)
+            elif self._intrans:
+                self.transaction.add(target, lambda steps: steps.copy(real, target, **copy))
+            else:
+                self._fenced().copy(real, target, **copy)
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> None:
         """Moves each file or directory atomically, with its history. A directory is never merged into another.
@@ -211,21 +335,14 @@ class SafefileFileSystem(ReadingFileSystem):
             return
         target = self._live(path2)
         is_many = isinstance(path1, list) or has_magic(path_of(path1))
-        is_into = is_many or path_of(path2).endswith("/") or self.isdir(target)
-        sources = [self._live(each) for each in self.expand_path(path1)]
+        is_into = is_many or path_of(path2).endswith("/") or self._own_type_of(target) == "directory"
+        sources = [self._live(each) for each in self.expand_path(path1, follow_links=False)]
         if sources == [target]:
             return
         targets = [f"{target}/{each.rpartition('/')[2]}".lstrip("/") if is_into else target for each in sources]
         if len(set(targets)) < len(targets):
             raise ValueError(f"several of the files would get the same name in {target}. Nothing was changed.")
         self.mv(sources, targets, **options)
-
-    def _link(self, path: str, target: str, options: given.Options) -> None:
-        if self._intrans:
-            condition = given.for_change("put", options, True)
-            self.transaction.add(path, lambda steps: steps.link(path, target, **condition), "write")
-        else:
-            self._fenced().link(path, target, overwrite=True, **options)
 
     def _move(self, source: str, target: str, options: given.Options) -> None:
         if source == target:
@@ -238,7 +355,7 @@ class SafefileFileSystem(ReadingFileSystem):
     def _remove(self, path: str, recursive: bool) -> None:
         if not self._intrans:
             self._fenced().remove(path, recursive=recursive)
-        elif not recursive and self.isdir(path):
+        elif not recursive and self._own_type_of(path) == "directory":
             raise refusal(path, "PATH_INVALID", "is a directory", what="directory")
         else:
             self.transaction.remove(path, recursive)

@@ -9,8 +9,7 @@ import re
 import secrets
 import stat
 import sys
-from collections.abc import Iterator, Mapping
-from pathlib import Path
+from collections.abc import Iterator
 from typing import IO
 
 from safefile.path import StrPath
@@ -21,10 +20,11 @@ _ACL = "system.posix_acl_access"
 
 
 @contextlib.contextmanager
-def replacing(path: StrPath, new_mode: int = 0o666) -> Iterator[IO[bytes]]:
+def replacing(path: StrPath, new_mode: int = 0o666, lost: int = 0) -> Iterator[IO[bytes]]:
     """The file gets all that the block writes, or stays as it is. It keeps its rights, and a link to it stays a link.
 
-    A new one gets `new_mode`, less the umask of the process. A pipe or a device is written to directly.
+    A new one gets `new_mode`, less the umask of the process. Neither gets the bits `lost`. A pipe or a device is
+    written to directly.
     """
     try:
         before = os.stat(path)
@@ -40,13 +40,13 @@ def replacing(path: StrPath, new_mode: int = 0o666) -> Iterator[IO[bytes]]:
     target = os.path.realpath(path)
     os.makedirs(os.path.dirname(target), exist_ok=True)
     staged = _staged_beside(target)
-    mode = 0o600 if before else new_mode
+    mode = 0o600 if before else new_mode & ~lost
     try:
         with open(staged, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
             yield file
             file.flush()
             if before:
-                _take_rights(staged, target, before)
+                _take_rights(staged, target, before, lost)
                 # Otherwise a power cut could leave neither the old content nor the new one.
                 os.fsync(file.fileno())
         os.replace(staged, target)
@@ -56,23 +56,23 @@ def replacing(path: StrPath, new_mode: int = 0o666) -> Iterator[IO[bytes]]:
         raise
 
 
-def _take_rights(staged: str, target: str, before: os.stat_result) -> None:
+def _take_rights(staged: str, target: str, before: os.stat_result, lost: int) -> None:
     # Only root may give a file away, and some file systems have neither owners nor modes.
     for owner in ((-1, before.st_gid), (before.st_uid, -1)) if hasattr(os, "chown") else ():
         with contextlib.suppress(OSError):
             os.chown(staged, *owner)
-    mode = before.st_mode & 0o777
+    mode = before.st_mode & 0o777 & ~lost
     if os.stat(staged).st_gid != before.st_gid:
         # Another group gets only what all others had.
         mode &= ~0o070 | (mode & 0o007) << 3
-    if not _take_acl(staged, target):
+    if not _take_acl(staged, target, is_narrowed=lost != 0):
         mode &= 0o700
     with contextlib.suppress(PermissionError):
         os.chmod(staged, mode)
 
 
-def _take_acl(staged: str, target: str) -> bool:
-    """Gives `staged` the ACL of `target`, or none if that has none. False if that has failed."""
+def _take_acl(staged: str, target: str, *, is_narrowed: bool) -> bool:
+    """Gives `staged` the ACL of `target`, or none if that has none. False if that has failed, or would open it."""
     if sys.platform != "linux":
         return True
     try:
@@ -83,6 +83,8 @@ def _take_acl(staged: str, target: str) -> bool:
                 raise
             os.removexattr(staged, _ACL)
         else:
+            if is_narrowed:
+                return False
             os.setxattr(staged, _ACL, acl)
     except OSError as error:
         return error.errno in (errno.ENODATA, errno.ENOTSUP)
@@ -94,20 +96,12 @@ def _staged_beside(path: str) -> str:
     return os.path.join(os.path.dirname(path), f".safefile-{secrets.token_hex(9)}.part")
 
 
-def make_links(links: Mapping[str, str]) -> None:
-    """Makes each path a link to its target, in the place of a file or link. None is made through another."""
-    paths = {os.path.abspath(path): target for path, target in links.items()}
-    for path, target in paths.items():
-        if any(str(above) in paths for above in Path(path).parents):
-            raise NotADirectoryError(errno.ENOTDIR, "It would lie below a link of the same copy", path)
-        os.makedirs(os.path.dirname(path), exist_ok=True)
-        staged = _staged_beside(path)
-        os.symlink(target, staged)
-        try:
-            os.replace(staged, path)
-        except BaseException:
-            os.remove(staged)
-            raise
+def local_mode(path: str) -> int:
+    """The permission bits of a local entry. One that is missing counts as open, as does each on Windows."""
+    with contextlib.suppress(FileNotFoundError):
+        if os.name == "posix":
+            return os.stat(path or ".").st_mode & 0o777
+    return 0o777
 
 
 def remove_link(path: str) -> None:

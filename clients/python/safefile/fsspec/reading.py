@@ -5,37 +5,32 @@ from __future__ import annotations
 import contextlib
 import datetime
 import os
+import posixpath
 import re
 import stat
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Container, Sequence
 from glob import has_magic
-from typing import Any, NamedTuple, cast
+from typing import Any, cast
 
 from fsspec.callbacks import DEFAULT_CALLBACK
+from fsspec.implementations.local import make_path_posix, trailing_sep
 from fsspec.utils import isfilelike
 
 from safefile.client import Client
 from safefile.errors import SafefileError
 from safefile.files import refusal
 from safefile.fsspec import options as given
-from safefile.fsspec.entries import MISSING, Entry, entry_of, raise_unless_missing, type_behind, version_of, warn_of
+from safefile.fsspec.entries import MISSING, Entry, entry_of, raise_unless_missing, type_behind, version_of
 from safefile.fsspec.fencing import FencedFileSystem
-from safefile.fsspec.local_file import make_links, remove_link, replacing
+from safefile.fsspec.links import Links
+from safefile.fsspec.local_file import local_mode, remove_link, replacing
 from safefile.fsspec.parquet_cleanup import spare_local_files
 from safefile.fsspec.past_tree import PastTree, point_from
+from safefile.fsspec.tree_copy import TreeCopy
 from safefile.path import path_of
 
 _VERSIONED = re.compile(r"(.+)\?version_id=([0-9]+)", re.DOTALL)
-
-
-class _LocalTree(NamedTuple):
-    """The state of one `get` of many files."""
-
-    named: set[str]
-    """The local paths that the caller gave. Only these are followed if they are links."""
-    links: dict[str, str]
-    """The links that are still to be made, with their targets."""
 
 
 class ReadingFileSystem(FencedFileSystem):
@@ -67,6 +62,7 @@ class ReadingFileSystem(FencedFileSystem):
         """For all other calls, such as `update` and `locks.hold`."""
         self._own_locks.adopts = True
         self.past = None if point is None else PastTree(self.client, point)
+        self._links = Links(self.client, self.past)
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
@@ -75,11 +71,12 @@ class ReadingFileSystem(FencedFileSystem):
         return super()._strip_protocol(path_of(path)).lstrip("/")
 
     def info(self, path: str, version_id: int | str | None = None, **options: Any) -> Entry:
+        """A link has the type and size of its target. With `follow_links=False`, as in a listing, it is a "link"."""
         path, revision = self._split(path, version_id)
-        if not revision and self.past is not None:
-            return entry_of(self.past.stat(path, given.for_listing(options)))
+        if not revision and not options.get("follow_links", True):
+            return entry_of(self._links.locate(path, given.for_listing(options)).file) | {"name": path}
         if not revision:
-            return entry_of(self.client.stat(path, **given.for_listing(options)))
+            return self._links.info(path, given.for_listing(options))
         found = self.client.get_revision(path, revision, **given.for_listing(options))
         if not found.etag:
             raise refusal(path, "BACKUP_VERSION", f"was no file at revision {revision}")
@@ -102,7 +99,7 @@ class ReadingFileSystem(FencedFileSystem):
         return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.UTC)
 
     def ls(self, path: str, detail: bool = True, **options: Any) -> list[Any]:
-        entries = self._list(path, False, given.for_listing(options))
+        entries = self._list(path, False, options)
         return entries if detail else [entry["name"] for entry in entries]
 
     def walk(
@@ -117,9 +114,9 @@ class ReadingFileSystem(FencedFileSystem):
             return super().find(path, maxdepth, withdirs, detail, **options)
         path, found = self._strip_protocol(path), {}
         with contextlib.suppress(*MISSING):
-            entries = self._list(path, True, given.for_listing(options))
+            entries = self._list(path, True, options)
             if withdirs and path and not self._is_versioned(path):
-                entries.append(self.info(path))
+                entries.append(self.info(path, follow_links=options.get("follow_links", True)))
             found = {entry["name"]: entry for entry in entries if withdirs or entry["type"] != "directory"}
         return {name: found[name] for name in sorted(found)} if detail else sorted(found)
 
@@ -135,13 +132,19 @@ class ReadingFileSystem(FencedFileSystem):
             return cast(bytes, file.read(max(0, end - start)))
 
     def get(self, rpath: Any, lpath: Any, recursive: bool = False, *others: Any, **options: Any) -> None:
-        """Of a tree or a glob, it copies links as links, and skips each special file with a warning."""
-        is_many = recursive or (isinstance(rpath, str) and has_magic(rpath) and not self._is_versioned(rpath))
-        named = {os.path.abspath(each) for each in (lpath if isinstance(lpath, list) else [lpath]) if is_many}
-        tree = _LocalTree(named, {}) if is_many else None
-        super().get(rpath, lpath, recursive, *others, **options, tree=tree)
-        # Links come last, so that no file is written through one.
-        make_links(tree.links if tree else {})
+        """Copies what links lead to. Of a tree or a glob, it skips each special file with a warning."""
+        if not recursive and not (isinstance(rpath, str) and has_magic(rpath) and not self._is_versioned(rpath)):
+            super().get(rpath, lpath, recursive, *others, **options)
+            return
+        # Only these are followed if they are links. Any other may come from an earlier copy, and lead anywhere.
+        kept = {os.path.abspath(each) for each in (lpath if isinstance(lpath, list) else [lpath])}
+        if recursive and not isinstance(lpath, list):
+            rpath, lpath = self._pinned(rpath, make_path_posix(lpath), os.path.isdir)
+            if os.path.abspath(lpath) not in kept:
+                remove_link(lpath)
+        tree = TreeCopy(self._named(rpath, lpath) if recursive else (), self._mode_at, local_mode)
+        super().get(rpath, lpath, recursive, *others, **options, tree=tree, kept=kept)
+        tree.end()
 
     def get_file(
         self,
@@ -150,35 +153,53 @@ class ReadingFileSystem(FencedFileSystem):
         callback: Any = DEFAULT_CALLBACK,
         outfile: Any = None,
         *,
-        tree: _LocalTree | None = None,
+        tree: TreeCopy | None = None,
+        kept: Container[str] = (),
         **options: Any,
     ) -> None:
         """The local file is replaced only when all of the content has arrived."""
         outfile = lpath if outfile is None and isfilelike(lpath) else outfile
         kind = self._type_of(rpath, **options) if outfile is None else "file"
-        if tree and kind in ("file", "directory") and os.path.abspath(lpath) not in tree.named:
-            remove_link(lpath)
-        if kind == "directory":
-            os.makedirs(lpath, self._mode_at(rpath, options) | 0o700, exist_ok=True)
-        elif tree and kind == "link":
-            tree.links[lpath] = self.info(rpath, **options)["destination"]
-        elif tree and kind == "other":
+        if tree and kind == "other":
             warnings.warn(f"{rpath} is a special file, and was skipped.", RuntimeWarning, stacklevel=2)
-        else:
-            local = (
-                replacing(lpath, self._mode_at(rpath, options) & 0o777 | 0o600)
-                if outfile is None
-                else contextlib.nullcontext(outfile)
-            )
-            with self.open(rpath, "rb", **options) as source, local as target:
-                callback.set_size(getattr(source, "size", None))
-                while data := source.read(self.blocksize):
-                    target.write(data)
-                    callback.relative_update(len(data))
+            return
+        with tree.entry() if tree else contextlib.nullcontext(), contextlib.ExitStack() as opened:
+            source = None if kind == "directory" else opened.enter_context(self.open(rpath, "rb", **options))
+            if tree and os.path.abspath(lpath) not in kept:
+                remove_link(lpath)
+            if source is None:
+                if not os.path.isdir(lpath):
+                    mode = self._mode_at(rpath, options) | 0o700
+                    mode = tree.narrowed(rpath, lpath, mode, is_directory=True) if tree else mode
+                    os.makedirs(lpath, mode, exist_ok=True)
+                return
+            if outfile is None:
+                mode = self._mode_at(rpath, options) & 0o777 | 0o600
+                wanted = local_mode(lpath) if os.path.exists(lpath) else mode
+                lost = wanted ^ tree.narrowed(rpath, lpath, wanted) if tree else 0
+                outfile = opened.enter_context(replacing(lpath, mode, lost))
+            callback.set_size(getattr(source, "size", None))
+            while data := source.read(self.blocksize):
+                outfile.write(data)
+                callback.relative_update(len(data))
 
-    def _mode_at(self, path: str, options: given.Options) -> int:
-        """The mode for a new local copy, with the sticky bit of a directory. The root of the volume shows no mode."""
-        entry = self.info(path, **options) if self._strip_protocol(path) else {"mode": 0o777}
+    def _pinned(self, source: Any, target: str, is_directory: Callable[[str], bool]) -> tuple[Any, str]:
+        """The arguments that copy a directory from where its links lead now, so that a deploy mixes no two releases."""
+        if isinstance(source, list) or has_magic(path := self._strip_protocol(source)) or not self.isdir(path):
+            return source, target
+        real = self._links.resolve(path, {}).path
+        if real in (path, "") or has_magic(real):
+            return source, target
+        is_into = not trailing_sep(path_of(source)) and (trailing_sep(target) or is_directory(target))
+        return f"{real}/", posixpath.join(target, posixpath.basename(path)) if is_into else target
+
+    def _named(self, source: Any, target: Any) -> list[str]:
+        """The sources of a copy that the caller gave, or that a glob matches."""
+        return cast(list[str], self._strip_protocol(source) if isinstance(target, list) else self.expand_path(source))
+
+    def _mode_at(self, path: str, options: given.Options | None = None) -> int:
+        """The mode for a new copy, with the sticky bit of a directory. The root of the volume shows no mode."""
+        entry = self.info(path, **options or {}) if self._strip_protocol(path) else {"mode": 0o777}
         return int(entry.get("mode", 0)) | (stat.S_ISVTX if entry.get("sticky") else 0)
 
     def _list(self, path: str, recursive: bool, options: given.Options) -> list[Entry]:
@@ -186,15 +207,11 @@ class ReadingFileSystem(FencedFileSystem):
         path = self._strip_protocol(path)
         if self._is_versioned(path):
             return [self.info(path) | {"name": path}]
-        if self.past is not None:
-            return [entry_of(file) for file in self.past.list(path, recursive, options)]
-        try:
-            files = self.client.list(path, recursive=recursive, on_left_out=warn_of, **options)
-            return [entry_of(file) for file in files]
-        except OSError as error:
-            if getattr(error, "reason", None) != "PATH_INVALID" or (entry := self.info(path))["type"] == "directory":
-                raise
-            return [entry]
+        return self._links.list(path, recursive, given.for_listing(options), options.get("follow_links", True))
+
+    def _own_type_of(self, path: str) -> str | None:
+        """The type for a change, which acts on a link itself."""
+        return self._type_of(path, follow_links=False)
 
     def _type_of(self, path: str, **options: Any) -> str | None:
         try:

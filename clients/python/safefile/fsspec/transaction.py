@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import shutil
+import sys
 import tempfile
 import threading
+import warnings
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import IO, Any, Literal, NamedTuple, NoReturn, TypeAlias, cast
 
 from fsspec.transaction import Transaction
 
+from safefile.draft import SILENT_EXITS
 from safefile.options import ChangeOptions
 from safefile.source import UploadSource
 from safefile.tree_transaction import Condition, TreeTransaction
@@ -88,10 +91,12 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
             self.check_untouched(path)
             self._removed[path] = recursive
 
-    def write(self, path: str, content: IO[bytes], options: ChangeOptions, copied: int | None = None) -> None:
+    def write(
+        self, path: str, content: IO[bytes], options: ChangeOptions, copied: int | None = None, mode: int | None = None
+    ) -> None:
         """Keeps the content in a temporary file, so that many need neither memory nor descriptors.
 
-        `copied` is the mode of the local file that it comes from.
+        `copied` is the mode of the local file that it comes from. `mode` is set also on a file that exists.
         """
         if unknown := options.keys() - {"etag", "if_revision"}:
             raise TypeError(f"a file in a transaction takes no {min(unknown)}")
@@ -109,7 +114,7 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
         if copied is not None:
             kept.chmod(copied | 0o400)
         source: UploadSource = (lambda: kept.open("rb")) if copied is None else kept
-        self.add(path, lambda steps: steps.write(path, source, **condition), "write")
+        self.add(path, lambda steps: steps.write(path, source, mode=mode, **condition), "write")
 
     def complete(self, commit: bool = True) -> None:
         fs, unclosed = self.fs, [file for file in self.files if not file.closed]
@@ -120,6 +125,11 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
                 )
             if commit and (steps := self._steps()).steps:
                 self.result = fs._fenced().change_tree(steps)
+            if not commit and (self._changes or self._removed) and isinstance(sys.exception(), SILENT_EXITS):
+                paths = [*self._changes, *self._removed]
+                more = f" and {len(paths) - 1} more" if len(paths) > 1 else ""
+                message = f"The transaction on {paths[0]}{more} was never completed, so nothing was changed."
+                warnings.warn(message, RuntimeWarning, stacklevel=3)
         finally:
             fs._intrans, fs._transaction, self.fs = False, None, None
             for file in unclosed:
@@ -136,7 +146,7 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
         for path, recursive in self._removed.items():
             if path not in self._needed:
                 removed.setdefault(path, recursive)
-            elif recursive and self.fs.isdir(path):
+            elif recursive and self.fs._own_type_of(path) == "directory":
                 removed |= dict.fromkeys(self._leftovers(path), True)
         for path, recursive in removed.items():
             steps.remove(path, recursive=recursive)
