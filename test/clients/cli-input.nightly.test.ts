@@ -119,7 +119,7 @@ test("a restore and an undo do not delete what an exclude was meant to spare", a
     `--exclude-from ${write(`${dir}/here`, `${volume}/site/uploads`)}`,
   ])
     assert.match(await ends(2, `${restore} ${flag}`), /write \/uploads\. Nothing was done/);
-  const far = write(`${dir}/far`, "/on/another/host/site/uploads");
+  const far = write(`${dir}/far.gitignore`, "/on/another/host/site/uploads");
   assert.match(await ends(7, `${restore} --exclude *.log --exclude-from ${far}`), /exclude seems meant for it/);
   assert.deepEqual(filesIn("site"), ["d/x.log", "index.html", "uploads/a.jpg"]);
   await ends(0, `${restore} --exclude /*.log`);

@@ -10,6 +10,7 @@ import { CliError, EXIT } from "./failure.js";
 import { withPulse, withSource } from "./local-source.js";
 import { type LocalTarget, targetOf, writeTarget } from "./local-target.js";
 import { onDisk, shownName } from "./names.js";
+import { linkNoterOf } from "./outward-links.js";
 import { counted } from "./progress.js";
 import { watchRestore } from "./restore/restore.js";
 import { TransferGarbage } from "./transfer-garbage.js";
@@ -35,7 +36,7 @@ export async function exportTree(context: CommandContext, typed: string, options
   const isStdout = target.kind === "stdout";
   checkOutput(local, target, context);
   const asOf = asOfFrom(options);
-  const include = treeIncludes(volumePath(typed), options);
+  const include = await treeIncludes(context, volumePath(typed), options);
   const exclude = await treeExcludes(context, volumePath(typed), options);
   const wanted = { asOf, include, exclude, allowIncomplete, skipDamaged: allowIncomplete, signal };
   const download = await client.exportTree(volumePath(typed), wanted);
@@ -47,10 +48,12 @@ export async function exportTree(context: CommandContext, typed: string, options
   // The announced size does not hold if other programs change their files meanwhile.
   let sizeBytes = 0;
   const garbage = new TransferGarbage();
+  const noteLinks = linkNoterOf(context, volumePath(typed));
   const chunks = (async function* () {
     for await (const data of counted(progress, "export", download, download.sizeBytes)) {
       sizeBytes += data.length;
       garbage.note(sizeBytes);
+      noteLinks(data);
       yield data;
     }
   })();
@@ -109,12 +112,13 @@ export async function importTree(
   const stats = local === "-" ? undefined : await stat(onDisk(local));
   if (stats?.isDirectory())
     throw new CliError(`${shownName(local)} is a directory: use \`safefile put -r\``, EXIT.usage);
-  const { restoreId, requestId, warnings } = await withSource(local, signal, (source) => {
+  const { restoreId, requestId, warnings, linkWarnings } = await withSource(local, signal, (source) => {
     const chunks = withPulse(decompressedLocally(counted(context, "send", source, stats?.size ?? 0)));
     return client.importTree(volumePath(typed), chunks, { ...options, labels: options.label, signal });
   });
   await output.item({ event: "started", restoreId, requestId, warnings }, `import ${restoreId} has started`);
   for (const warning of warnings) output.note(`safefile: ${warning}`);
+  for (const warning of linkWarnings) output.doubt(volumePath(typed), warning);
   if (options.watch) await watchRestore(context, restoreId, { dryRun: options.dryRun ?? false });
   if (warnings.length > 0) throw new CliError("parts of the archive were left out; each is named above", EXIT.partial);
 }

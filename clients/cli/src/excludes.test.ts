@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { after, test } from "node:test";
+import type { CommandContext } from "./command-context.js";
 import { excludesOf } from "./excludes.js";
 
 const dir = mkdtempSync(path.join(tmpdir(), "safefile-excludes-"));
@@ -12,10 +13,10 @@ const warnings: string[] = [];
 const context = {
   signal: new AbortController().signal,
   output: { doubt: (_: string, note: string) => warnings.push(note) },
-};
+} as unknown as CommandContext;
 const root = { path: "", local: `${dir}/tree` };
 
-const FILES = [".env", "a/.env", "a/b/c.o", "a/b/keep.o", "a/x/b/d", "a/x/y/b/e", "up/p", "a/up/p", "b\\c", "#f", "!g"];
+const FILES = [".env", "a/.env", "a/b/c.o", "a/b/keep.o", "a/x/b/d", "a/x/y/b/e", "up/p", "a/up/p", "-\\c", "#f", "!g"];
 for (const file of FILES) {
   mkdirSync(path.dirname(`${dir}/tree/${file}`), { recursive: true });
   writeFileSync(`${dir}/tree/${file}`, "");
@@ -42,7 +43,7 @@ test("a file of rsync excludes what rsync excludes", { skip: spawnSync("rsync").
     ["- a/**/b\n"],
     ["- /a**e\n- **/up\n- **.o\n"],
     ["- /**/p\n- x/**\n"],
-    ["- a\n!\n- b\\c\n- #f\n- !g\n"],
+    ["- a\n!\n- -\\c\n- #f\n- !g\n"],
     ["+ a/.env\n", "- .env\n- /*/b/\n"],
   ];
   for (const files of cases) {
@@ -97,15 +98,23 @@ test("no line of a .gitignore is refused, and the name Icon of macOS matches in 
   }
 });
 
-test("a line of another tool is named, and refused by a restore that deletes", async () => {
-  const lines = ["~/up", "$HOME/up", "sh:up", "(?i)up", "^up$", "*.{a,b}", "a\\b", '"up"', "up # why", " up", "../up"];
-  for (const line of lines) {
+test("a line of another tool is refused, and only named in a file of git", async () => {
+  for (const line of ["~/up", "$HOME/up", "sh:up", "(?i)up", "^up$", "*.{a,b}", "a\\b", '"up"', "up # why", " up"]) {
+    const text = `$RECYCLE.BIN/\n~$*\n\\#*\\#\n/tmp/a\n${line}\n`;
+    await assert.rejects(takenBy(write(text)), /line 5: .* Nothing was done/);
     warnings.length = 0;
-    const excludeFrom = write(`$RECYCLE.BIN/\n~$*\n\\#*\\#\n/tmp/a\n${line}\n`);
-    await takenBy(excludeFrom);
+    writeFileSync(`${dir}/.gitignore`, text);
+    await takenBy([`${dir}/.gitignore`]);
     assert.match(warnings.join("\n"), /^Warning: .*line 5: .*$/, line);
-    await assert.rejects(excludesOf(context, root, { excludeFrom, deleteExtra: true }), /line 5: .* Nothing was done/);
   }
+});
+
+test("a line that has no other spelling is named, and refused by a command that deletes", async () => {
+  warnings.length = 0;
+  const excludeFrom = write("../up\n");
+  await takenBy(excludeFrom);
+  assert.match(warnings.join("\n"), /^Warning: .*line 1: .*$/);
+  await assert.rejects(excludesOf(context, root, { excludeFrom, deleteExtra: true }), /line 1: .* Nothing was done/);
 });
 
 test("a line with a path of the host is refused, with the pattern that it means", async () => {

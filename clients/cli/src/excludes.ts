@@ -3,23 +3,19 @@ import { comparable, rawTextOf, spelled } from "#services/model/paths/spelling.j
 import { LINES_BYTES_MAX } from "#services/model/patterns/exclude.js";
 import { whyForeign } from "#services/model/patterns/foreign-excludes.js";
 import { Gitignore } from "#services/model/patterns/gitignore.js";
+import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { fromHostPath, type PatternRoot } from "./host-patterns.js";
 import { readUpTo } from "./local-content.js";
 import { sourceName } from "./local-source.js";
-import type { Output } from "./output.js";
 import { isFilterRule, isOfRsync, ruleOf, translated } from "./rsync-patterns.js";
+import { TreeNames } from "./tree-names.js";
 
 export interface ExcludeFlags {
   readonly exclude?: readonly string[];
   readonly excludeFrom?: readonly string[];
   readonly delete?: boolean;
   readonly deleteExtra?: boolean;
-}
-
-interface Context {
-  readonly signal: AbortSignal;
-  readonly output: Pick<Output, "doubt">;
 }
 
 /** A line of an exclude file, or the value of an option. `origin` is its location, for messages. */
@@ -45,8 +41,11 @@ const TOO_LONG = "that is the limit of an exclude file, so use wildcards, or exc
 const LINE_END = /\r?\n|\r(?!\r?\]|(?<=Icon\r)\r\n)/;
 
 /** The matcher of the patterns that `flags` give. */
-export const excludesOf = async (context: Context, root: PatternRoot, flags: ExcludeFlags): Promise<IsExcluded> =>
-  matcherOf(await patternsOf(context, root, flags));
+export const excludesOf = async (
+  context: CommandContext,
+  root: PatternRoot,
+  flags: ExcludeFlags,
+): Promise<IsExcluded> => matcherOf(await patternsOf(context, root, flags));
 
 /** Builds a matcher from patterns in the syntax of .gitignore. The last pattern that matches a path decides. */
 export function matcherOf(patterns: readonly string[]): IsExcluded {
@@ -57,14 +56,11 @@ export function matcherOf(patterns: readonly string[]): IsExcluded {
 
 /**
  * Merges exclude files (in the syntax of git or rsync) and `--exclude` options into one list of .gitignore patterns, in
- * NFC and without comments. Patterns from files come first. Refuses an option that probably does not match what
- * its author intended, and warns on stderr about such a line of a file.
+ * NFC and without comments. Patterns from files come first. Refuses a pattern that probably does not match what
+ * its author intended.
  */
-export async function patternsOf(
-  { signal, output }: Context,
-  root: PatternRoot,
-  flags: ExcludeFlags,
-): Promise<string[]> {
+export async function patternsOf(context: CommandContext, root: PatternRoot, flags: ExcludeFlags): Promise<string[]> {
+  const { signal, output } = context;
   const { exclude = [], excludeFrom = [] } = flags;
   const warn = (sentence: string): void => output.doubt(root.path, `Warning: ${sentence}.`);
   const files: Line[][] = [];
@@ -75,19 +71,7 @@ export async function patternsOf(
   }
   const options = optionLines("--exclude", exclude, files.length > 0);
 
-  for (const line of [...files.flat(), ...options]) {
-    const { pattern } = ruleOf(line.text.replace(/^!/, ""));
-    const meant = fromHostPath(pattern, root);
-    const grave = whyUseless(pattern);
-    const why = grave ?? (meant ? hostPathAdvice(meant) : whyForeign(pattern));
-    if (!why || (line.text.startsWith(";") && !line.isOption)) continue;
-    const sentence = `${line.origin} ${spelled(line.text).slice(0, 200)} ${why}`;
-    // This line probably does not match the files that it was meant to exclude. With --delete or --delete-extra those
-    // files could then be deleted, so fail instead of warning.
-    const mayDelete = flags.deleteExtra || (flags.delete && grave);
-    if (line.isOption || ((meant || mayDelete) && !line.isOfGit)) refuse(sentence);
-    warn(sentence);
-  }
+  for (const sentence of await checkLines(context, root, [...files.flat(), ...options], flags)) warn(sentence);
   return [
     ...patternsIn(files, warn),
     ...patternsIn(
@@ -98,13 +82,44 @@ export async function patternsOf(
 }
 
 /** Validates the values of `--include`, and returns them as .gitignore patterns. */
-export function includePatternsOf(root: PatternRoot, include: readonly string[]): string[] {
-  return optionLines("--include", include, false).map((line) => {
-    const pattern = line.text.replace(/^!/, "");
+export async function includePatternsOf(
+  context: CommandContext,
+  root: PatternRoot,
+  include: readonly string[],
+): Promise<string[]> {
+  const lines = optionLines("--include", include, false);
+  for (const { text, origin } of lines)
+    if (isOfRsync(text.replace(/^!/, ""))) refuse(`${origin} ${text} is a rule of rsync`);
+  await checkLines(context, root, lines);
+  return include.map(normalized);
+}
+
+/**
+ * The one check of the patterns of all commands. It refuses a line for which it can say what to write instead, unless
+ * that line is git's. Returns the warnings about the other doubtful lines.
+ */
+async function checkLines(
+  context: CommandContext,
+  root: PatternRoot,
+  lines: readonly Line[],
+  flags: ExcludeFlags = {},
+): Promise<string[]> {
+  const names = new TreeNames(context, root);
+  const warnings: string[] = [];
+  for (const { text, origin, isOption, isOfGit } of lines) {
+    if (text.startsWith(";") && !isOption) continue;
+    const { pattern } = ruleOf(text.replace(/^!/, ""));
+    const useless = whyUseless(pattern);
     const meant = fromHostPath(pattern, root);
-    const why = meant ? hostPathAdvice(meant) : isOfRsync(pattern) ? "is a rule of rsync" : whyForeign(pattern);
-    return why ? refuse(`${line.origin} ${line.text} ${why}`) : normalized(line.text);
-  });
+    const why =
+      useless ?? (meant && hostPathAdvice(meant)) ?? whyForeign(pattern) ?? (await names.whyMistaken(pattern));
+    if (!why) continue;
+    const sentence = `${origin} ${spelled(text).slice(0, 200)} ${why}`;
+    // A useless line has no other spelling. But a deletion could take the files that it was meant to protect.
+    if (!isOfGit && (!useless || isOption || flags.delete || flags.deleteExtra)) refuse(sentence);
+    warnings.push(sentence);
+  }
+  return warnings;
 }
 
 /**

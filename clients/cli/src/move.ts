@@ -2,6 +2,7 @@ import { changedLine, changeOptions, revisionLine, undoOfOperation } from "./cha
 import type { ChangeFlags } from "./change-flags.js";
 import { baseName, type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
+import { noteLinksIn } from "./outward-links.js";
 import { modeText, resultDocument, revisionDocument } from "./shown.js";
 import { transfer } from "./sync/transfer.js";
 import { type BatchFlags, inBatches } from "./tree-jobs.js";
@@ -43,8 +44,11 @@ export async function cp(
   const { client, output, signal } = context;
   const source = filePath(from);
   const target = targetPath(source, to);
-  if (options.inBatches)
-    return await inBatches(context, { action: "copy", path: source, target, merge: options.merge }, options);
+  if (options.inBatches) {
+    await inBatches(context, { action: "copy", path: source, target, merge: options.merge }, options);
+    if (options.watch !== false) await noteLinksIn(context, source);
+    return;
+  }
   const revision = options.revision === undefined ? {} : { revision: options.revision };
   if (options.recursive) {
     const { etag, ifRevision, force, ifTargetRevision, ...flags } = options;
@@ -62,7 +66,9 @@ export async function cp(
     const { result, changedCount } = await transfer(context, `copy ${source}`, [step], flags);
     const line = `${source} is copied to ${target}: ${changedCount} ${changedCount === 1 ? "path" : "paths"}, operation ${result.operationId}`;
     await output.result({ ...resultDocument(result), changedCount }, line);
-    return output.warn(result.warnings);
+    output.warn(result.warnings);
+    if (changedCount > 1) await noteLinksIn(context, source);
+    return;
   }
   const result = await client.copy(source, target, { ...targetOptions(options), ...revision, signal });
   await output.result(resultDocument(result), changedLine(target, result));

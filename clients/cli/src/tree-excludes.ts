@@ -21,16 +21,16 @@ export const gitignoreOf = (patterns: readonly string[]): string[] =>
   patterns.length > 0 ? [GITIGNORE + patterns.join("\n")] : [];
 
 /** The `include` of a request for `path`. */
-export const treeIncludes = (path: string, { include = [] }: { readonly include?: readonly string[] }): string[] =>
-  gitignoreOf(includePatternsOf({ path }, include));
-
-/** The `exclude` of a request for `path`. Warns on stderr of patterns that probably do not match what was intended. */
-export async function treeExcludes(
-  { client, output, signal }: CommandContext,
+export const treeIncludes = async (
+  context: CommandContext,
   path: string,
-  flags: ExcludeFlags,
-): Promise<string[]> {
-  const exclude = gitignoreOf(await patternsOf({ output, signal }, { path }, flags));
+  { include = [] }: { readonly include?: readonly string[] },
+): Promise<string[]> => gitignoreOf(await includePatternsOf(context, { path }, include));
+
+/** The `exclude` of a request for `path`. Warns on stderr of patterns that match nothing. */
+export async function treeExcludes(context: CommandContext, path: string, flags: ExcludeFlags): Promise<string[]> {
+  const { client, output, signal } = context;
+  const exclude = gitignoreOf(await patternsOf(context, { path }, flags));
   if (exclude.length === 0) return exclude;
   const expectedPatterns = (flags.exclude ?? [])
     .filter((each) => !each.startsWith("!") && !isOfRsync(each) && each.length <= EXPECTED_LENGTH_MAX)

@@ -57,7 +57,7 @@ async function start(
 
   using drawn = drawFor(rights.permit(caller), "imports");
   const wanted = { path, stripComponents, allowIncomplete, onSize: drawn.resize };
-  const { name, warnings, topMode } = await imports.receive(wanted, stream.chunks(), signal);
+  const { name, warnings, linkWarnings, topMode } = await imports.receive(wanted, stream.chunks(), signal);
   drawn.resize(0);
   let isNeeded = false;
   try {
@@ -97,7 +97,7 @@ async function start(
     const { job } = view;
     isNeeded = job.request.archive?.name === name;
     const restore = await toRestore(view, restores, rights);
-    return { restoreId: job.id, restore, requestId: job.requestId || job.id, warnings };
+    return { restoreId: job.id, restore, requestId: job.requestId || job.id, warnings, linkWarnings };
   } finally {
     if (!isNeeded) await imports.discard(name);
   }

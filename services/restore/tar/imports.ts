@@ -36,7 +36,7 @@ export class Imports implements Archives {
     request: ImportRequest,
     chunks: AsyncIterator<Uint8Array>,
     signal: AbortSignal,
-  ): Promise<{ name: string; warnings: string[]; topMode: number | undefined }> {
+  ): Promise<{ name: string; warnings: string[]; linkWarnings: string[]; topMode: number | undefined }> {
     const { volume, incarnation } = this.parts;
     // First register this run of the replica (its incarnation) on the volume. `clean` on other replicas removes the
     // spools of unregistered incarnations.
@@ -49,7 +49,8 @@ export class Imports implements Archives {
       const reception = new Reception(request, spool, this.limits.uploadBytesMax, spill);
       await reception.receive(chunks, signal);
       for (const directory of [DIRECTORY, ""]) await volume.syncDirectory(volume.control(directory));
-      return { name, warnings: reception.warnings.sentences, topMode: reception.topMode };
+      const { warnings, linkWarnings, topMode } = reception;
+      return { name, warnings: warnings.sentences, linkWarnings: linkWarnings.sentences, topMode };
     } catch (error) {
       await this.discard(name);
       throw error;

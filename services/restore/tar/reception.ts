@@ -1,6 +1,7 @@
 import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
 import { isNoWider } from "../../model/attributes/directory-access.js";
 import { hasContent, LINK_MODE, problemOfTarget } from "../../model/link.js";
+import { outwardWarning } from "../../model/paths/outward-link.js";
 import { ancestorsOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { bytesOfSpelling } from "../../model/paths/spelling.js";
 import { Warnings } from "../../model/warnings.js";
@@ -33,6 +34,7 @@ interface Taken {
 /** Checks one archive as it arrives, and keeps its entries in a spool. */
 export class Reception {
   readonly warnings = new Warnings();
+  readonly linkWarnings = new Warnings();
   /** The permissions that all directories grant which `stripComponents` has removed. */
   private strippedMode = 0o777;
   /** The accepted entries by path. If a path occurs several times, as after `tar --append`, the last entry wins. */
@@ -119,6 +121,9 @@ export class Reception {
     if (!spooled) return `is a hard link to ${quoted(entry.linkPath)}, which is not imported`;
     if (entry.hasOtherRights)
       this.warnings.add(`the ACL or the capabilities of ${quoted(entry.path)} are not imported`);
+    const { path: tree } = this.request;
+    const outward = entry.link && outwardWarning(target.slice(tree === "" ? 0 : tree.length + 1), entry.link);
+    if (outward) this.linkWarnings.add(`${quoted(entry.path)} ${outward}`);
     await taken.set(target, { at: await spool.addFrame({ ...spooled, target }), type: spooled.type });
     return undefined;
   }

@@ -3,6 +3,7 @@ import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "../left-out.js";
 import { Narrowings } from "../narrowings.js";
+import { noteLink } from "../outward-links.js";
 import { Progress } from "../progress.js";
 import { Reasons } from "../reasons.js";
 import { linkDocument } from "../shown.js";
@@ -35,7 +36,7 @@ export class Report {
 
   constructor(
     private readonly context: CommandContext,
-    from: string,
+    private readonly from: string,
     private readonly takesLinks: boolean,
   ) {
     this.narrowings = new Narrowings(context.output);
@@ -60,6 +61,7 @@ export class Report {
     const { path, into: local, link } = entry;
     this.losses.add(entry);
     this.#links++;
+    noteLink(this.context, this.from, path, link!);
     await this.context.output.item({ event: "link", path, local, state: "read", ...linkDocument(link!) });
   }
 

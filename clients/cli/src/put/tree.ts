@@ -3,7 +3,7 @@ import { isReason, SyncError } from "@safefile/client";
 import { composedIn } from "@safefile/client/internal/sync/composed-names";
 import { againIfChanged, LocalChangeError } from "@safefile/client/internal/sync/local-change";
 import { type LocalFile, type LocalLink, type LocalTree, walkLocal } from "@safefile/client/internal/sync/local-tree";
-import { readFiles, wentAway } from "@safefile/client/internal/sync/source-tree";
+import { noteOutwardLinks, readFiles, wentAway } from "@safefile/client/internal/sync/source-tree";
 import { batchesOf, digestOfSteps } from "@safefile/client/internal/sync/transfer";
 import type { CommandContext } from "../command-context.js";
 import { excludesOf } from "../excludes.js";
@@ -41,6 +41,7 @@ export async function putTree(
   const report = new PutReport(context, tree, options.dryRun ?? false);
   for (const entry of [...tree.leftOut, ...tree.vanished.map(wentAway)]) await report.leaveOut(entry);
   for (const { path, reason } of tree.skipped) output.note(`safefile: ${path}: skipped: ${reason}`);
+  await noteOutwardLinks(observed(context), tree.links, target);
   await new TreePut(context, tree, target, options, report).run(local);
 }
 

@@ -66,7 +66,7 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
   if (flags.to !== undefined && targetPath === "")
     throw new CliError("--to needs the new path of the file or tree, and the root cannot be that.", EXIT.usage);
   const path = volumePath(typed);
-  const include = treeIncludes(path, flags);
+  const include = await treeIncludes(context, path, flags);
   const exclude = await treeExcludes(context, path, flags);
   const start = (more: Partial<RestoreOptions>) => {
     const options = { ...flags, include, exclude, asOf: asOfFrom(flags)!, targetPath, signal, ...more };

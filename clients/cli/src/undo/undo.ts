@@ -55,7 +55,7 @@ export async function undo(context: CommandContext, typed: string | undefined, f
       "--since and --until go only with --identity or --label. `safefile restore --as-of` goes back to a time.",
       EXIT.usage,
     );
-  const include = treeIncludes(volumePath(typed ?? ""), flags);
+  const include = await treeIncludes(context, volumePath(typed ?? ""), flags);
   const exclude = await treeExcludes(context, volumePath(typed ?? ""), flags);
   const { restoreId: undoId } = await client.undo(volumePath(typed ?? ""), changes, {
     ...flags,

@@ -3,6 +3,7 @@ import { posix } from "node:path";
 import type { SafefileClient } from "../client.js";
 import { FileType, type MutationResult } from "../gen/safefile/v1/common_pb.js";
 import { timeOf } from "../modified-time.js";
+import { climbsOut } from "../paths/outward-link.js";
 import { checkDryRun } from "../refusal.js";
 import { SafefileError } from "../safefile-error.js";
 import type { TreeStep } from "../tree-steps.js";
@@ -13,12 +14,12 @@ import { againIfChanged } from "./local-change.js";
 import { planOf, stepOf } from "./plan.js";
 import { isOvertaken, Releases } from "./releases.js";
 import type { SourceTree } from "./source-tree.js";
+import { noteOutwardLinks } from "./source-tree.js";
 import { type SyncSummary, summaryOf } from "./summary.js";
 import { SyncError } from "./sync-error.js";
 import { type TargetTree, unlessNotFound } from "./target-tree.js";
 import { batchesOf, resumableId, transfer } from "./transfer.js";
 
-const SLASH = 0x2f;
 /** The service stores no delta of a file up to this size, so naming a base would only lengthen the request. */
 const WHOLE_BYTES_MAX = 64 * 1024;
 export const RELEASES_KEPT = 5;
@@ -101,9 +102,9 @@ async function deployOnce(
       "Nothing was changed; set `replaceDirectory`, or deploy to a new path.",
     );
   if (isAdopted) checkAdoption(target, isExcluded);
-  for (const [relative, entry] of source)
-    if (entry.type === "symlink" && leadsOut(relative, entry.target))
-      await note(`the link ${relative} leads out of the release, which lies in ${releases.directory}`);
+  await noteOutwardLinks(context, source.values(), path);
+  if ([...source].some(([relative, entry]) => entry.type === "symlink" && climbsOut(relative, entry.target)))
+    await note(`a relative link counts from its place in the release, which lies in ${releases.directory}`);
   // Compare the local tree with the served release. `renamed` makes the plan report `PATH/a`, the name that readers
   // use, instead of `PATH.releases/N/a`.
   const plan = planOf(source, target.renamed(path), { delete: true, times: options.times, isExcluded: NONE_EXCLUDED });
@@ -194,10 +195,6 @@ function buildSteps(source: SourceTree, base: TargetTree, root: string, { times 
   });
 }
 
-/** Whether a relative link climbs above the root of its tree. */
-const leadsOut = (relative: string, target: Uint8Array): boolean =>
-  target[0] !== SLASH && /^\.\.(\/|$)/.test(posix.join(relative, "..", Buffer.from(target).toString("latin1")));
-
 /**
  * For `replaceDirectory`: throws if moving the directory's contents into a release would harm an entry. An excluded
  * entry would be deleted with that release, and a relative link out of the tree would point elsewhere.
@@ -207,7 +204,7 @@ function checkAdoption({ entries }: TargetTree, isExcluded: IsExcluded): void {
     const problem =
       relative !== "" && isExcluded(relative, type === FileType.DIRECTORY)
         ? "is excluded, so it would leave the served tree, and be deleted with its release"
-        : type === FileType.SYMLINK && leadsOut(relative, linkTarget) && "would lead elsewhere from within a release";
+        : type === FileType.SYMLINK && climbsOut(relative, linkTarget) && "would lead elsewhere from within a release";
     if (problem)
       throw new SyncError(
         "target-in-the-way",

@@ -1,4 +1,6 @@
 import { stat } from "node:fs/promises";
+import { posix } from "node:path";
+import { outwardWarning } from "../paths/outward-link.js";
 import { onDisk, shownName } from "../paths/shown-name.js";
 import { composedIn } from "./composed-names.js";
 import type { SyncContext } from "./context.js";
@@ -81,4 +83,16 @@ async function refuseLeftOut({ onNotice }: SyncContext, entries: readonly LeftOu
     `${entries.length} ${entries.length === 1 ? "path" : "paths"} cannot be sent.`,
     `Nothing was changed; fix or exclude them. The first is ${entries[0]?.path}: ${entries[0]?.reason}.`,
   );
+}
+
+/** Warns of each link that leads out of the tree. `root` is the path of the copy. */
+export async function noteOutwardLinks(
+  { onNotice }: SyncContext,
+  entries: Iterable<SourceEntry | LocalLink>,
+  root: string,
+): Promise<void> {
+  for (const entry of entries) {
+    const message = "target" in entry && outwardWarning(entry.relative, entry.target);
+    if (message) await onNotice?.({ kind: "warning", path: posix.join(root, entry.relative), message });
+  }
 }

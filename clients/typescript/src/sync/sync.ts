@@ -12,6 +12,7 @@ import { againIfChanged } from "./local-change.js";
 import { Openings } from "./openings.js";
 import { type Plan, type PlanOptions, planOf } from "./plan.js";
 import type { SourceTree } from "./source-tree.js";
+import { noteOutwardLinks } from "./source-tree.js";
 import { type SyncSummary, summaryOf } from "./summary.js";
 import { SyncError } from "./sync-error.js";
 import { TargetTree } from "./target-tree.js";
@@ -60,6 +61,7 @@ export async function sync(
 
 async function syncOnce(context: RecordingContext, local: string, root: string, options: SyncOptions & PlanOptions) {
   const { source, target } = await readBoth(context, local, root, options.isExcluded);
+  await noteOutwardLinks(context, source.values(), root);
   let plan = await guardedPlanOf(context, source, target, options);
   if (isEmpty(source) && !options.allowEmpty && plan.changes.some(({ action }) => action === "delete"))
     throw new SyncError(

@@ -1,0 +1,1 @@
+../../../../services/model/paths/outward-link.ts
