@@ -13,6 +13,13 @@ test("two agents on one volume, one for each generation of the protocol", { time
     agentAt(service, ["--agent", "two"], { pin: "2026-07-28" }),
   ]);
   const save = (name: string, content: string | Buffer) => writeFile(path.join(volume, name), content);
+  /** All answers of a tool that has a cursor. Each must fit into a part. */
+  async function pagesOf(name: string, input: object) {
+    const pages = [await one.call(name, { ...input })];
+    while (pages.at(-1).nextCursor) pages.push(await one.call(name, { ...input, cursor: pages.at(-1).nextCursor }));
+    for (const page of pages) assert.ok(Buffer.byteLength(JSON.stringify(page)) <= 9_000);
+    return pages;
+  }
 
   await t.test("a person takes back all that one agent did, and nothing else", async () => {
     await save("plan", "a\nb\n");
@@ -247,9 +254,14 @@ test("two agents on one volume, one for each generation of the protocol", { time
     await mkdir(path.join(volume, "many"));
     for (let at = 0; at < 250; at++) await save(`many/${at}.txt`, "");
     for (const name of ["Über.md", "x.md.bak", ".nfs0001"]) await save(`many/${name}`, "");
-    const first = await one.call("list", { path: "many" });
-    const second = await one.call("list", { path: "many", cursor: first.nextCursor });
-    assert.deepEqual([first.entries.length + second.entries.length, first.leftOut.length], [252, 1]);
+    const pages = await pagesOf("list", { path: "many" });
+    const paths = pages.flatMap(({ entries }) => entries.map(({ path }: { path: string }) => path));
+    const leftOut = pages.flatMap((page) => page.leftOut ?? []);
+    assert.deepEqual([paths.length, new Set(paths).size, leftOut.length], [252, 252, 1]);
+    assert.equal(
+      (await pagesOf("search", { path: "many", pattern: ".txt" })).flatMap(({ entries }) => entries).length,
+      250,
+    );
     for (const pattern of ["u\u0308ber", "*.MD", "many/**/*.md"]) {
       const { entries } = await one.call("search", { pattern });
       assert.deepEqual(
@@ -257,6 +269,38 @@ test("two agents on one volume, one for each generation of the protocol", { time
         ["many/Über.md"],
       );
     }
+  });
+
+  await t.test("a long history comes in parts", async () => {
+    const labels = { note: "x".repeat(250), more: "y".repeat(250) };
+    for (let at = 0; at < 20; at++) await service.client.write("labelled", String(at), { labels });
+    assert.equal((await pagesOf("history", { path: "labelled" })).flatMap(({ revisions }) => revisions).length, 20);
+  });
+
+  await t.test("an agent is led to a decomposed name, and makes no second file that looks the same", async () => {
+    await save("cafe\u0301.md", "old");
+    assert.match(await one.refusal("write", { path: "caf\u00e9.md", text: "new" }), /looks the same/);
+    const [spelling] = /cafe\ufffd\w+\ufffd\.md/.exec(await one.refusal("read", { path: "caf\u00e9.md" })) ?? [];
+    assert.equal((await one.call("read", { path: spelling })).text, "old");
+  });
+
+  await t.test("the tools leave .git alone unless the call names it", async () => {
+    await mkdir(path.join(volume, "repo/sub/.git"), { recursive: true });
+    for (const name of ["repo/a", "repo/sub/.git/HEAD"]) await save(name, "one");
+    const { snapshot } = await one.call("snapshot", { path: "repo", name: "git" });
+    await mkdir(path.join(volume, "repo/clone/.git"), { recursive: true });
+    const names = ["repo/a", "repo/sub/.git/HEAD", "repo/sub/.git/commit", "repo/clone/.git/HEAD"];
+    for (const name of names) await save(name, "two");
+    const restore = { snapshot, alsoChangesOf: ["another program"] };
+    assert.match(await one.refusal("restore", { ...restore, exclude: ["repo/a"] }), /write \/a,/);
+    await one.call("restore", restore);
+    assert.match(await one.refusal("delete", { path: "repo", recursive: true }), /repository repo\/clone\/\.git/);
+    assert.deepEqual(await Promise.all(names.map((name) => text(name))), ["one", "two", "two", "two"]);
+    assert.equal((await one.call("grep", { path: "repo", pattern: "two" })).matches, 0);
+    assert.equal((await one.call("grep", { path: "repo/sub/.git", pattern: "two" })).matches, 2);
+    assert.equal((await one.call("glob", { path: "repo", pattern: "**/.git/HEAD" })).matches, 2);
+    await one.call("restore", { ...restore, path: "repo/sub/.git" });
+    assert.deepEqual(await readdir(path.join(volume, "repo/sub/.git")), ["HEAD"]);
   });
 
   await t.test("--read-only offers no change", async () => {
@@ -275,7 +319,9 @@ test("two agents on one volume, one for each generation of the protocol", { time
   });
 
   await t.test("without a replica a tool fails, and the server goes on", async () => {
+    const brief = await agentAt(service, ["--agent", "brief", "--timeout", "2s"]);
     await replica.kill();
-    for (const name of ["read", "history"]) assert.match(await one.refusal(name, { path: "w" }), /No Safefile replica/);
+    for (const name of ["read", "history"])
+      assert.match(await brief.refusal(name, { path: "w" }), /No Safefile replica/);
   });
 });

@@ -2,10 +2,12 @@
  * Suggests another Unicode form for a path that was not found. The command sends typed paths in NFC. A name that macOS
  * wrote in NFD looks the same, but is a different path.
  */
+
 import { SafefileError } from "@safefile/client";
 import { spelled } from "#services/model/paths/spelling.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, failureOf } from "./failure.js";
+import { ServedVolume } from "./host-volume.js";
 import { shellWord } from "./names.js";
 
 /** The time limit for looking up the NFD variants. It is short, because the lookups delay the error message. */
@@ -23,11 +25,22 @@ export async function withOtherSpelling(error: unknown, context: CommandContext)
     const isKnown = await client.stat(path, { signal }).then(Boolean, () => hasRevisions().catch(() => false));
     if (!isKnown) continue;
     const failure = failureOf(error, context.address);
-    const advice = `There is one that looks the same, with decomposed letters. Its path is ${shellWord(path)}`;
+    const advice = adviceOf(path);
     return new CliError(failure.message, failure.exitCode, { cause: error, failure: { ...failure, advice } });
   }
   return undefined;
 }
+
+/** Throws if a new file at `path` would look the same as one that exists. */
+export async function refuseTwin(context: CommandContext, path: string): Promise<void> {
+  const volume = new ServedVolume(context);
+  for (const other of decomposed(path).slice(0, READS_MAX))
+    if ((await volume.has(other)) && !(await volume.has(path)))
+      throw new CliError(`${path} was not made. ${adviceOf(other)}`);
+}
+
+const adviceOf = (path: string): string =>
+  `There is one that looks the same, with decomposed letters. Its path is ${shellWord(path)}`;
 
 /**
  * Returns the variants of `path` to look up. Each keeps the first components as they are and has the rest in NFD, as if

@@ -1,4 +1,4 @@
-import { jsonBytes } from "./text-file.js";
+import { jsonBytes, PART_BYTES } from "./text-file.js";
 
 /**
  * Builds the text of a tool's answer, up to a size limit. The first string that is added is accepted even if it exceeds
@@ -19,3 +19,13 @@ export class BoundedText {
     return true;
   }
 }
+
+/** The answer with the most of `total` items that fits into a part. It has at least one, so that paging makes progress. */
+export function fitted<Answer>(total: number, answerOf: (count: number) => Answer): Answer {
+  for (let count = total; ; count--) {
+    const answer = answerOf(count);
+    if (count <= 1 || fits(answer)) return answer;
+  }
+}
+
+export const fits = (answer: unknown): boolean => Buffer.byteLength(JSON.stringify(answer)) <= PART_BYTES;

@@ -1,9 +1,11 @@
 /** The tools that change contents. None of them replaces text that the agent has not seen. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileError } from "@safefile/client";
 import { z } from "zod";
 import { filePath } from "../command-context.js";
 import { CliError } from "../failure.js";
+import { refuseTwin } from "../other-spelling.js";
 import { checkNewPath } from "./host-path.js";
 import { fittedTo } from "./line-ends.js";
 import { editsOf } from "./replacements.js";
@@ -43,8 +45,10 @@ export const write = tool({
 
 export async function plannedWrite(context: AgentContext, { path: typed, text, etag, exact }: z.output<typeof WRITE>) {
   const path = filePath(typed);
-  if (etag === undefined) await checkNewPath(context, typed, path);
-  else context.seen.checkWhole(path, etag);
+  if (etag === undefined) {
+    await checkNewPath(context, typed, path);
+    await refuseTwin(context, path);
+  } else context.seen.checkWhole(path, etag);
   const old = etag === undefined || exact ? undefined : await textIfReadable(context, path);
   const stored = old === undefined ? text : fittedTo(old, text);
   const data = Buffer.from(stored);

@@ -30,7 +30,7 @@ export const glob = tool({
     let matches = 0;
     let stops = 0;
     const answer = (next?: Position) => ({ matches, ...walk.facts(next), text: found.text });
-    for await (const page of walk.pages(volumePath(`${path}/${directory}`), recursive)) {
+    for await (const page of walk.pages(volumePath(`${path}/${directory}`), recursive, pattern)) {
       for (const { position, relative, file, leftOut } of page) {
         if (stops++ > 0 && walk.isOver) return answer(position);
         if (isExcluded(relative)) continue;

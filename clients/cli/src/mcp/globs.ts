@@ -2,10 +2,13 @@
  * Parses and matches the globs that agents pass to tools. It uses the service's matcher, whose running time grows only
  * with the length of the path, so no glob can stall the process.
  */
+
 import { z } from "zod";
 import { comparable } from "#services/model/paths/spelling.js";
 import { Glob, GlobError } from "#services/model/patterns/glob.js";
+import type { CommandContext } from "../command-context.js";
 import { CliError } from "../failure.js";
+import { TreeNames } from "../tree-names.js";
 import { optional, TEXT } from "./tool.js";
 
 const GLOB_LENGTH_MAX = 1_024;
@@ -63,6 +66,19 @@ export function reachOf(glob: string): { directory: string; recursive: boolean }
   const wild = names.findIndex((name) => /[*?[\]{}()"\\]/.test(name));
   const directories = names.splice(0, wild < 0 ? names.length - 1 : wild);
   return { directory: directories.join("/"), recursive: /\/|\*\*/.test(names.join("/")) };
+}
+
+/** Refuses an exclude that begins with the path of its tree, as the paths of the tools do. It would match nothing. */
+export async function checkExcludes(
+  context: CommandContext,
+  path: string,
+  globs: readonly string[] = [],
+): Promise<void> {
+  const names = new TreeNames(context, { path });
+  for (const glob of globs) {
+    const why = await names.whyMistaken(glob);
+    if (why) throw refusal(glob, why);
+  }
 }
 
 const refusal = (glob: string, problem: string): CliError =>

@@ -83,7 +83,7 @@ class Search {
   /** Returns the position to resume at, or undefined if the search is complete. */
   private async searchTree(): Promise<Position | undefined> {
     let stops = 0;
-    for await (const page of this.walk.pages(volumePath(this.input.path), true)) {
+    for await (const page of this.walk.pages(volumePath(this.input.path), true, this.input.include)) {
       for (let at = 0; at < page.length; at += READS_PARALLEL) {
         const batch = page.slice(at, at + READS_PARALLEL);
         const contents = await Promise.all(batch.map((stop) => this.contentOf(stop)));

@@ -1,23 +1,24 @@
 /** The tools that find files. */
-import { FileOpsService } from "@safefile/client";
+
+import type { FileInfo } from "@safefile/client";
 import { z } from "zod";
 import { comparable } from "#services/model/paths/spelling.js";
 import { type CommandContext, volumePath } from "../command-context.js";
-import { type LeftOut, leftOutOf } from "../left-out.js";
+import { leftOutOf } from "../left-out.js";
 import { entryDocument } from "../shown.js";
+import { fitted } from "./bounded-text.js";
 import { type Answer, CURSOR, DIRECTORY, defaulted, TEXT, tool } from "./tool.js";
+import { type Position, type Stop, Walk } from "./walk.js";
 
-/** The page size of listings. A tool also stops fetching pages once its answer has this many entries. */
-const PAGE_SIZE = 200;
-/** The maximum number of pages for one answer, so that a search with few matches still returns soon, with a cursor. */
-const PAGES_MAX = 100;
+/** More entries than these never fit into an answer. */
+const ENTRIES_MAX = 128;
 
 const POSITION = { path: DIRECTORY, cursor: CURSOR };
 
 export const list = tool({
   description: "List a directory. If the answer has nextCursor, there is more.",
   input: z.strictObject({ ...POSITION, recursive: defaulted(z.boolean(), false).describe("Everything below it, too") }),
-  run: (context, listing) => entriesOf(context, listing, () => true),
+  run: (context, listing) => entriesOf(context, listing),
 });
 
 export const search = tool({
@@ -30,7 +31,7 @@ export const search = tool({
     ),
     ...POSITION,
   }),
-  run: (context, { pattern, ...position }) => entriesOf(context, { ...position, recursive: true }, matcherOf(pattern)),
+  run: (context, { pattern, ...position }) => entriesOf(context, { ...position, recursive: true }, pattern),
 });
 
 /**
@@ -50,22 +51,31 @@ function matcherOf(pattern: string): (path: string) => boolean {
 }
 
 async function entriesOf(
-  { client, volume, signal }: CommandContext,
-  listing: { readonly path: string; readonly recursive: boolean; readonly cursor: string },
-  matches: (path: string) => boolean,
+  context: CommandContext,
+  { path, recursive, cursor }: { readonly path: string; readonly recursive: boolean; readonly cursor: string },
+  pattern?: string,
 ): Promise<Answer> {
-  const request = { volume, path: volumePath(listing.path), recursive: listing.recursive, pageSize: PAGE_SIZE };
-  const entries: object[] = [];
-  const leftOut: LeftOut[] = [];
-  let pageToken = listing.cursor;
-  for (let pages = 0; pages < PAGES_MAX && entries.length + leftOut.length < PAGE_SIZE; pages++) {
-    const page = await client.call(FileOpsService.method.listFiles, { ...request, pageToken }, { signal });
-    for (const { path, type, sizeBytes, updateTime, linkTarget } of page.files.map(entryDocument)) {
-      if (matches(path)) entries.push({ path, type, sizeBytes, updateTime, linkTarget });
+  const matches = pattern === undefined ? () => true : matcherOf(pattern);
+  const walk = new Walk(context, volumePath(path), ["list", recursive, pattern], cursor);
+  const found: Stop[] = [];
+  const answerOf = (stops: readonly Stop[], next?: Position): Answer => {
+    const leftOut = stops.flatMap((stop) => (stop.leftOut ? leftOutOf(stop.leftOut) : []));
+    const entries = stops.flatMap(({ file }) => (file ? entryOf(file) : []));
+    return { entries, leftOut: leftOut.length > 0 ? leftOut : undefined, ...walk.facts(next) };
+  };
+  const answer = (next?: Position) =>
+    fitted(found.length, (count) => answerOf(found.slice(0, count), found[count]?.position ?? next));
+  let stops = 0;
+  for await (const page of walk.pages(volumePath(path), recursive, pattern)) {
+    for (const stop of page) {
+      if (stops++ > 0 && (walk.isOver || found.length === ENTRIES_MAX)) return answer(stop.position);
+      if (stop.leftOut || (stop.file && matches(stop.file.path))) found.push(stop);
     }
-    leftOut.push(...page.leftOut.map((entry) => leftOutOf(entry)));
-    pageToken = page.nextPageToken;
-    if (pageToken === "") break;
   }
-  return { entries, leftOut: leftOut.length > 0 ? leftOut : undefined, nextCursor: pageToken || undefined };
+  return answer();
+}
+
+function entryOf(file: FileInfo) {
+  const { path, type, sizeBytes, updateTime, linkTarget } = entryDocument(file);
+  return { path, type, sizeBytes, updateTime, linkTarget };
 }

@@ -2,10 +2,12 @@
  * The tools that move paths, delete paths and create directories. Unlike the text tools, they accept links, and files
  * of any size and encoding.
  */
+
 import { FileType, isReason } from "@safefile/client";
 import { z } from "zod";
 import { baseName, filePath } from "../command-context.js";
 import { CliError } from "../failure.js";
+import { refuseGitIn } from "./git.js";
 import { checkNewPath } from "./host-path.js";
 import { serviceEtag } from "./seen.js";
 import { type AgentContext, defaulted, ETAG, optional, PATH, TEXT, tool } from "./tool.js";
@@ -68,8 +70,10 @@ export const mkdir = tool({
 export const remove = tool({
   description: "Delete a file, or a directory with all in it. undo with the same path brings it back.",
   input: GUARDED.extend({ recursive: defaulted(z.boolean(), false).describe("Needed for a directory") }),
-  async run({ client, labels, signal }, { path: typed, etag, recursive }) {
+  async run(context, { path: typed, etag, recursive }) {
+    const { client, labels, signal } = context;
     const path = filePath(typed);
+    if (recursive) await refuseGitIn(context, path);
     try {
       await client.remove(path, { ...guardOf(etag), recursive, labels, signal });
     } catch (error) {

@@ -1,9 +1,11 @@
 /** The tools that read contents and history. */
+
 import { RecoveryService } from "@safefile/client";
 import { z } from "zod";
-import { count, filePath } from "../command-context.js";
+import { type CommandContext, count, filePath } from "../command-context.js";
 import { CliError } from "../failure.js";
 import { revisionDocument } from "../shown.js";
+import { fits } from "./bounded-text.js";
 import { lineStarts } from "./line-ends.js";
 import { serviceEtag } from "./seen.js";
 import { partOf, rangeOf, readText } from "./text-file.js";
@@ -67,19 +69,35 @@ export const history = tool({
     limit: defaulted(z.int().min(1).max(100), 20),
     cursor: defaulted(z.string(), "").describe("The nextCursor of the answer before, for older revisions"),
   }),
-  async run({ client, volume, signal }, { path: typed, limit, cursor }) {
-    const request = { volume, path: filePath(typed), pageSize: limit, pageToken: cursor };
-    const page = await client.call(RecoveryService.method.listRevisions, request, { signal });
-    const revisions = page.revisions.map((each) => {
-      const { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, labels } = revisionDocument(each);
-      // Take `identity` from the raw revision. For a change by another program, `revisionDocument` would instead name
-      // the caller that started the capture. That caller did not make the change.
-      const { identity } = each;
-      return { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, identity, labels };
-    });
-    return { path: request.path, revisions, nextCursor: page.nextPageToken || undefined };
+  async run(context, { path, limit, cursor }) {
+    // Only the service can make the cursor, so an answer that is too long is asked for again, with fewer revisions.
+    for (let pageSize = limit; ; pageSize = Math.ceil(pageSize / 2)) {
+      const answer = await revisionsOf(context, filePath(path), pageSize, cursor);
+      if (pageSize === 1 || fits(answer)) return answer;
+    }
   },
 });
+
+async function revisionsOf(
+  { client, volume, signal }: CommandContext,
+  path: string,
+  pageSize: number,
+  pageToken: string,
+) {
+  const page = await client.call(
+    RecoveryService.method.listRevisions,
+    { volume, path, pageSize, pageToken },
+    { signal },
+  );
+  const revisions = page.revisions.map((each) => {
+    const { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, labels } = revisionDocument(each);
+    // Take `identity` from the raw revision. For a change by another program, `revisionDocument` would instead name
+    // the caller that started the capture. That caller did not make the change.
+    const { identity } = each;
+    return { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, identity, labels };
+  });
+  return { path, revisions, nextCursor: page.nextPageToken || undefined };
+}
 
 export const diff = tool({
   description: "Compare a revision of a text file with another one, or with the file as it is now, as a unified diff.",

@@ -1,4 +1,5 @@
 /** The MCP tools that create, list and restore snapshots. */
+
 import { randomUUID } from "node:crypto";
 import { isReason, type Snapshot } from "@safefile/client";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
@@ -7,7 +8,9 @@ import { count, volumePath } from "../command-context.js";
 import { CliError } from "../failure.js";
 import { msOf, timeText } from "../shown.js";
 import { otherAuthors } from "./authors.js";
-import { GLOBS } from "./globs.js";
+import { fitted } from "./bounded-text.js";
+import { gitExcludesAt } from "./git.js";
+import { checkExcludes, GLOBS } from "./globs.js";
 import { ITEMS_MAX, Job } from "./job.js";
 import { type AgentContext, defaulted, OFFSET, optional, TEXT, tool } from "./tool.js";
 
@@ -42,8 +45,10 @@ export const snapshot = tool({
     hours: defaulted(z.int().min(1).max(HOURS_MAX), HOURS).describe("How long the snapshot is kept"),
     exclude: GLOBS.describe("Globs of what is no part of it. One without / matches at any depth: node_modules"),
   }),
-  async run({ client, labels, signal, now }, { path: typed, name, hours, exclude }) {
+  async run(context, { path: typed, name, hours, exclude }) {
+    const { client, labels, signal, now } = context;
     const path = volumePath(typed);
+    await checkExcludes(context, path, exclude);
     const prefix = `agent:${labels.agent?.replace(/[^\w.+-]/g, "_").slice(0, 60)}:`;
     const own = (await client.snapshots.list("", { signal })).filter(
       ({ name, expireTime }) => name.startsWith(prefix) && (!expireTime || msOf(expireTime) > now().getTime()),
@@ -78,8 +83,10 @@ export const snapshots = tool({
   }),
   async run({ client, signal }, { path, offset }) {
     const all = (await client.snapshots.list(volumePath(path), { signal })).reverse();
-    const end = offset + LISTED_MAX;
-    return { snapshots: all.slice(offset, end).map(factsOf), nextOffset: end < all.length ? end : undefined };
+    return fitted(LISTED_MAX, (count) => {
+      const end = offset + count;
+      return { snapshots: all.slice(offset, end).map(factsOf), nextOffset: end < all.length ? end : undefined };
+    });
   },
 });
 
@@ -108,7 +115,7 @@ function factsOf(snapshot: Snapshot) {
 export const restore = tool({
   description:
     "Return a tree to a snapshot: changed and deleted files come back, and new ones are deleted. It is refused if " +
-    "that would take back a change of somebody else. Check `complete` in the answer.",
+    "that would take back a change of somebody else. A .git stays as it is, unless path names it. Check `complete` in the answer.",
   input: z.strictObject({
     snapshot: TEXT.min(1).describe("The full name, from snapshot or snapshots"),
     path: optional(TEXT).describe("A directory or a file in the snapshot. Default: all of it"),
@@ -119,10 +126,12 @@ export const restore = tool({
     ),
     dryRun: defaulted(z.boolean(), false).describe("List what would happen, and change nothing"),
   }),
-  async run(context, { snapshot: name, path: typed, exclude, alsoChangesOf = [], dryRun }) {
+  async run(context, { snapshot: name, path: typed, exclude: named = [], alsoChangesOf = [], dryRun }) {
     const { client, signal } = context;
     const snapshot = await client.snapshots.get(name, { signal });
     const path = typed === undefined ? snapshot.path : volumePath(typed);
+    await checkExcludes(context, path, named);
+    const exclude = [...named, ...gitExcludesAt(path)];
     const labels = { ...context.labels, [RESTORE_LABEL]: randomUUID() };
     const options = { asOf: { snapshot: name }, tree: true, deleteExtra: true, exclude, labels, signal };
     const plan = await Job.plan(context, await client.startRestore(path, { ...options, dryRun: true }));

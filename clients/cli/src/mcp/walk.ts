@@ -3,6 +3,7 @@ import { type FileInfo, FileOpsService, FileType, isReason, type LeftOutEntry } 
 import { baseName, type CommandContext } from "../command-context.js";
 import { CliError } from "../failure.js";
 import { leftOutOf, relativeOfLeftOut } from "../left-out.js";
+import { isInGit, namesGit } from "./git.js";
 
 const PAGE_SIZE = 500;
 /** How long one tool call walks the tree before it returns a cursor. MCP hosts time out a call after about a minute. */
@@ -40,7 +41,7 @@ export const digestOf = (text: string): string => createHash("sha256").update(te
 const orderOf = ({ key }: Position): string => key.replaceAll("/", "\0");
 
 /**
- * Walks a tree for one call of the `glob` or `grep` tool. A large search takes several calls: each can stop at any
+ * Walks a tree for one call of a tool that lists or searches. A large search takes several calls: each can stop at any
  * entry, and returns a cursor from which the next call resumes. The walk also collects the entries that could not be
  * searched.
  */
@@ -66,9 +67,13 @@ export class Walk {
     this.from = { pageToken, key, ...(inside && { inside }) };
   }
 
-  /** Yields the steps of the walk at and below `path`, one page of the listing at a time. */
-  async *pages(path: string, recursive: boolean): AsyncGenerator<Stop[]> {
+  /**
+   * Yields the steps of the walk at and below `path`, one page of the listing at a time. It enters a `.git` only if
+   * `path` or the caller's `pattern` names one.
+   */
+  async *pages(path: string, recursive: boolean, pattern = ""): AsyncGenerator<Stop[]> {
     const { client, volume, signal } = this.context;
+    const entersGit = namesGit(path) || namesGit(pattern);
     let { pageToken } = this.from;
     do {
       const request = { volume, path, recursive, pageSize: PAGE_SIZE, pageToken };
@@ -79,7 +84,7 @@ export class Walk {
         ...page.files.map((file) => this.stopAtFile(file, pageToken)),
         ...page.leftOut.map((entry) => this.stopAtLeftOut(entry, pageToken)),
       ]
-        .filter(({ position }) => orderOf(position) >= orderOf(this.from))
+        .filter(({ position }) => orderOf(position) >= orderOf(this.from) && (entersGit || !isInGit(position.key)))
         .sort((one, other) => (orderOf(one.position) < orderOf(other.position) ? -1 : 1));
       pageToken = page.nextPageToken;
       yield pageToken ? [...stops, { position: { ...this.from, pageToken }, relative: "" }] : stops;
