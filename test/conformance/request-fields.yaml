@@ -73,7 +73,7 @@ exceptions:
     fields: [StatFileRequest.resolve, PathQuery]
   - why: These clients have no function for the two questions. Programs ask them through the generated stubs.
     clients: [go, python, java, rust]
-    fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
+    fields: [ListDeletedRequest.summarize, ListDeletedRequest.within, ListCaptureSchedulesRequest.coverage_path]
   - why: Only the console asks for a verdict without a comparison. Programs get theirs from `status`.
     fields: [ListCaptureSchedulesRequest.include_verdict, ListCaptureSchedulesRequest.comparison_tokens]
   - why: The steps of a small transaction take bytes in these clients, so they have no source with a mode.

@@ -84,10 +84,11 @@ export class History {
 
   /**
    * Finds out how to restore a deleted path. If the answer has `file`, use `undelete`. Otherwise the path was a
-   * directory: restore it as of `restoreTime`.
+   * directory: restore it as of `restoreTime`. With `within`, the directory may exist, and the answer is about the
+   * newest deletion in it.
    */
-  async deletion(path: string, options: CallOptions = {}): Promise<v1.DeletionSummary> {
-    const request = { volume: this.#parts.volume(options), path, summarize: true };
+  async deletion(path: string, options: CallOptions & { readonly within?: boolean } = {}): Promise<v1.DeletionSummary> {
+    const request = { volume: this.#parts.volume(options), path, summarize: true, within: options.within };
     const deadlineMs = options.deadlineMs ?? SUMMARY_DEADLINE_MS;
     const { summary } = await this.#parts.call(methods().listDeleted, request, { ...options, deadlineMs });
     return present(summary);

@@ -37,7 +37,7 @@ export const listDeleted =
       return create(DeletedEntrySchema, { path, type, last: shown(gone.last), deletion: shown(gone.deletion) });
     };
     if (request.summarize) {
-      if (tree === "" || (await past.files.peekAnyway(tree)))
+      if (tree === "" || (!request.within && (await past.files.peekAnyway(tree))))
         refuse("path", "exists, so it has no deletion to take back");
       const captured = (await history.captures()).filter(({ path }) => context.rights.mayReadAll(path));
       const found = await summaryOf(tree, deleted.scan(true, undefined, true), captured);

@@ -12,6 +12,7 @@ const RESTORE_HELP = `
 Examples:
   safefile restore notes.txt               # a deleted file or directory
   safefile restore notes.txt --revision 3  # an earlier revision
+  safefile restore team --overwrite never  # what was deleted last in a directory that exists
   safefile restore team --as-of 10:30 --dry-run
   safefile restore team --snapshot nightly --delete-extra --keep-times
   safefile restore team --snapshot nightly --make-room --save-to /mnt/spare/rescue
@@ -31,7 +32,10 @@ export function addRestores(program: Command, { connected, around }: Invocation)
         .conflicts(["asOf", "asOfOperation", "snapshot", "tree"]),
     )
     .option("--tree", "not needed, except that with --to it copies the files of a deployed path, and not its link")
-    .option("--to <path>", "restore to this path and leave the original one alone")
+    .option(
+      "--to <path>",
+      "restore to this path and leave the original one alone; a file goes into a path that ends in /",
+    )
     .addOption(include())
     .addOption(exclude())
     .addOption(excludeFrom())

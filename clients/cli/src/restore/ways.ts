@@ -1,13 +1,16 @@
 /** Dispatches `restore` to a rollback, an undelete or a restore job, depending on the options and the path's state. */
+
 import { type DeletedEntry, type DeletionSummary, FileType, isReason } from "@safefile/client";
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
 import { isWithin } from "#services/model/paths/path.js";
 import { openAlarms } from "../capture/open-alarms.js";
 import { rollback } from "../change.js";
-import { type CommandContext, count, filePath, volumePath } from "../command-context.js";
+import { baseName, type CommandContext, count, filePath, volumePath } from "../command-context.js";
 import { asOfFrom } from "../commands/point.js";
 import { CliError, EXIT } from "../failure.js";
+import { isLastingRefusal } from "../lasting-refusal.js";
 import { shownName } from "../names.js";
+import { noteLinksIn } from "../outward-links.js";
 import type { RevisionName } from "../revision-name.js";
 import { undelete } from "../revisions.js";
 import { msOf } from "../shown.js";
@@ -17,6 +20,26 @@ type Flags = RestoreFlags & { readonly revision?: RevisionName };
 
 /** `restore PATH` */
 export async function restore(context: CommandContext, typed: string, flags: Flags): Promise<void> {
+  const isInto = flags.to?.endsWith("/") && (await isOneFile(context, volumePath(typed), flags));
+  await dispatch(context, typed, isInto ? { ...flags, to: flags.to + baseName(volumePath(typed)) } : flags);
+  if (flags.to !== undefined && !isInto && flags.watch && !flags.dryRun)
+    await noteLinksIn(context, volumePath(flags.to));
+}
+
+/** Whether the restore is of a file or link. If the service cannot tell, the restore itself says why. */
+async function isOneFile({ client, signal, timeoutMs }: CommandContext, path: string, flags: Flags): Promise<boolean> {
+  if (flags.revision || flags.tree) return !flags.tree;
+  const asOf = asOfFrom(flags);
+  try {
+    if (asOf) return (await client.history.stat(path, asOf, { signal })).type !== FileType.DIRECTORY;
+    return (await client.history.deletion(path, { signal, deadlineMs: timeoutMs })).file !== undefined;
+  } catch (error) {
+    if (!isLastingRefusal(error)) throw error;
+    return false;
+  }
+}
+
+async function dispatch(context: CommandContext, typed: string, flags: Flags): Promise<void> {
   const { client, output, signal } = context;
   if (flags.saveTo !== undefined && !flags.makeRoom)
     throw new CliError("--save-to goes only with --make-room. Nothing was done.", EXIT.usage);
@@ -28,7 +51,10 @@ export async function restore(context: CommandContext, typed: string, flags: Fla
   const live = await client.stat(path, { signal }).catch((error: unknown) => {
     if (!isReason(error, "PATH_NOT_FOUND")) throw error;
   });
-  const deletion = () => client.history.deletion(path, { signal, deadlineMs: context.timeoutMs });
+  const deletion = (within = false) => client.history.deletion(path, { within, signal, deadlineMs: context.timeoutMs });
+  const mayFill = live?.type === FileType.DIRECTORY && path !== "" && flags.to === undefined;
+  if (mayFill && flags.overwrite === "never")
+    return await restoreDirectory(context, path, await deletion(true), flags, true);
   if (live && releaseOf(path, live.linkTarget)) {
     // The link exists, but its release may be deleted. If it is not, the service refuses the question.
     const gone = await deletion().catch((error: unknown) => {
@@ -40,6 +66,8 @@ export async function restore(context: CommandContext, typed: string, flags: Fla
     const details = [`${output.proposal`log ${path}`} lists its changes.`];
     const isDirectory = live.type === FileType.DIRECTORY;
     if (isDirectory) details.push(`${output.proposal`ls ${path} --deleted`} lists what is gone from it.`);
+    if (mayFill)
+      details.push(`${output.proposal`restore ${path} --overwrite never`} brings back what was deleted in it last.`);
     if (releaseOf(path, live.linkTarget))
       details.push(`${output.proposal`releases ${path} --back`} switches to the release before.`);
     const [open] = (await openAlarms(context, path)).filter((each) => isWithin(path, each.path)).reverse();
@@ -71,12 +99,17 @@ async function restoreDirectory(
   path: string,
   gone: DeletionSummary,
   flags: Flags,
+  exists = false,
 ): Promise<void> {
   const { output } = context;
   if (gone.goodSnapshot && mayRescue(flags))
     return await rescue(context, path, gone.goodSnapshot, { ...flags, tree: true });
   const pointMs = msOf(gone.restoreTime!);
-  output.note(`${shownName(path)} was a directory. It comes back as it was before its deletion.`);
+  output.note(
+    exists
+      ? `${shownName(path)} exists. What was deleted in it last comes back, and all else stays.`
+      : `${shownName(path)} was a directory. It comes back as it was before its deletion.`,
+  );
   const failure = await restoreAt(context, path, { ...flags, asOf: new Date(pointMs), tree: true }).catch(
     (error: unknown) => {
       // Return a "not found" or "partial" error instead of throwing it. Successive captures may each have recorded a
