@@ -77,7 +77,7 @@ exceptions:
     fields: [StatFileRequest.resolve, PathQuery]
   - why: These clients have no function for the two questions. Programs ask them through the generated stubs.
     clients: [go, python, java, rust]
-    fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
+    fields: [ListDeletedRequest.summarize, ListDeletedRequest.within, ListCaptureSchedulesRequest.coverage_path]
   - why: Only the console and the mount list the states of captures. Programs list the jobs.
     clients: [typescript, python]
     fields: [ListSnapshotsRequest.only_captures, ListSnapshotsRequest.capture_time]

@@ -1,5 +1,6 @@
 /** The MCP tools that create, list and restore snapshots. */
 
+import { fits } from "./bounded-text.js";
 import { randomUUID } from "node:crypto";
 import { isReason, type Snapshot, SnapshotService } from "@safefile/client";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
@@ -9,7 +10,8 @@ import { pair } from "../commands/options.js";
 import { CliError } from "../failure.js";
 import { msOf, timeText } from "../shown.js";
 import { otherAuthors } from "./authors.js";
-import { GLOBS } from "./globs.js";
+import { gitExcludesAt } from "./git.js";
+import { checkExcludes, GLOBS } from "./globs.js";
 import { ITEMS_MAX, Job } from "./job.js";
 import { type AgentContext, CURSOR, defaulted, optional, TEXT, tool } from "./tool.js";
 
@@ -42,8 +44,10 @@ export const snapshot = tool({
     hours: defaulted(z.int().min(1).max(HOURS_MAX), HOURS).describe("How long the snapshot is kept"),
     exclude: GLOBS.describe("Globs of what is no part of it. One without / matches at any depth: node_modules"),
   }),
-  async run({ client, labels, signal, now }, { path: typed, name, hours, exclude }) {
+  async run(context, { path: typed, name, hours, exclude }) {
+    const { client, labels, signal, now } = context;
     const path = volumePath(typed);
+    await checkExcludes(context, path, exclude);
     const prefix = `agent:${labels.agent?.replace(/[^\w.+-]/g, "_").slice(0, 60)}:`;
     const own = (await client.snapshots.list("", { namePrefix: prefix, signal })).filter(
       ({ expireTime }) => !expireTime || msOf(expireTime) > now().getTime(),
@@ -80,13 +84,17 @@ export const snapshots = tool({
   }),
   async run({ client, volume, signal }, { path, label, cursor }) {
     const labels = label ? pair(label) : {};
-    const request = { volume, path: volumePath(path), labels, newestFirst: true, pageSize: LISTED_MAX };
-    const page = await client.call(SnapshotService.method.listSnapshots, { ...request, pageToken: cursor }, { signal });
+    const request = { volume, path: volumePath(path), labels, newestFirst: true, pageToken: cursor };
     const listed = (each: Snapshot) => ({
       ...factsOf(each),
       ...(Object.keys(each.labels).length > 0 && { labels: each.labels }),
     });
-    return { snapshots: page.snapshots.map(listed), nextCursor: page.nextPageToken || undefined };
+    // Only the service makes a cursor, so a page that is too large is asked for again.
+    for (let pageSize = LISTED_MAX; ; pageSize = Math.ceil(pageSize / 2)) {
+      const page = await client.call(SnapshotService.method.listSnapshots, { ...request, pageSize }, { signal });
+      const answer = { snapshots: page.snapshots.map(listed), nextCursor: page.nextPageToken || undefined };
+      if (pageSize === 1 || fits(answer)) return answer;
+    }
   },
 });
 
@@ -115,7 +123,7 @@ function factsOf(snapshot: Snapshot) {
 export const restore = tool({
   description:
     "Return a tree to a snapshot: changed and deleted files come back, and new ones are deleted. It is refused if " +
-    "that would take back a change of somebody else. Check `complete` in the answer.",
+    "that would take back a change of somebody else. A .git stays as it is, unless path names it. Check `complete` in the answer.",
   input: z.strictObject({
     snapshot: TEXT.min(1).describe("The full name, from snapshot or snapshots"),
     path: optional(TEXT).describe("A directory or a file in the snapshot. Default: all of it"),
@@ -126,10 +134,12 @@ export const restore = tool({
     ),
     dryRun: defaulted(z.boolean(), false).describe("List what would happen, and change nothing"),
   }),
-  async run(context, { snapshot: name, path: typed, exclude, alsoChangesOf = [], dryRun }) {
+  async run(context, { snapshot: name, path: typed, exclude: named = [], alsoChangesOf = [], dryRun }) {
     const { client, signal } = context;
     const snapshot = await client.snapshots.get(name, { signal });
     const path = typed === undefined ? snapshot.path : volumePath(typed);
+    await checkExcludes(context, path, named);
+    const exclude = [...named, ...gitExcludesAt(path)];
     const labels = { ...context.labels, [RESTORE_LABEL]: randomUUID() };
     const options = { asOf: { snapshot: name }, tree: true, deleteExtra: true, exclude, labels, signal };
     const plan = await Job.plan(context, await client.startRestore(path, { ...options, dryRun: true }));

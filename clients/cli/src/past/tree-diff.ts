@@ -76,7 +76,7 @@ export async function diffTree(context: CommandContext, typed: string, flags: Tr
     throw new CliError("Say with --from since when to compare: a time, a snapshot or an operation.", EXIT.usage);
   const { patch = false, unified } = flags;
   const contextLines = unified && Math.min(unified, 2 ** 31 - 1);
-  const include = treeIncludes(path, flags);
+  const include = await treeIncludes(context, path, flags);
   const exclude = await treeExcludes(context, path, flags);
   const counts = { problems: 0, unpatched: 0 };
   const reasons = new Reasons();
