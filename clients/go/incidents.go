@@ -19,7 +19,7 @@ func (c *Client) Incidents(
 	})
 }
 
-// CloseIncident closes an alarm, and deletes the snapshots that it has kept.
+// CloseIncident closes an alarm. Its good state then stays for 30 days.
 func (c *Client) CloseIncident(
 	ctx context.Context, incidentID string, options ...CallOption,
 ) (*safefilev1.Incident, error) {

@@ -1,3 +1,4 @@
+import type { AlarmCounts } from "../capture/alarms/alarm-counts.js";
 import type { Alarms } from "../capture/alarms/alarms.js";
 import type { CaptureGuard } from "../capture/alarms/capture-guard.js";
 import type { CaptureJobs } from "../capture/capture-jobs.js";
@@ -88,6 +89,7 @@ export interface ApiDependencies {
   readonly captureJobs: CaptureJobs;
   readonly captureGuard: CaptureGuard;
   readonly alarms: Alarms;
+  readonly alarmCounts: AlarmCounts;
   readonly excludeCheck: ExcludeCheck;
   readonly schedules: ScheduleStore;
   readonly status: Status;

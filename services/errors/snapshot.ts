@@ -39,7 +39,7 @@ export class SnapshotKeptError extends ValidationError {
     super(
       "ARGUMENT_INVALID",
       "FAILED_PRECONDITION",
-      `The snapshot ${name} has the good state of an open alarm. Nothing was deleted; \`safefile close-incident ${incident}\` ends the alarm and deletes it.`,
+      `The snapshot ${name} has the good state of an open alarm. Nothing was deleted; \`safefile close-incident ${incident}\` ends the alarm. The snapshot then expires after 30 days, and can be deleted sooner.`,
       { metadata: { field: "name", snapshot: name, incident_id: incident } },
     );
   }

@@ -3,7 +3,7 @@ import type { Current } from "../history/manifest/manifests.js";
 import { SCHEDULES } from "../jobs/schedule-files.js";
 import { capturedUntil } from "../model/captured-state.js";
 import { isIncarnationId } from "../model/operation.js";
-import { openAlarmsIn, type Snapshot } from "../model/snapshot.js";
+import { type Snapshot, unsettledAlarmsIn } from "../model/snapshot.js";
 import { SUSPECTS_NAME } from "../monitoring/incidents/suspects.js";
 import { beatMs } from "../storage/journal/members.js";
 import { namesIn } from "../storage/protocol/names.js";
@@ -69,7 +69,7 @@ export class Shipments {
   private async alarmsIn(snapshots: readonly Snapshot[]): Promise<MirrorState["alarms"]> {
     const files = new LossFiles(this.parts.volume);
     const alarms = [];
-    for (const { incident } of openAlarmsIn(snapshots)) {
+    for (const { incident } of unsettledAlarmsIn(snapshots)) {
       const stored = await files.read<object>(detailsNameOf(incident));
       if (stored) alarms.push({ incident, details: stored.header });
     }

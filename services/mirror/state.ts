@@ -46,11 +46,11 @@ export interface MirrorState extends StateName {
    */
   readonly schedules: readonly { readonly place: string; readonly text: string }[];
   /**
-   * The files that list suspect snapshots, which may contain damaged data. Such a snapshot was taken while an alarm
-   * about mass deletion or damage was open, and the lists outlive the alarm.
+   * The files that list suspect snapshots, which hold a content that an alarm counts as ruined. The lists outlive
+   * the alarm.
    */
   readonly suspects?: MirrorState["schedules"] | undefined;
-  /** The details of the open alarms, such as the tree to restore. A stored state may lack them. */
+  /** The details of the unsettled alarms, such as the tree to restore. A stored state may lack them. */
   readonly alarms?: readonly { readonly incident: string; readonly details: object }[] | undefined;
   /** The keys of files that were damaged on the volume before they reached the mirror. */
   readonly lost: readonly string[];

@@ -13,4 +13,8 @@ export interface AlarmScope {
   readonly kinds: readonly LossKind[];
   /** The suffix that ruined copies have got, such as `.locked`. Empty if there is none. */
   readonly suffix: string;
+  /** Whether it has counted ruined copies, with or without a common suffix. A stored job may lack this and the next. */
+  readonly hasCopies?: boolean;
+  /** Whether it counts any content as ruined. An alarm about deletions and edits does not. */
+  readonly isRuinous?: boolean;
 }

@@ -63,6 +63,8 @@ export interface AlarmFinding extends Losses {
   readonly isGone: boolean;
   readonly captureId: string;
   readonly timeMs: number;
+  /** Whether contents were ruined, and not only deleted or edited. A stored finding may lack it. */
+  readonly isRuinous?: boolean | undefined;
 }
 
 export type Role =
@@ -77,8 +79,25 @@ export type Role =
    * one that has `finding` is the one to restore.
    */
   | { readonly is: "good state"; readonly incident: string; readonly finding?: AlarmFinding | undefined }
-  /** The good state of an alarm that is closed. `alarmMs` is the time of its finding. */
-  | { readonly is: "former good state"; readonly incident: string; readonly alarmMs: number };
+  | FormerGoodState;
+
+/** The role of the good state of an alarm that is closed. */
+export interface FormerGoodState {
+  readonly is: "former good state";
+  readonly incident: string;
+  /** The time of the finding, which a stored role may lack. */
+  readonly alarmMs: number;
+  readonly finding?: AlarmFinding | undefined;
+  /**
+   *     unsettled   damaged files remain, or are not counted yet. The alarm still judges snapshots and restores
+   *     mended      a count has found none, at `settledMs`
+   *     accepted    a count has found no more than `filesAccepted`
+   *     returned    the lost files came back, which has ended the alarm
+   */
+  readonly outcome?: "unsettled" | "mended" | "accepted" | "returned" | undefined;
+  readonly filesAccepted?: number | undefined;
+  readonly settledMs?: number | undefined;
+}
 
 export interface OpenAlarm {
   readonly good: Snapshot;
@@ -90,6 +109,14 @@ export const openAlarmsIn = (snapshots: readonly Snapshot[]): OpenAlarm[] =>
   snapshots.flatMap((good) => {
     const { role } = good;
     return role?.is === "good state" && role.finding ? { good, incident: role.incident, finding: role.finding } : [];
+  });
+
+/** The open alarms, and the closed ones whose remaining files nobody has mended or accepted. */
+export const unsettledAlarmsIn = (snapshots: readonly Snapshot[]): OpenAlarm[] =>
+  snapshots.flatMap((good) => {
+    const { role } = good;
+    const isUnsettled = role?.is === "good state" || (role?.is === "former good state" && role.outcome === "unsettled");
+    return isUnsettled && role.finding ? { good, incident: role.incident, finding: role.finding } : [];
   });
 
 /** The command that takes back the damage of an alarm, given its good state. */

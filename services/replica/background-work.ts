@@ -82,6 +82,7 @@ export class BackgroundWork {
       "the takeover of tree jobs": () => treeJobs.poll(),
       "the schedules of captures": () => capturing.dueCaptures.poll(),
       "the incidents of alarms": () => capturing.alarms.poll(),
+      "the takeover of counts": (signal) => capturing.alarmCounts.poll(signal),
       "the guard of the store": () => components.guard.check(),
       "the search for foreign names": (signal) => components.guard.searchForeign(signal),
       "the search for lost schedules": () => capturing.lostSchedules.check(),

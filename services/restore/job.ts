@@ -36,7 +36,7 @@ export interface Remarks {
   /** A few examples of the files that `filesExtra` counts. */
   extraPaths?: readonly string[] | undefined;
   pointNote?: string | undefined;
-  /** The id of an open alarm whose damage the point has. */
+  /** The id of an alarm that counts a content which the job writes as ruined. */
   alarm?: string | undefined;
   /** Nothing was selected, and the history has lost records, which may have been those of the point. */
   hasLostRecords?: boolean | undefined;
@@ -148,7 +148,7 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
   if (status.progress.alarm) {
     const rest = filesLeft > 0 ? ` The job also names ${files(filesLeft)} that it leaves alone.` : "";
     const advice = "To go back to before that damage, run the command that `safefile incidents` gives for the alarm.";
-    const sentence = `The point has the damage of the open alarm ${status.progress.alarm}. ${advice}${rest}`;
+    const sentence = `Some of these contents have the damage of the alarm ${status.progress.alarm}. ${advice}${rest}`;
     return { cause: "inside_damage", sentence };
   }
   if (filesLeft > 0) {

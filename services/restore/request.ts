@@ -38,7 +38,7 @@ export interface RestoreRequest {
   readonly snapshot?: Snapshot;
   /** Makes the job a rescue, which takes back the damage of the alarm whose good state is `snapshot`. */
   readonly rescue?: AlarmScope | undefined;
-  /** The other alarms that are open in the tree. The job says if its point has the damage of one of them. */
+  /** The other alarms of the tree whose damage the point may have. */
   readonly alarms?: readonly AlarmScope[];
   /** Makes the job an undo, which has no use for `asOfMs`. */
   readonly undo?: Cause;

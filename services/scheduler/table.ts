@@ -173,6 +173,7 @@ export const PERIODIC = {
   "the takeover of tree jobs": { does: "resumes those of dead replicas", ...beat },
   "the schedules of captures": { does: "starts those that are due; each number goes to one replica", ...beat },
   "the incidents of alarms": { does: "records those that a kill or a rebuild has left out", ...beat },
+  "the takeover of counts": { does: "repeats each *count of an alarm* that a dead replica has left", ...beat },
   "the guard of the store": {
     does: "closes the store to other users again, and ends the replica if the store is wiped or replaced",
     ...beat,
@@ -248,6 +249,7 @@ const LONG = {
   "large transaction": { does: "changes up to 250,000 paths at once" },
   restore: { does: "runs a restore, an undo or an import" },
   capture: { does: "runs a capture of a caller or of a schedule" },
+  "count of an alarm": { does: "finds the files that are still missing, ruined or in doubt" },
   "tree job": { does: "moves, deletes or copies a tree by a series of large transactions" },
   "transfer of a tree": { does: "receives or sends many files" },
   "survey of a tree": { does: "reads the state of many paths" },

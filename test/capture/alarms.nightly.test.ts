@@ -162,12 +162,12 @@ test("an accident after a calm capture has its own alarm and good state", async 
   const capturedMs: number[] = [];
   const good: string[] = [];
   for (let round = 0; round < 5; round++) {
-    shell("again", `for n in {1..30}; do echo work > ${round}-$n; done`);
+    shell("again", `echo work > kept; for n in {1..30}; do echo work > ${round}-$n; done`);
     const beforeMs = Date.now();
     await capture("again");
     capturedMs.push(beforeMs, Date.now());
     good.push(stateOf("again"));
-    shell("again", `for each in ${round}-* 0-*; do echo damage ${round} > $each; done`);
+    shell("again", `rm ${round}-*`);
     if (round < 4) await capture("again");
     else assert.match(await run(0, "capture", "again"), /ALARM: Other programs .*\n.*`safefile restore again --tree/);
   }
@@ -177,39 +177,40 @@ test("an accident after a calm capture has its own alarm and good state", async 
     [false, true, true, true, true],
   );
   assert.equal((await client.snapshots.list("again")).length, 5);
-  assert.match(replica.logs(), /rewritten 60 of the 60 files in again.*an alarm is open/);
-  await client.snapshots.create("again", "late");
-  assert.match(
-    await run(0, "snapshot", "list", "again"),
-    /^(before-.*the good state, with the files of .*\n){5}late .*may hold the damage of an alarm/,
-  );
+  assert.match(replica.logs(), /deleted 30 and rewritten 0 of the 31 files in again.*an alarm is open/);
+  assert.match(await run(0, "snapshot", "list", "again"), /^(before-.*the good state, with the files of .*\n){5}$/);
   const seenMs = timestampMs(alarms[1]!.alarm!.snapshotTime!);
   assert.ok(capturedMs[2]! <= seenMs && seenMs <= capturedMs[3]!, "the good state has the time of its capture");
   const commandOf = (at: number) => alarms[at]!.alarm!.command.split(" ").slice(1);
-  assert.match(await run(7, ...commandOf(4)), new RegExp(`damage of the open alarm ${alarms[0]!.incidentId}`));
+  assert.match(
+    await run(0, ...commandOf(4)),
+    new RegExp(`the alarm ${alarms[0]!.incidentId} counts as lost were missing`),
+  );
   assert.equal(stateOf("again"), good[4]);
-  assert.match(await run(7, ...commandOf(0)), /took back changes of 120 files that may be work/);
-  assert.equal(shell("again", "cat * | uniq -c").trim(), "150 work");
-  assert.match(await run(0, "close-incident", alarms[0]!.incidentId), /stay and may hold the damage: late\.$/m);
+  await run(0, ...commandOf(0));
+  assert.equal(shell("again", "cat * | uniq -c").trim(), "151 work");
+  await until(async () => (await alarmsOf("again")).length === 0);
+});
+
+test("closing an alarm names its suspect snapshots, as long as they stay", async () => {
+  fill("marks");
+  await capture("marks");
+  encrypt("marks", "1..30");
   const late = ["late", "late2", "late3", "late4", "late5", "late6", "late7"];
-  for (const name of late.slice(1)) await client.snapshots.create("again", name);
-  assert.match(await run(0, "close-incident", alarms[1]!.incidentId), /damage: late, .*late5, and 2 more\.$/m);
-  assert.deepEqual(JSON.parse(await run(0, "close-incident", alarms[2]!.incidentId, "--json")).suspectSnapshots, late);
+  for (const name of late) await client.snapshots.create("marks", name);
+  assert.match(await run(0, "snapshot", "list", "marks"), /\nlate .*may hold the damage of an alarm/);
+  const [{ incidentId, alarm } = assert.fail()] = await alarmsOf("marks");
+  assert.match(await run(0, "close-incident", incidentId, "--accept"), /damage: late, .*late5, and 2 more\.$/m);
+  await client.snapshots.delete(alarm!.snapshot);
   const env = { SAFEFILE_ADDRESS: replica.address };
-  const repeated = await runHere(["close-incident", alarms[1]!.incidentId, "--json"], env);
-  assert.equal(repeated.code, 0);
-  assert.deepEqual(JSON.parse(repeated.stdout).suspectSnapshots, late);
+  const repeated = await runHere(["close-incident", incidentId, "--json"], env);
+  assert.deepEqual([repeated.code, JSON.parse(repeated.stdout).suspectSnapshots], [0, late]);
   for (const name of late) await client.snapshots.delete(name);
-  assert.doesNotMatch(await run(0, "close-incident", alarms[3]!.incidentId), /hold the damage/);
-  await run(0, "close-incident", alarms[4]!.incidentId);
-  for (const { alarm } of alarms) await client.snapshots.delete(alarm!.snapshot);
-  // A close removes the marks whose snapshots are all deleted.
-  await client.closeIncident(alarms[4]!.incidentId);
-  const unmarked = await runHere(["close-incident", alarms[1]!.incidentId, "--json"], env);
+  const unmarked = await runHere(["close-incident", incidentId, "--json"], env);
   assert.equal(JSON.parse(unmarked.stdout).suspectSnapshots, undefined, "an earlier version may have closed it");
   const { note } = JSON.parse(unmarked.stderr).doubt;
-  assert.ok(note.includes(`after ${new Date(seenMs).toISOString()} may hold the damage`), note);
-  assert.deepEqual(await namesOf("again"), []);
+  assert.ok(note.includes(`after ${new Date(timestampMs(alarm!.snapshotTime!)).toISOString()} may hold`), note);
+  assert.deepEqual(await namesOf("marks"), []);
 });
 
 test("an open alarm informs each restore, and its good state outlasts its close", async () => {
@@ -224,7 +225,7 @@ test("an open alarm informs each restore, and its good state outlasts its close"
   shell(tree, "rm -r 1 sub");
   await capture(tree);
   const [{ alarm, incidentId } = assert.fail()] = await alarmsOf(tree);
-  const named = new RegExp(`damage of the open alarm ${incidentId}`);
+  const named = new RegExp(`damage of the alarm ${incidentId}`);
 
   assert.match(await run(0, "restore", `${tree}/1`), /revision 1, the last one before the damage/);
   for (const path of ["2", "sub"]) assert.match(await run(0, "restore", `${tree}/${path}`), /before any damage/);

@@ -8,10 +8,13 @@ import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 
 /** Starts a replica on an empty volume, with a client and the command for it. */
-export async function served(t: Parameters<typeof Cleanup.of>[0]) {
+export async function served(
+  t: Parameters<typeof Cleanup.of>[0],
+  config: Parameters<typeof startReplica>[0]["config"] = {},
+) {
   const cleanup = Cleanup.of(t);
   const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
-  const replica = await startReplica({ cleanup, volume, redis: [redis.url] });
+  const replica = await startReplica({ cleanup, volume, redis: [redis.url], config });
   const { address } = replica;
   const client = cleanup.closing(new SafefileClient({ address }));
   const run = (...args: string[]) => safefile(args, { address });

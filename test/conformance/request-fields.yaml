@@ -69,6 +69,11 @@ exceptions:
   - why: A person starts a rescue, in the command or the console. Programs set it through the generated stubs.
     clients: [go, python, java, rust]
     fields: [StartRestoreRequest.rescue]
+  - why: A person counts and accepts the files of an alarm. Programs set these through the generated stubs.
+    fields: [CloseIncidentRequest.dry_run, CloseIncidentRequest.accept_files]
+  - why: Only the command and the console wait for the count of an alarm.
+    clients: [typescript, python, java, rust]
+    fields: [ListIncidentsRequest.alarm_id]
   - why: The service resolves a deployed path in each call. Only the command asks beforehand, to print the release.
     fields: [StatFileRequest.resolve, PathQuery]
   - why: These clients have no function for the two questions. Programs ask them through the generated stubs.

@@ -62,7 +62,9 @@ function eventLine({ event, eventTime, severity, message }: WatchEventsResponse)
 function incidentLines(output: CommandContext["output"], incident: Incident): string[] {
   if (!incident.alarm) return [incidentLine(incident, incident.message)];
   const [finding = "", ...commands] = alarmLines(output, incident);
-  return [incidentLine(incident, finding), ...(incident.resolveTime ? [] : commands)];
+  const rest = `  damaged files remain, which ${output.proposal`close-incident ${incident.incidentId} --dry-run`} names`;
+  const advice = incident.alarm.unsettled ? [...commands.slice(0, 1), rest] : incident.resolveTime ? [] : commands;
+  return [incidentLine(incident, finding), ...advice];
 }
 
 /** Three lines: what an alarm has found, the restore command, and the command that closes the alarm. */

@@ -226,6 +226,7 @@ export function itemDocument(item: RestoreItem) {
     sourceRevision: Number(item.sourceRevision),
     sizeBytes: Number(item.sizeBytes),
     ...(item.replaces && { replaces: true }),
+    ...(item.mayBeWork && { mayBeWork: true }),
     ...permissionsDocument(item),
     ...unsteadyDocument(item),
     ...(item.note === "" ? {} : { note: item.note }),
@@ -269,6 +270,7 @@ export function incidentDocument(incident: Incident) {
         })),
         restorePath: alarm.restorePath || incident.path,
         laterSnapshot: alarm.laterSnapshot,
+        ...(alarm.unsettled && { unsettled: true }),
       },
     }),
   };

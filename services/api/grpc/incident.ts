@@ -4,7 +4,7 @@ import * as v1 from "#gen/common_pb.js";
 import { restoreCommandOf } from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 
-export function toIncident(volume: string, incident: Incident): v1.Incident {
+export function toIncident(volume: string, incident: Incident, unsettled = false): v1.Incident {
   const { resolveTimeMs, outcome, alarm } = incident;
   return create(v1.IncidentSchema, {
     incidentId: incident.id,
@@ -37,6 +37,7 @@ export function toIncident(volume: string, incident: Incident): v1.Incident {
       })),
       restorePath: alarm.restorePath ?? "",
       laterSnapshot: alarm.laterSnapshot ?? "",
+      unsettled,
     },
   });
 }

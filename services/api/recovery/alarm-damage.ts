@@ -1,4 +1,4 @@
-/** What the open alarms mean for the calls that bring back one revision or a deleted path. */
+/** What the unsettled alarms mean for the calls that bring back one revision or a deleted path. */
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { MutationResult } from "#gen/common_pb.js";
 import type { DeletedEntry } from "#gen/history_service_pb.js";
@@ -14,11 +14,13 @@ import type { CallContext } from "../grpc/call.js";
 export interface AlarmDamage {
   readonly incident: string;
   readonly revision: number;
+  /** False if its change may be work, although the alarm has counted it. */
+  readonly isRuined: boolean;
   /** The last sound revision of the file, if it is older than the damaged one. */
   readonly sound: RevisionInfo | undefined;
 }
 
-/** Undefined unless that revision has the damage of an open alarm. */
+/** Undefined unless that revision is one of the losses of an alarm. */
 export async function damageIn(
   { alarms, past }: Pick<ApiDependencies, "alarms" | "past">,
   path: FilePath,
@@ -27,9 +29,9 @@ export async function damageIn(
   for (const alarm of await alarms.scopesAt(path)) {
     if (!isWithin(path, alarm.good.path)) continue;
     const fate = await FileFate.of(past, alarm, path).catch(ignoreUnknown);
-    if (!fate?.hasDamageIn(revision)) continue;
+    if (!fate || !(fate.hasDamageIn(revision) || fate.ruined.has(revision))) continue;
     const sound = fate.sound && fate.sound.revision < revision ? fate.sound : undefined;
-    return { incident: alarm.incident, revision, sound };
+    return { incident: alarm.incident, revision, sound, isRuined: fate.ruined.has(revision) };
   }
   return undefined;
 }
@@ -37,10 +39,10 @@ export async function damageIn(
 /** Marks the result of a change that has brought back a damaged revision. */
 export function withDamage(result: MutationResult, damage: AlarmDamage | undefined): MutationResult {
   if (!damage) return result;
-  const { incident, revision, sound } = damage;
+  const { incident, revision, sound, isRuined } = damage;
   const advice = sound ? ` Revision ${sound.revision} is the last one before the damage.` : "";
-  const warning = `Revision ${revision} has the damage of the open alarm ${incident}.${advice}`;
-  return { ...result, alarmId: incident, warnings: [...result.warnings, warning] };
+  const warning = `Revision ${revision} ${isRuined ? "has" : "may have"} the damage of the alarm ${incident}.${advice}`;
+  return { ...result, alarmId: isRuined ? incident : "", warnings: [...result.warnings, warning] };
 }
 
 /** The fields of a `DeletionSummary` that lead to the state before the damage, if the last state has some. */
@@ -58,6 +60,6 @@ export async function wayBeforeDamage(
   if (!restoreTime || alarms.length === 0 || !rights.mayReadAll(path)) return {};
   const asked = { timeMs: timestampMs(restoreTime), askedMs: Date.now() };
   const point = await withCaptures(asked, path, await on.history.captures());
-  const alarm = await alarmAt(on.past, alarms, signal, { path, tree: true, include: [], exclude: [] }, point);
-  return { goodSnapshot: alarm?.good.name ?? "" };
+  const found = await alarmAt(on.past, alarms, signal, { path, tree: true, include: [], exclude: [] }, point);
+  return { goodSnapshot: found?.alarm.good.name ?? "" };
 }

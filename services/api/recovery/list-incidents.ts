@@ -1,4 +1,5 @@
 import { IncidentSchema } from "#gen/common_pb.js";
+import { unsettledAlarmsIn } from "../../model/snapshot.js";
 import { type Incident, isOfOnePath, withoutMore } from "../../monitoring/incidents/incident.js";
 import { order } from "../../monitoring/incidents/ledger.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -7,13 +8,15 @@ import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
 import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
+import { remainsOf } from "./alarm-remains.js";
 
 /** Form of a page token: the filter, then time and id of the last incident of the page. */
 const PAGE = /^[01] \d{16}\.[0-9A-Z]{26}$/;
 
 export const listIncidents =
-  ({ volumeName, incidents, reports }: ApiDependencies): Handler<"listIncidents"> =>
+  (on: ApiDependencies): Handler<"listIncidents"> =>
   async (request, { rights, signal }) => {
+    const { volumeName, incidents, reports, alarms, history } = on;
     checkVolume(request.volume, volumeName);
     const size = checkPageSize(request.pageSize);
     const filter = request.unresolvedOnly ? "1" : "0";
@@ -25,7 +28,16 @@ export const listIncidents =
     // callers that may read that whole tree.
     const maySee = (incident: Incident): boolean =>
       incident.alarm ? rights.mayReadAll(incident.path) : isOfOnePath(incident) && rights.mayRead(incident.path);
+    if (request.alarmId !== "") {
+      const incident = await alarms.incidentOf(request.alarmId);
+      if (!incident?.alarm || !(isAdministrator || maySee(incident))) return {};
+      const remains = await remainsOf(on, incident.id, rights);
+      return { incidents: [toIncident(volumeName, incident, remains?.isUnsettled)], remains: remains?.message };
+    }
     const recorded = await incidents.all();
+    // Incidents must be listed even if the manifest cannot be read, so this uses the cached one.
+    const closed = unsettledAlarmsIn(history.manifests.known.manifest.snapshots ?? []);
+    const unsettled = new Set(closed.flatMap(({ good, incident }) => (good.role?.is === "good state" ? [] : incident)));
     // A death is recorded as over, since no replica knows then whether another will follow. It is open until one has.
     const missing = isAdministrator
       ? await reports.missingReplicas(
@@ -49,7 +61,9 @@ export const listIncidents =
       IncidentSchema,
       all
         .slice(0, size)
-        .map(({ incident }) => toIncident(volumeName, isAdministrator ? incident : withoutMore(incident))),
+        .map(({ incident }) =>
+          toIncident(volumeName, isAdministrator ? incident : withoutMore(incident), unsettled.has(incident.id)),
+        ),
     );
     const last = all[messages.length - 1];
     return {

@@ -108,6 +108,7 @@ export const toItem = (item: RestoreItem, rights: Rights): v1.RestoreItem =>
     type: TYPES[item.type],
     note: item.note ?? "",
     unsteady: item.action === "RESTORED" && item.isUnsteady === true,
+    mayBeWork: item.action === "RESTORED" && item.mayLoseWork === true,
     narrowed: item.isNarrowed ?? false,
     opened: item.action === "RESTORED" && item.type === "directory" && item.isOpened === true,
     ...(item.error ? { error: toShownError(item.error, rights) } : {}),

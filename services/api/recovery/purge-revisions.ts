@@ -52,6 +52,12 @@ export const purgeRevisions =
       failures.push(`Jobs may still name the purged paths, because their search failed with ${reason}. Purge again.`);
       return { edited: 0, kept: [] };
     });
+    if (!dryRun)
+      await on.alarmCounts.afterPurge(path).catch((error: unknown) => {
+        failures.push(
+          `Alarms may still count the purged paths, because their check failed with ${storedError(error).reason}.`,
+        );
+      });
     const { edited } = purged;
     if (purged.removed.revisions + purged.removed.paths + edited.length + jobs.edited === 0) audit?.changesNothing();
     const { runs, isTruncated } = purged.removed.list();
@@ -90,7 +96,7 @@ export const purgeRevisions =
         ...(left.some(({ reason }) => reason === RemainingReason.SNAPSHOT) && !permitEdit ? [IN_SNAPSHOTS] : []),
         ...edited.flatMap(({ name, role }) =>
           role?.is === "good state"
-            ? `${name} is the good state of an open alarm. Its rescue leaves out the path.`
+            ? `${name} is the good state of an open alarm. Its rescue leaves out the path, and the alarm ends if it has no other losses.`
             : [],
         ),
         ...(hidden > 0 ? ["Revisions remain at paths that you may not read."] : []),

@@ -7,6 +7,7 @@ import {
 } from "#gen/recovery_service_pb.js";
 import { ArgumentInvalidError } from "../../errors/index.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
+import type { FormerGoodState } from "../../model/snapshot.js";
 import { isPlannedAnew, type Overwrite, type RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
 import { RestoreStateError } from "../../restore/state-error.js";
@@ -124,9 +125,11 @@ async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, cont
   const { hostRoot } = on.excludeCheck;
   warnings.push(...(await on.excludeCheck.warningsOfText(read.path, read.exclude)));
   const rescue = request.rescue ? await readRescue(on, read) : undefined;
-  const open = read.undo ? [] : await on.alarms.scopesAt(read.path);
+  // A point from before the mending has the damage of an alarm that is settled by now.
+  const hasSettled = ({ outcome, settledMs = 0 }: FormerGoodState) => outcome === "mended" && read.asOfMs <= settledMs;
+  const open = read.undo ? [] : await on.alarms.scopesAt(read.path, { hasSettled });
   const alarms = open.filter(({ good }) => good.id !== snapshot?.id);
-  if (snapshot && (await suspectsFor(on, context.rights))(snapshot))
+  if (snapshot && (await suspectsFor(on, context.rights, [snapshot]))(snapshot))
     warnings.push(`The snapshot ${snapshot.name} may hold the damage of an alarm.`);
   // `missingRelease` makes the job report that the snapshot has only the symlink, and not the release behind it. Omit
   // that for a snapshot with the role "good state", which the service keeps of a path where it has detected a loss. If

@@ -53,7 +53,7 @@ export const undeleteFile =
     );
     const result = { ...done, warnings: [...done.warnings, ...closed] };
     if (!sound || !damage) return { result: withDamage(result, damage) };
-    const note = `Revision ${damage.revision} has the damage of the open alarm ${damage.incident}, so this is revision ${sound.revision}, the last one before the damage.`;
+    const note = `Revision ${damage.revision} has the damage of the alarm ${damage.incident}, so this is revision ${sound.revision}, the last one before the damage.`;
     return { result: { ...result, warnings: [...result.warnings, note] } };
   };
 

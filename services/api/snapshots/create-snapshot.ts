@@ -31,7 +31,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     await admitLongLists(dependencies, asked);
     const permit = context.rights.permit(context.caller);
     const shown = async (made: Snapshot) => ({
-      snapshot: toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights)),
+      snapshot: toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights, [made])),
       warnings: [...(await linkWarnings(dependencies, made, context.rights)), ...ofExcludes],
     });
     const earlier = await history.snapshotting.earlier(spec, permit);

@@ -17,13 +17,20 @@ const ROLES = {
 
 type IsSuspect = (snapshot: Snapshot) => boolean;
 
+/** How long a call waits for snapshots to be judged. It is well below the deadline that clients give a call. */
+export const JUDGEMENT_MS_MAX = 5_000;
+
 /**
- * Returns a test for whether a snapshot is *suspect*. The service raises an alarm when other programs delete or rewrite
- * many files of a tree, and a suspect snapshot may already contain that damage. An alarm is ignored if the caller may
- * read nothing in its tree.
+ * Returns a test for whether one of `snapshots` is *suspect*: it holds a content that an alarm counts as ruined. An
+ * alarm is ignored if the caller may read nothing in its tree.
  */
-export async function suspectsFor({ alarms }: ApiDependencies, rights: Rights): Promise<IsSuspect> {
-  const ids = new Set((await alarms.suspects()).flatMap((each) => (rights.mayReadIn(each.tree) ? each.snapshots : [])));
+export async function suspectsFor(
+  { alarms }: ApiDependencies,
+  rights: Rights,
+  snapshots: readonly Snapshot[],
+): Promise<IsSuspect> {
+  const lists = await alarms.suspectsAmong(snapshots, JUDGEMENT_MS_MAX);
+  const ids = new Set(lists.flatMap((each) => (rights.mayReadIn(each.tree) ? each.snapshots : [])));
   return ({ id }) => ids.has(id);
 }
 

@@ -22,7 +22,7 @@ export async function listedAt(on: ApiDependencies, path: string, rights: Rights
   );
   const all = await on.history.captures();
   const captured = all.filter((each) => rights.mayReadAll(each.path) && isAsked(each.path));
-  const isSuspect = shown.length > 0 ? await suspectsFor(on, rights) : undefined;
+  const isSuspect = shown.length > 0 ? await suspectsFor(on, rights, shown) : undefined;
   return {
     snapshots: shown.map((each) => toSnapshot(each, rights, isSuspect, all)),
     captures: toCapturedStates(captured),
@@ -38,7 +38,7 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
     // response.
     const long = snapshot.exclude.findIndex(longListOf);
     const exclude = snapshot.exclude.map((entry, at) => (at === long ? plainExclude(entry) : entry));
-    const isSuspect = await suspectsFor(on, rights);
+    const isSuspect = await suspectsFor(on, rights, [snapshot]);
     return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, isSuspect, await on.history.captures()) };
   },
 
@@ -60,7 +60,7 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
       audit?.concerns([path]);
       if (rights.mayKnowSnapshots(path)) {
         rights.demandTree("delete", path);
-        const isSuspect = await suspectsFor(on, rights);
+        const isSuspect = await suspectsFor(on, rights, [snapshot]);
         if (await history.snapshotting.delete(snapshot)) return { snapshot: toSnapshot(snapshot, rights, isSuspect) };
       } else rights.concealed = [path];
     }

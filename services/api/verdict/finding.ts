@@ -10,6 +10,7 @@ export interface Finding {
   readonly text: string;
   readonly path?: string;
   readonly alarm?: Incident;
+  readonly closedAlarmId?: string;
   readonly needsSchedule?: boolean;
   /** Replaces the general answer of its level, if that is the level of the verdict. */
   readonly answer?: string;

@@ -3,18 +3,29 @@
  * picks the "good state", the snapshot from before the accident. A "round" is the losses that one capture has found.
  */
 
+import type { AlarmScope } from "../../model/alarm-scope.js";
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { Items } from "../../model/async/sequences.js";
 import { type Evidence, LOSS_KINDS, type LossKind } from "../../model/damage.js";
 import { commonTreeOf, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
 import { type Losses, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
+import type { Suspects } from "../../monitoring/incidents/suspects.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 import type { MoveDependencies } from "../verdicts/crossing-moves.js";
 import { holdsFile, type MoveCandidate } from "../verdicts/move-candidates.js";
 import { type AlarmLimits, LossCounter } from "./loss-counter.js";
 import { restoreTreeOf } from "./restore-tree.js";
-import { hasLasting, isReported, isSoonAfter, type LossCounts, mainKindsOf, STRAY_MAX, totalOf } from "./rounds.js";
+import {
+  hasLasting,
+  isReported,
+  isRuinous,
+  isSoonAfter,
+  type LossCounts,
+  mainKindsOf,
+  STRAY_MAX,
+  totalOf,
+} from "./rounds.js";
 import { isCreatedAfter, type LossTally } from "./tally.js";
 
 /** Emptying or ruining a small tree opens an alarm only if the tree had at least this many files. */
@@ -26,12 +37,14 @@ const RUINED_PERCENT_MIN = 90;
  * that the accident has lost. A snapshot that predates most of those files could not restore them.
  */
 const HELD_SHARE_MIN = 0.9;
+/** The most signs that an alarm names, with those of the alarms that it continues. */
+const EVIDENCE_MAX = 16;
 
 export interface Accident {
   readonly good: Snapshot;
   /** The snapshot from before the last capture that found losses. It may be the same as `good`. */
   readonly latest: Snapshot;
-  readonly losses: Losses;
+  readonly losses: Losses & { readonly isRuinous: boolean };
   readonly details: AlarmDetails;
 }
 
@@ -51,6 +64,8 @@ export interface AlarmDetails {
   readonly later?: { readonly snapshot: string; readonly lost: number } | undefined;
   /** The number of lost files that were created after the good state, if there are any. */
   readonly newer?: number | undefined;
+  /** Set if it has the good state of an earlier alarm, whose files are still ruined. The counts leave those out. */
+  readonly continues?: true;
 }
 
 export interface AssessedTree {
@@ -65,7 +80,11 @@ export interface AssessedTree {
 type Archive = CaptureDependencies["archive"];
 
 interface AccidentDependencies extends MoveDependencies {
-  readonly alarms: { detailsOf(incident: string): Promise<AlarmDetails | undefined> };
+  readonly alarms: {
+    detailsOf(incident: string): Promise<AlarmDetails | undefined>;
+    scopesAt(path: string): Promise<AlarmScope[]>;
+    suspectsAmong(snapshots: readonly Snapshot[]): Promise<Suspects[]>;
+  };
   readonly limits: AlarmLimits;
 }
 
@@ -102,14 +121,19 @@ export async function accidentOf(
     [...treesOf(censuses.slice(from), LOSS_KINDS), ...restored.slice(from), isGone || isEmpty ? top : undefined]
       .filter((each) => each !== undefined)
       .reduce(commonTreeOf);
+  const suspects = await alarms.suspectsAmong(rounds.map(({ snapshot }) => snapshot));
+  const markersOf = (at: number) => suspects.filter(({ snapshots }) => snapshots.includes(rounds[at]!.snapshot.id));
+  /** A good state is never suspect. What a later round lacks, the alarm that has marked this one has counted. */
+  const soundFrom = (from: number): number =>
+    [...rounds.keys()].find((at) => at >= from && markersOf(at).length === 0) ?? from;
   // An earlier beginning can widen the tree, and a wider tree can hold yet earlier damage.
-  let at = beginningOf(tally, censuses, found);
+  let at = soundFrom(beginningOf(tally, censuses, found));
   let tree: string = top;
   for (let before = -1; at !== before; ) {
     before = at;
     // The tree includes the edits: the alarm counts them, and damage without evidence looks like an edit.
-    tree = await restoreTreeOf(dependencies, rounds[at]!.snapshot, treeSince(at), arrivals, signal);
-    if (at > 0) at = await firstDamageOf(archive, tally, censuses, at, tree);
+    tree = await restoreTreeOf(dependencies, rounds[at]!.snapshot, treeSince(Math.min(at, found)), arrivals, signal);
+    if (at > 0) at = soundFrom(await firstDamageOf(archive, tally, censuses, at, tree));
   }
   const { files, lost, counts, deleted, evidence, ofRound, newer } = censuses[at]!;
   const since = rounds.slice(at).filter((each, index) => index === 0 || !isReported(each));
@@ -129,7 +153,38 @@ export async function accidentOf(
     newer: newer || undefined,
   };
   const latest = details.later ? last.snapshot : good;
-  return { good, latest, losses: { files, deleted, rewritten: lost - deleted }, details };
+  const hasRuin = isRuinous(counts) || isRuinous(censuses[found]!.counts);
+  const accident = { good, latest, losses: { files, deleted, rewritten: lost - deleted, isRuinous: hasRuin }, details };
+  const markers = markersOf(at).map(({ incident }) => incident);
+  const earlier = (markers.length > 0 ? await alarms.scopesAt(top) : []).find(
+    (each) => each.good.path === top && markers.includes(each.incident),
+  );
+  return earlier ? continuing(accident, last.snapshot, earlier, await alarms.detailsOf(earlier.incident)) : accident;
+}
+
+/** Joins an accident to an earlier alarm whose ruined files are in all later states. `latest` is the newest of those. */
+function continuing(
+  { losses, details }: Accident,
+  latest: Snapshot,
+  { good, tree: earlierTree, kinds }: AlarmScope,
+  earlier: AlarmDetails | undefined,
+): Accident {
+  const tree = commonTreeOf(earlierTree, details.tree ?? good.path);
+  const isNew = (old: Evidence) =>
+    !details.evidence.some(({ kind, suffix }) => kind === old.kind && suffix === old.suffix);
+  return {
+    good,
+    latest,
+    losses: { ...losses, isRuinous: true },
+    details: {
+      evidence: [...details.evidence, ...(earlier?.evidence.filter(isNew) ?? [])].slice(0, EVIDENCE_MAX),
+      lostBytes: details.lostBytes + (earlier?.lostBytes ?? 0),
+      tree: isBelow(tree, good.path) ? tree : undefined,
+      kinds: LOSS_KINDS.filter((kind) => kinds.includes(kind) || details.kinds?.includes(kind)),
+      later: { snapshot: latest.name, lost: 0 },
+      continues: true,
+    },
+  };
 }
 
 function isRuined(counts: LossCounts, files: number, { alarmPercent }: AlarmLimits): boolean {

@@ -4,15 +4,25 @@ import type { History } from "../../history/history.js";
 import type { AlarmScope } from "../../model/alarm-scope.js";
 import { LOSS_KINDS } from "../../model/damage.js";
 import { isWithin } from "../../model/paths/path.js";
-import { type AlarmFinding, type OpenAlarm, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
+import {
+  type AlarmFinding,
+  type FormerGoodState,
+  type OpenAlarm,
+  openAlarmsIn,
+  type Snapshot,
+  unsettledAlarmsIn,
+} from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
-import { decodeSuspects, type Suspects } from "../../monitoring/incidents/suspects.js";
+import type { Suspects } from "../../monitoring/incidents/suspects.js";
+import type { PastDependencies } from "../../past/dependencies.js";
 import { orFromReserve, unlessFull } from "../../volume/reserve/reserve-use.js";
-import { detailsNameOf, type LossFiles } from "../engine/loss-files.js";
+import { detailsNameOf, type LossFiles, remainsNameOf } from "../engine/loss-files.js";
 import type { Accident, AlarmDetails } from "./accident.js";
 import { noticeOf, STAYING } from "./notice.js";
+import type { Remains } from "./remains.js";
 import { LASTING_MS_MAX } from "./rounds.js";
+import { mayFollow, SuspectSnapshots } from "./suspect-snapshots.js";
 import { tallyNameOf } from "./tally.js";
 
 const SWEEP_MS = 3_600_000;
@@ -20,27 +30,40 @@ const SWEEP_MS = 3_600_000;
 const SUFFIXED_MIN = 5;
 /** How long a good state stays after its alarm is closed. People close alarms before they have seen all the damage. */
 const CLOSED_MS = 30 * 24 * 3_600_000;
+/** How many alarms of a tree that have ended by themselves keep their good states. Each reinstall may leave one. */
+const RETURNED_MAX = 3;
+
+type AlarmHistory = Pick<History, "snapshotting" | "snapshots" | "manifests">;
 
 /**
  * Opens and closes alarms about mass deletion or damage. The manifest is the source of truth: an alarm is open while
  * the manifest has its "good state" snapshots, from before the damage. The incident is derived from those snapshots, so
  * it is still recorded after a crash between the two steps, and on a volume rebuilt from its mirror.
+ *
+ *     open        `close` leads to unsettled. `settle` leads to returned, unless the alarm counts contents as ruined
+ *     unsettled   closed, and perhaps with damaged files. `settle` leads to mended or accepted, and `open` back
+ *     settled     mended, accepted or returned. Its good state stays until it expires
  */
 export class Alarms {
   /** The incident ids of the open alarms whose incidents are already stored on the volume. */
   private recorded = new Set<string>();
   private sweptMs = performance.now();
+  private readonly history: AlarmHistory;
+  private readonly suspectSnapshots: SuspectSnapshots;
 
   constructor(
-    private readonly history: Pick<History, "snapshotting" | "snapshots" | "manifests">,
+    parts: PastDependencies & { readonly history: AlarmHistory },
     private readonly incidents: Pick<Incidents, "ledger" | "keep" | "end" | "open" | "close">,
     private readonly files: LossFiles,
     /** Called at the replica that has recorded the incident. */
     private readonly onOpened: (incident: string, message: string) => void,
-  ) {}
+  ) {
+    this.history = parts.history;
+    this.suspectSnapshots = new SuspectSnapshots(parts, incidents);
+  }
 
   /**
-   * Opens an alarm. It replaces an open alarm with the same good state. `known` are the alarms that were open before
+   * Opens an alarm. It replaces an unsettled alarm with the same good state. `known` are the alarms that were open before
    * the losses were counted.
    */
   async open({ good, latest, details }: Accident, finding: AlarmFinding, known: readonly OpenAlarm[]): Promise<void> {
@@ -51,7 +74,7 @@ export class Alarms {
         ({ id, path, role }) =>
           path === good.path &&
           id >= good.id &&
-          (role?.is === "precaution" || (role?.is === "good state" && role.incident === replaced)),
+          (id === good.id || role?.is === "precaution" || (role?.is === "good state" && role.incident === replaced)),
       );
       // The tree has an alarm that is not in `known`, so a concurrent capture has reported the same damage. Open no
       // second alarm. Only delete the provisional snapshots that would have become its good state.
@@ -71,7 +94,7 @@ export class Alarms {
     await orFromReserve(() => this.history.snapshotting.revise(change));
     await this.poll();
     for (const id of alarmsOf(await this.history.snapshots(), good.path).slice(STAYING.first, -STAYING.last))
-      await this.close(id, { keepsGood: false });
+      await this.drop(id);
   }
 
   /** What the alarm of a good state has found, also if it is closed. Undefined for any other snapshot. */
@@ -83,14 +106,36 @@ export class Alarms {
     // Without the details, each change in the tree may be one of the losses.
     const { tree = good.path, kinds = LOSS_KINDS, evidence = [] } = (await this.detailsOf(role.incident)) ?? {};
     const suffix = evidence.find(({ kind, files }) => kind === "NEW_SUFFIX" && files >= SUFFIXED_MIN)?.suffix ?? "";
-    return { incident: role.incident, good, timeMs, tree, kinds, suffix };
+    const hasCopies = evidence.some(({ kind }) => kind === "NEW_SUFFIX");
+    const isRuinous = role.finding?.isRuinous ?? kinds.some((kind) => kind !== "deleted" && kind !== "edited");
+    return { incident: role.incident, good, timeMs, tree, kinds, suffix, hasCopies, isRuinous };
   }
 
-  /** The open alarms at, above and below `path`, oldest first. */
-  async scopesAt(path: string): Promise<AlarmScope[]> {
+  /** The same by the id of the incident, as long as the good state stays. */
+  async scopeWith(incident: string): Promise<AlarmScope | undefined> {
+    const good = goodStateOf(await this.history.snapshots(), incident);
+    return good && (await this.scopeOf(good));
+  }
+
+  /**
+   * The unsettled alarms at, above and below `path`, oldest first. `hasSettled` selects settled ones, too. With
+   * `isCached`, the newest changes of other replicas may be missing.
+   */
+  async scopesAt(
+    path: string,
+    { hasSettled, isCached }: { hasSettled?: (role: FormerGoodState) => boolean; isCached?: boolean } = {},
+  ): Promise<AlarmScope[]> {
+    const all = isCached ? (this.history.manifests.known.manifest.snapshots ?? []) : await this.history.snapshots();
     const scopes: AlarmScope[] = [];
-    for (const { good } of openAlarmsIn(await this.history.snapshots()))
-      if (isWithin(path, good.path) || isWithin(good.path, path)) scopes.push((await this.scopeOf(good))!);
+    for (const good of all) {
+      const { role } = good;
+      const isAsked =
+        role?.is === "former good state"
+          ? role.outcome === "unsettled" || hasSettled?.(role)
+          : role?.is === "good state";
+      const scope = isAsked && (isWithin(path, good.path) || isWithin(good.path, path)) && (await this.scopeOf(good));
+      if (scope) scopes.push(scope);
+    }
     return scopes;
   }
 
@@ -109,9 +154,11 @@ export class Alarms {
     this.recorded = new Set(open.map(({ incident }) => incident));
     if (performance.now() - this.sweptMs < SWEEP_MS) return;
     this.sweptMs = performance.now();
-    const kept = open.flatMap(({ incident, good }) => [detailsNameOf(incident), tallyNameOf(good.path)]);
-    for (const { role } of this.history.manifests.known.manifest.snapshots ?? [])
-      if (role?.is === "former good state") kept.push(detailsNameOf(role.incident));
+    const { snapshots = [] } = this.history.manifests.known.manifest;
+    this.suspectSnapshots.retain(new Set(unsettledAlarmsIn(snapshots).map(({ incident }) => incident)));
+    const kept = open.map(({ good }) => tallyNameOf(good.path));
+    for (const { role } of snapshots)
+      if (role && "incident" in role) kept.push(detailsNameOf(role.incident), remainsNameOf(role.incident));
     await this.files.sweep(Date.now() - LASTING_MS_MAX, new Set(kept));
   }
 
@@ -132,86 +179,128 @@ export class Alarms {
 
   private async end(id: string): Promise<void> {
     await orFromReserve(() => this.incidents.end(id));
-    const isKept = ({ role }: Snapshot): boolean => role?.is === "former good state" && role.incident === id;
-    if (!(await this.history.snapshots()).some(isKept)) await this.files.remove(detailsNameOf(id));
+    if (!goodStateOf(await this.history.snapshots(), id)) await this.removeFiles(id);
+  }
+
+  private async removeFiles(id: string): Promise<void> {
+    for (const name of [detailsNameOf(id), remainsNameOf(id)]) await this.files.remove(name);
   }
 
   /**
-   * Lists the "suspects" of each alarm, open or closed: the snapshots that were taken after its good state, and so may
-   * contain damaged files.
+   * The *suspects* among `snapshots`, for each alarm that has or had some: those that hold a content which it counts as
+   * ruined. One that takes longer than `waitMsMax` to judge counts as suspect.
    */
-  async suspects(): Promise<Suspects[]> {
-    // The suspects of an open alarm are derived from the snapshots, and those of a closed alarm come from a list that
-    // `close` has stored. Read the snapshots first, so that an alarm that closes between the two reads is not missed.
-    const all = await this.history.snapshots();
-    const stored = [...(await this.incidents.ledger.suspects())].map(([name, text]) => decodeSuspects(name, text, all));
-    const damaged = stored.find(({ isDamaged, snapshots }) => isDamaged && snapshots.length > 0);
-    if (damaged) {
-      const message =
-        `The file .safefile/incidents/suspects.${damaged.incident}.* is damaged, so all snapshots from the time of ` +
-        "that alarm count as suspect. Delete those that hold its damage, then remove the file.";
-      this.incidents.open("suspects", { kind: "CORRUPTION", message });
-    } else this.incidents.close("suspects");
-    return [...suspectsIn(all), ...stored];
-  }
-
-  /** Stores the list of snapshots that may hold an alarm's damage. Removes lists whose snapshots are all deleted. */
-  private async storeSuspects(id: string): Promise<void> {
-    const { ledger } = this.incidents;
-    const stored = await ledger.suspects();
-    const all = await this.history.snapshots();
-    const own = suspectsIn(all).find(({ incident }) => incident === id);
-    if (own?.snapshots.length) await ledger.addSuspects(own);
-    for (const [name, text] of stored) {
-      const { snapshots } = decodeSuspects(name, text, all);
-      if (!all.some((each) => snapshots.includes(each.id))) await ledger.removeSuspects(name);
+  async suspectsAmong(snapshots: readonly Snapshot[], waitMsMax = Infinity): Promise<Suspects[]> {
+    // An alarm stores its marks before it is settled. So read the alarms first, or one that settles now would be missed.
+    const alarms: AlarmScope[] = [];
+    for (const { good, finding } of unsettledAlarmsIn(await this.history.snapshots())) {
+      const mayHaveRuin = finding.isRuinous !== false && snapshots.some((each) => mayFollow(each, good));
+      const scope = mayHaveRuin ? await this.scopeOf(good) : undefined;
+      if (scope?.isRuinous) alarms.push(scope);
     }
+    return await this.suspectSnapshots.among(snapshots, alarms, waitMsMax);
   }
 
-  /** Closes an alarm. Its good state gets an expiry, and its later snapshot is deleted. Idempotent. */
-  async close(id: string, { keepsGood = true } = {}): Promise<{ incident: Incident; wasOpen: boolean }> {
-    const find = async () => (await this.incidents.ledger.all()).find(({ incident }) => incident.id === id)?.incident;
-    // The ledger does not list an incident whose file is damaged. Such an incident is reconstructed from its snapshots
-    // here, since otherwise the alarm could never be closed and the snapshots would stay for ever.
-    const isKept = ({ role }: Snapshot): boolean => role?.is === "good state" && role.incident === id;
-    const kept = (await this.history.snapshots()).filter(isKept);
-    const { manifest } = this.history.manifests.known;
-    const [named] = openAlarmsIn(kept).map((each) => noticeOf(manifest, each, undefined, false));
-    const incident = (await find()) ?? (named && { ...UNNAMED, ...named, id });
+  /** The suspects of one alarm, oldest first. Those that it has not marked yet get their marks. */
+  async suspectsOf(incident: string, tree: string, waitMsMax = Infinity): Promise<Snapshot[]> {
+    const all = (await this.history.snapshots()).filter(({ path }) => isWithin(path, tree) || isWithin(tree, path));
+    const lists = await this.suspectsAmong(all, waitMsMax);
+    const ids = new Set(lists.flatMap((each) => (each.incident === incident ? each.snapshots : [])));
+    return all.filter(({ id }) => ids.has(id));
+  }
+
+  /** The incident of an alarm. If the ledger has pruned it or cannot read it, it is made anew from the good state. */
+  async incidentOf(id: string): Promise<Incident | undefined> {
+    const stored = (await this.incidents.ledger.all()).find(({ incident }) => incident.id === id)?.incident;
+    const good = stored ? undefined : goodStateOf(await this.history.snapshots(), id);
+    const finding = good?.role && "finding" in good.role ? good.role.finding : undefined;
+    if (!good || !finding) return stored;
+    const notice = noticeOf(this.history.manifests.known.manifest, { good, incident: id, finding }, undefined, false);
+    return { ...UNNAMED, ...notice, id, ...(good.expireMs && { resolveTimeMs: good.expireMs - CLOSED_MS }) };
+  }
+
+  /**
+   * Closes an alarm, which stays unsettled until a count. Its good state gets an expiry, and its later snapshot is
+   * deleted. `filesAccepted` also applies to one that is closed already. Idempotent.
+   */
+  async close(id: string, filesAccepted?: number): Promise<{ incident: Incident; wasOpen: boolean }> {
+    const incident = await this.closable(id);
+    await this.retire(id, (role) =>
+      role.outcome === "unsettled" && filesAccepted !== undefined ? { ...role, filesAccepted } : role,
+    );
+    await this.suspectSnapshots.prune(() => this.history.snapshots());
+    const wasOpen = incident.resolveTimeMs === undefined;
+    return { incident: { resolveTimeMs: Date.now(), ...((await this.incidentOf(id)) ?? incident) }, wasOpen };
+  }
+
+  /** The incident `id`. Throws unless it is an alarm that `close` would take. */
+  async closable(id: string): Promise<Incident> {
+    const incident = await this.incidentOf(id);
     if (incident?.kind !== "ALARM") {
       const problem = incident ? "names an incident that is no alarm, and ends by itself" : "names no incident";
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
-    const followUp = openAlarmsIn(manifest.snapshots ?? []).find(({ good }) => good.name === incident.alarm?.snapshot);
+    const open = openAlarmsIn(await this.history.snapshots());
+    const followUp = open.find(({ good }) => good.name === incident.alarm?.snapshot);
     if (followUp && followUp.incident !== id) {
       const problem = `names an alarm whose damage went on: check and close ${followUp.incident}, which has replaced it`;
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
-    // The list of suspect snapshots is derived from the good state, so store the list while that has its role.
-    await orFromReserve(() => this.storeSuspects(id));
-    const closed = (each: Snapshot): Snapshot[] => {
-      if (!isKept(each)) return [each];
-      const [open] = keepsGood ? openAlarmsIn([each]) : [];
-      if (!open) return [];
-      const role = { is: "former good state", incident: id, alarmMs: open.finding.timeMs } as const;
-      return [{ ...each, role, expireMs: Date.now() + CLOSED_MS }];
+    return incident;
+  }
+
+  /** Settles an alarm if `remains` allow that. `alarm` is from before that count began. */
+  async settle({ incident, good, isRuinous }: AlarmScope, remains: Remains): Promise<void> {
+    const { role } = good;
+    const { isComplete, filesDamaged, lost } = remains;
+    const isOpen = role?.is === "good state";
+    const isUnsettled = role?.is === "former good state" && role.outcome === "unsettled";
+    const isBack = isOpen && !isRuinous && isComplete && lost === undefined;
+    const isMended = isUnsettled && isComplete && filesDamaged === 0;
+    const isAccepted = isUnsettled && filesDamaged <= (role.filesAccepted ?? -1);
+    if (!isBack && !isMended && !isAccepted) return;
+    if (isRuinous) await this.suspectsOf(incident, good.path);
+    const outcome = isBack ? "returned" : isMended ? "mended" : "accepted";
+    await this.retire(incident, (now) =>
+      now.outcome === "unsettled" ? { ...now, outcome, settledMs: Date.now() } : now,
+    );
+    const returned = await this.scopesAt(good.path, { hasSettled: (each) => each.outcome === "returned" });
+    const own = returned.filter(({ good: { path, role } }) => path === good.path && role && "settledMs" in role);
+    for (const each of own.slice(0, -RETURNED_MAX)) await this.drop(each.incident);
+  }
+
+  /** Ends an alarm, open or closed, and deletes its snapshots. Only the marks of its suspects stay. */
+  async drop(id: string): Promise<void> {
+    const { good, isRuinous } = (await this.scopeWith(id)) ?? {};
+    if (good && isRuinous) await this.suspectsOf(id, good.path);
+    await this.retire(id, () => undefined);
+  }
+
+  /** Ends the incident. Its good state gets the role that `change` returns, or else is deleted. */
+  private async retire(id: string, change: (role: FormerGoodState) => FormerGoodState | undefined): Promise<void> {
+    const retired = (each: Snapshot): Snapshot[] => {
+      const { role: old } = each;
+      if (!old || !("incident" in old) || old.incident !== id) return [each];
+      const { finding } = old;
+      const closed = finding && ({ is: "former good state", incident: id, alarmMs: finding.timeMs, finding } as const);
+      const former = old.is === "former good state" ? old : closed && { ...closed, outcome: "unsettled" as const };
+      const role = former && change(former);
+      if (!role) return [];
+      return role === old ? [each] : [{ ...each, role, expireMs: each.expireMs ?? Date.now() + CLOSED_MS }];
     };
-    if (kept.length > 0) await orFromReserve(() => this.history.snapshotting.revise((all) => all.flatMap(closed)));
+    await orFromReserve(() => this.history.snapshotting.revise((all) => all.flatMap(retired)));
     await this.end(id);
-    const wasOpen = incident.resolveTimeMs === undefined;
-    return { incident: { resolveTimeMs: Date.now(), ...((await find()) ?? incident) }, wasOpen };
   }
 }
 
 const UNNAMED = { incarnation: "", subject: "", operation: "", revision: 0, traceId: "" };
 
-/** For each open alarm, the snapshots of its tree that follow its good state. */
-const suspectsIn = (all: readonly Snapshot[]): Suspects[] =>
-  all.flatMap(({ path: tree, role }, at) => {
-    if (role?.is !== "good state" || !role.finding) return [];
-    const later = all.slice(at + 1).filter(({ path }) => isWithin(path, tree) || isWithin(tree, path));
-    return { incident: role.incident, tree, snapshots: later.map(({ id }) => id) };
-  });
+/** The snapshot to restore of the alarm `id`, open or closed. */
+const goodStateOf = (all: readonly Snapshot[], id: string): Snapshot | undefined =>
+  all.find(
+    ({ role }) =>
+      (role?.is === "former good state" || (role?.is === "good state" && role.finding)) && role.incident === id,
+  );
 
 /** The incidents of the open alarms of exactly that tree, oldest first. */
 const alarmsOf = (all: readonly Snapshot[], tree: string): string[] =>

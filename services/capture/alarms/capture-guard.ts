@@ -16,6 +16,7 @@ import type {
 import { noSpaceForCapture } from "../engine/space.js";
 import type { ScheduleStore } from "../schedule-store.js";
 import { Steadiness, type SteadinessDependencies } from "../steadiness.js";
+import type { AlarmCounts } from "./alarm-counts.js";
 import type { CaptureFilter } from "./capture-filter.js";
 import { LateLosses } from "./late-losses.js";
 import {
@@ -60,6 +61,7 @@ export class CaptureGuard {
   constructor(
     private readonly dependencies: AssessmentDependencies & SteadinessDependencies,
     private readonly schedules: Pick<ScheduleStore, "all">,
+    private readonly counts?: Pick<AlarmCounts, "afterChange">,
   ) {}
 
   /** For the capture of a snapshot. Keep it until the snapshot is made. */
@@ -70,6 +72,7 @@ export class CaptureGuard {
   /** Runs `Captures.capture` with all four steps described above. Losses age by one capture, however often it repeats. */
   async capture({ steadiness, onRepeat, ...request }: GuardedCaptureRequest): Promise<CaptureSummary & CompleteState> {
     const settlements: Settlements = new Map();
+    const beganMs = this.dependencies.wallMs();
     let passes = 0;
     const summary = await (steadiness?.run((total) => {
       if (passes++ === 0) return this.pass(request, settlements);
@@ -78,6 +81,7 @@ export class CaptureGuard {
       return this.pass({ ...request, onEstimate: undefined, onProgress }, settlements);
     }) ?? this.pass(request, settlements));
     for (const settle of settlements.values()) await settle().catch(unlessFull);
+    await this.counts?.afterChange(request.tree, { beganMs });
     return summary;
   }
 

@@ -34,7 +34,7 @@ export interface AssessmentDependencies extends ClassifierDependencies {
   readonly captures: Pick<Captures, "capture" | "estimate" | "comparison" | "walk" | "hasHistory">;
   readonly history: History;
   readonly files: LossFiles;
-  readonly alarms: Pick<Alarms, "open" | "detailsOf">;
+  readonly alarms: Pick<Alarms, "open" | "detailsOf" | "scopesAt" | "suspectsAmong">;
   readonly limits: AlarmLimits;
   readonly wallMs: () => number;
 }

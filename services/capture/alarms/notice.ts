@@ -27,7 +27,7 @@ function descriptionOf({ kind, files, path, example, suffix }: Evidence): string
 
 export function noticeOf(
   { snapshots = [], captures }: Manifest,
-  { good, finding: { timeMs, ...finding } }: OpenAlarm,
+  { good, finding: { timeMs, isRuinous: _, ...finding } }: OpenAlarm,
   details: AlarmDetails | undefined,
   isFollowUp: boolean,
 ) {
@@ -47,7 +47,9 @@ export function noticeOf(
     ...evidence.map(({ description }) => description),
     details && rewritten > 0 && evidence.length === 0 && "The contents show no sign of encryption.",
     restorePath && `So far, the damage lies in ${restorePath}.`,
-    isFollowUp && "The damage has gone on, so this alarm replaces the one before it.",
+    details?.continues
+      ? "Files that an earlier alarm has counted are still ruined, so this one replaces it, and has its good state."
+      : isFollowUp && "The damage has gone on, so this alarm replaces the one before it.",
     // Name the good state first: a reader in a hurry copies the first snapshot name in the message.
     later &&
       `The good state is ${name} (the snapshot ${later.snapshot} has later work, but also ${later.lost || "some"} of these losses).`,

@@ -73,6 +73,14 @@ export const isSoonAfter = (round: Round, later: Round, { intervalMs }: RoundTim
 export const mainKindsOf = (counts: LossCounts): LossKind[] =>
   LOSS_KINDS.filter((kind) => counts[kind] > 0 && counts[kind] >= totalOf(counts) / 10);
 
+/**
+ * Whether an alarm about these losses counts contents as ruined. A clean-up, a checkout or a build deletes and edits,
+ * and replaces fewer files than it edits.
+ */
+export const isRuinous = (counts: LossCounts): boolean =>
+  counts.ruined > STRAY_MAX ||
+  mainKindsOf(counts).some((kind) => isLasting(kind) || (kind === "replaced" && counts.replaced > counts.edited));
+
 /** Returns when the losses of `rounds[at]` expire: `plainMs` for ordinary losses, and `lastingMs` for lasting ones. */
 export function endsOf(
   rounds: readonly Round[],

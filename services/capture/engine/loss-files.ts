@@ -13,7 +13,7 @@ import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
 const DIRECTORY = "captures/losses";
-const OWN_NAME = /^(?:tree\.[0-9a-f]{64}|(?:alarm|draft)\.[0-9A-Z]{26})$/;
+const OWN_NAME = /^(?:tree\.[0-9a-f]{64}|(?:alarm|remains|draft)\.[0-9A-Z]{26})$/;
 /**
  * The name of a file that is written when a volume is rebuilt from its mirror. It lists the entries that the rebuild
  * has left different from their heads, so that the next capture does not count them as losses.
@@ -21,6 +21,8 @@ const OWN_NAME = /^(?:tree\.[0-9a-f]{64}|(?:alarm|draft)\.[0-9A-Z]{26})$/;
 export const REBUILT = "rebuilt";
 /** The name of the file with the details of an alarm. It is written once, before the alarm opens. */
 export const detailsNameOf = (incident: string): string => `alarm.${incident}`;
+/** The name of the file with the last count of an alarm's remaining files. */
+export const remainsNameOf = (incident: string): string => `remains.${incident}`;
 const CRC_BYTES = 4;
 const PAIR_BYTES = 16;
 const BYTES_MAX = PAIR_BYTES * FINGERPRINTS_MAX + 1024 * 1024;

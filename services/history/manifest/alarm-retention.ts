@@ -1,10 +1,10 @@
 /**
- * While an alarm is open, its rescue needs the last sound revision of each file, also of one that is newer than the good
+ * Until an alarm is settled, its rescue needs the last sound revision of each file, also of one that is newer than the good
  * state. Retention cannot tell which one that is. So it keeps each revision that another program has replaced or deleted
  * since the good state. A purge and `--make-room` may still remove them.
  */
 import { isWithin } from "../../model/paths/path.js";
-import { openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
+import { type Snapshot, unsettledAlarmsIn } from "../../model/snapshot.js";
 import type { Manifest } from "./manifest.js";
 
 /**
@@ -13,9 +13,9 @@ import type { Manifest } from "./manifest.js";
  */
 const LATER_MS_MAX = 30 * 24 * 3_600_000;
 
-/** Returns a search for the good state of an open alarm that keeps a content of `path`, found lost at `foundMs`. */
+/** Returns a search for the good state of an unsettled alarm that keeps a content of `path`, found lost at `foundMs`. */
 export function keepingAlarmOf({ snapshots = [] }: Manifest) {
-  const alarms = openAlarmsIn(snapshots);
+  const alarms = unsettledAlarmsIn(snapshots);
   return (path: string, foundMs = 0): Snapshot | undefined =>
     alarms.find(
       ({ good, finding }) =>

@@ -128,7 +128,7 @@ export type PackedJournal = z.infer<typeof PackedJournal>;
 
 const Finding = z.strictObject({
   ...{ files: whole, deleted: whole, rewritten: whole },
-  ...{ isGone: z.boolean(), captureId: z.string(), timeMs: z.number() },
+  ...{ isGone: z.boolean(), captureId: z.string(), timeMs: z.number(), isRuinous: z.boolean().optional() },
 });
 
 const Role = z.discriminatedUnion("is", [
@@ -136,7 +136,11 @@ const Role = z.discriminatedUnion("is", [
   // A stored manifest may have `isOver`, which nothing reads.
   z.strictObject({ is: z.literal("precaution"), isOver: z.boolean().optional() }),
   z.strictObject({ is: z.literal("good state"), incident: z.string(), finding: Finding.optional() }),
-  z.strictObject({ is: z.literal("former good state"), incident: z.string(), alarmMs: z.number() }),
+  z.strictObject({
+    ...{ is: z.literal("former good state"), incident: z.string(), alarmMs: z.number(), finding: Finding.optional() },
+    outcome: z.enum(["unsettled", "mended", "accepted", "returned"]).optional(),
+    ...{ filesAccepted: whole.optional(), settledMs: z.number().optional() },
+  }),
 ]);
 
 const StoredSnapshot = z.strictObject({

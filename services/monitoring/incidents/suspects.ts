@@ -1,6 +1,6 @@
 /**
- * An alarm reports mass deletion or damage in a tree. The snapshots that may contain this damage are its "suspects".
- * When the alarm is closed, their ids are stored in a file.
+ * An alarm reports mass deletion or damage in a tree. The snapshots that hold a content which it counts as ruined are
+ * its "suspects". Their ids are stored in a file, so that the mark outlasts the alarm.
  *
  * The file's name is `suspects.<incident>.<first id>-<last id>.<digest>`. If the contents do not match the digest, the
  * range of snapshot ids in the name serves as a fallback.
@@ -18,7 +18,8 @@ const digestOf = (text: string): string => hash("sha256", text).slice(0, 16);
 
 export function encodeSuspects(suspects: Suspects): { name: string; text: string } {
   const text = JSON.stringify(suspects);
-  const range = `${Math.min(...suspects.snapshots)}-${Math.max(...suspects.snapshots)}`;
+  const ids = suspects.snapshots.toSorted((left, right) => left - right);
+  const range = `${ids[0]}-${ids.at(-1)}`;
   return { name: `suspects.${suspects.incident}.${range}.${digestOf(text)}`, text };
 }
 

@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import type { Logger } from "pino";
+import { AlarmCounts } from "../../capture/alarms/alarm-counts.js";
 import { Alarms } from "../../capture/alarms/alarms.js";
 import { CaptureGuard } from "../../capture/alarms/capture-guard.js";
 import { CaptureJobs } from "../../capture/capture-jobs.js";
@@ -34,12 +35,20 @@ export function buildCapturing(
   const store = new JobStore(engine.volume, CAPTURES);
   const schedules = new ScheduleStore(store, (path) => deploymentOf(engine.files, path));
   const files = new LossFiles(engine.volume);
-  const alarms = new Alarms(engine.history, incidents, files, (incident, alarm) =>
+  const alarms = new Alarms(engine, incidents, files, (incident, alarm) =>
     log.warn({ incident, alarm }, "an alarm is open"),
   );
+  const alarmCounts = new AlarmCounts({
+    ...engine,
+    alarms,
+    lossFiles: files,
+    limits,
+    warn: (what, error) => log.warn({ error: String(error) }, what),
+  });
   const captureGuard = new CaptureGuard(
     { ...engine, files, alarms, limits, wallMs: () => Date.now() },
     { all: () => schedules.resolved() },
+    alarmCounts,
   );
   const jobs: CaptureJobs = new CaptureJobs({
     ...engine,
@@ -80,6 +89,7 @@ export function buildCapturing(
     dueCaptures,
     lostSchedules: new LostSchedules(store, incidents),
     alarms,
+    alarmCounts,
     captureGuard,
     status: new Status(engine),
     excludeCheck: new ExcludeCheck(engine, resolve(limits.volumeRoot)),

@@ -4,7 +4,7 @@ import { jobLease } from "../../jobs/job-lease.js";
 import { type JobAccess, jobRights } from "../../jobs/job-rights.js";
 import { recording } from "../../monitoring/audit/changes.js";
 import type { Archives } from "../../restore/archives.js";
-import type { RestoreJob } from "../../restore/job.js";
+import type { RestoreJob, RestoreView } from "../../restore/job.js";
 import type { RestoreRequest } from "../../restore/request.js";
 import { RestoreStore } from "../../restore/restore-store.js";
 import { Restores } from "../../restore/restores.js";
@@ -16,6 +16,7 @@ interface RestoreOptions extends JobAccess {
   readonly aborting: AbortSignal;
   readonly log: Logger;
   readonly archives?: Archives;
+  readonly onEnded?: (view: RestoreView) => void;
 }
 
 const methodOf = (isImport: boolean): string => `RecoveryService/${isImport ? "ImportTree" : "StartRestore"}`;
@@ -47,6 +48,7 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
     limits: config,
     aborting,
     archives,
+    onEnded: (view) => options.onEnded?.(view),
     submit: (wanted, onBegin) => submit(wanted, onBegin).then(assertPublished),
     claim: (job, tree, signal, passing) => jobLease({ ...engine, limits: config }, job, [tree], signal, passing),
     checkLock: ({ lockId, path, identity }) => clientLocks.assertLasts({ underLock: lockId, identity }, path),

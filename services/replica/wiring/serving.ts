@@ -93,7 +93,15 @@ export function serve(
   const { trail } = audit;
   const imports = new Imports(engine, config);
   const around = { ...access, trail, aborting: state.aborting, archives: imports, log };
-  const restores = buildRestores(engine, config, around);
+  const restores = buildRestores(engine, config, {
+    ...around,
+    onEnded: ({ job: { request }, status: { progress } }) => {
+      // An undo without a path would have to check every alarm of the volume. The next capture checks those of its tree.
+      if (request.undo && request.path === "") return;
+      if (request.dryRun || progress.filesRestored + progress.filesDeleted === 0) return;
+      void capturing.alarmCounts.afterChange(request.target ?? request.path, { isRescue: !!request.rescue });
+    },
+  });
   const mutations = new Mutations(
     volumeName,
     config,
@@ -166,6 +174,7 @@ export function serve(
     status: capturing.status,
     captureGuard: capturing.captureGuard,
     alarms: capturing.alarms,
+    alarmCounts: capturing.alarmCounts,
     excludeCheck: capturing.excludeCheck,
     lockFeed: new LockFeed(leases, clientLocks.records, config),
     onBroken,

@@ -28,12 +28,12 @@ import { switchSteps, withSwitchFirst } from "../release-switch.js";
 import { type Reopening, withoutListingErrors } from "../reopening.js";
 import { type Cause, isPlannedAnew } from "../request.js";
 import { RescuedTree } from "../rescue/rescued-tree.js";
-import { alarmAt } from "../rescue/survey.js";
 import { Fitting } from "../space/fitting.js";
 import { fits, noSpaceForRestore } from "../space/refusal.js";
 import type { DirectoryState, RestorePlan, RestoreStep } from "../step.js";
 import { withTransactions } from "../transactions.js";
 import { Undo } from "../undo/undo.js";
+import { alarmRemarksOn } from "./alarm-remarks.js";
 import { RestoreComparison } from "./comparison.js";
 import { type ComparedPath, withoutCovered, withoutNeeded } from "./contradictions.js";
 import { erasedSince } from "./erased-since.js";
@@ -207,8 +207,7 @@ export class Planner {
     const { request, createTimeMs } = job;
     const { isInPlace, deletesExtra } = kindOf(request);
     const point = await restorePointOf(dependencies, request, createTimeMs);
-    const { rescue, alarms = [] } = request;
-    const alarm = await alarmAt(dependencies, alarms, this.stop, request, point, rescue !== undefined);
+    const { rescue } = request;
     const past = rescue
       ? new RescuedTree(dependencies, rescue, { spill, stop: this.stop }, point, this.directories)
       : new PastTree(dependencies, point, isInPlace, this.directories);
@@ -240,11 +239,7 @@ export class Planner {
     await this.collect(selected, withoutNeeded(withoutCovered(spill, compared)));
     const wanted = await logs.addTo(selected, selection, comparison);
     const mayRead = (path: string): boolean => dependencies.rights.allows(job, "read", path);
-    this.remarks = {
-      ...selection.extra,
-      pointNote: noteOn(point, { tree: request.path, mayRead }),
-      alarm: alarm?.incident,
-    };
+    this.remarks = { ...selection.extra, pointNote: noteOn(point, { tree: request.path, mayRead }) };
     if (selected.length + unchanged.length === 0 && (await past.hasLostRecords())) this.remarks.hasLostRecords = true;
     const parents = new Parents(past, this.newParentSearch(), request, spill);
     const parentOf = (directory: FilePath) => parents.at(directory);
@@ -263,7 +258,11 @@ export class Planner {
     }
     const timeOf = (directory: FilePath) => parents.timeOf(directory);
     const after = await timesAfter(dependencies, job, spill, this.directories, steps, this.times, timeOf);
-    const all = chained(await parents.leftBeside(steps), await steps.pushAll(missing.steps));
+    const planned = chained(await parents.leftBeside(steps), await steps.pushAll(missing.steps));
+    const all = past instanceof RescuedTree ? await past.withKept(planned) : planned;
+    const { alarm, note } = await alarmRemarksOn(dependencies, request, point, all, this.stop);
+    if (alarm) this.remarks.alarm = alarm;
+    if (note) this.remarks.pointNote = `${this.remarks.pointNote ?? ""} ${note}`.trim();
     return { steps: chained(all, await switchSteps(dependencies, request, chained(all, unchanged))), after, unchanged };
   }
 

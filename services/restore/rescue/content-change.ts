@@ -12,6 +12,8 @@ const WHOLE_BYTES_MAX = 1024 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 /** How many ranges stand for a content that is not read in full. They include its first and last bytes. */
 const RANGES = 16;
+/** A changed text up to this size is searched in full for bytes that are no text. */
+const SEARCHED_BYTES_MAX = 16 * 1024 * 1024;
 /** A shorter content does not show whether it compresses. */
 const TELLING_BYTES_MIN = 256;
 
@@ -47,9 +49,19 @@ export async function changeBetween(path: string, before: Bytes, after: Bytes): 
   }
   const { kind } = damageOf(old, now);
   if (kind !== "edited") return kind === "deleted" ? "replaced" : kind;
-  for (const position of rangesIn(after.sizeBytes))
-    if (!isText(await after.read(position, SAMPLE_BYTES))) return "edited";
-  return "text edited";
+  return (await isAllText(after)) ? "text edited" : "edited";
+}
+
+async function isAllText({ sizeBytes, read }: Bytes): Promise<boolean> {
+  const isWhole = sizeBytes <= SEARCHED_BYTES_MAX;
+  const readBytes = isWhole ? CHUNK_BYTES : SAMPLE_BYTES;
+  const count = isWhole ? Math.ceil(sizeBytes / CHUNK_BYTES) : RANGES;
+  for (const position of rangesIn(sizeBytes, readBytes, count)) {
+    const bytes = await read(position, readBytes);
+    for (const at of rangesIn(bytes.length, SAMPLE_BYTES, Infinity))
+      if (!isText(bytes.subarray(at, at + SAMPLE_BYTES))) return false;
+  }
+  return true;
 }
 
 /** Whether a content may be encrypted, by its first bytes alone. */
@@ -85,8 +97,9 @@ async function beginsWith(after: Bytes, { sizeBytes, sha256, read }: Bytes): Pro
   return sameBytes(digest.digest(), sha256);
 }
 
-function rangesIn(sizeBytes: number): number[] {
-  const count = Math.min(RANGES, Math.ceil(sizeBytes / SAMPLE_BYTES));
-  const lastAt = Math.max(0, sizeBytes - SAMPLE_BYTES);
+/** The positions of evenly spread ranges. They overlap rather than end with a short one. */
+function rangesIn(sizeBytes: number, rangeBytes = SAMPLE_BYTES, countMax = RANGES): number[] {
+  const count = Math.min(countMax, Math.ceil(sizeBytes / rangeBytes));
+  const lastAt = Math.max(0, sizeBytes - rangeBytes);
   return Array.from({ length: count }, (_, at) => Math.floor((lastAt * at) / Math.max(1, count - 1)));
 }

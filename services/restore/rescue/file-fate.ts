@@ -11,7 +11,15 @@ import { isOutside } from "../../read/query/timeline.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { sampleLive } from "../../volume/scan/sample.js";
 import { restoreIdIn } from "../job.js";
-import { type Bytes, type ContentChange, changeBetween, looksRandom, sampleOf, storedBytes } from "./content-change.js";
+import {
+  type Bytes,
+  type ContentChange,
+  changeBetween,
+  looksRandom,
+  mayBeBrotli,
+  sampleOf,
+  storedBytes,
+} from "./content-change.js";
 
 /** How many of a file's newest revisions are judged. The oldest of them is compared with the good state. */
 const REVISIONS_MAX = 64;
@@ -62,6 +70,14 @@ export class FileFate {
   modeAllowed = ANY_MODE;
   /** Whether a state since `sound` may hold work: it is in doubt, or somebody has added to the damaged file. */
   hasPossibleWork = false;
+  /** How the newest content differs from the last sound one. Undefined if they were not compared. */
+  change: ContentChange | undefined;
+  /** Whether the live file has another content than the good state, or only one of them has a file. */
+  differs = true;
+  /** The revisions whose contents the alarm counts as ruined, oldest first. Only they make a snapshot suspect. */
+  readonly ruined = new Map<number, Uint8Array>();
+  /** Whether the content that was judged last is a ruined copy of another file. */
+  private isCopy = false;
   private readonly conditions = new Map<number, Condition>();
   /** The contents that were not sound. They stay so if a restore brings them back. */
   private readonly unsound: { readonly sha256: Uint8Array; readonly condition: Condition }[] = [];
@@ -122,15 +138,22 @@ export class FileFate {
   async addLive(live: FileInfo | undefined): Promise<this> {
     if (!live || !hasContent(live.type)) {
       if (this.last && !this.isRemoved) this.set("deleted");
+      this.differs = this.isOld;
       return this;
     }
-    if (live.revision > 0) return this;
+    if (live.revision > 0) {
+      const [good, last] = [this.good?.content, this.last?.content];
+      this.differs = !(good && last && sameBytes(good.sha256, last.sha256));
+      return this;
+    }
+    this.change = undefined;
     const timeMs = live.ctimeNs ? Number(live.ctimeNs / 1_000_000n) : Date.now();
     const judge = (bytes: Bytes) => this.judged({ link: live.link, bytes, timeMs }, false);
     const condition = live.link
       ? await judge({ sizeBytes: 0, read: async () => Buffer.alloc(0) })
       : await sampleLive(this.parts.volume, this.path, (read, sizeBytes) => judge({ read, sizeBytes }));
     this.isRemoved = false;
+    this.differs = !(this.change === "same" && this.isSoundAsGood);
     this.set(condition ?? this.inDoubt("edited", timeMs));
     return this;
   }
@@ -162,7 +185,9 @@ export class FileFate {
     const state = { link: content.link, bytes: storedBytes(this.parts.store, content), timeMs };
     const known = this.unsound.find(({ sha256 }) => sameBytes(sha256, content.sha256))?.condition;
     const isTrusted = this.condition === "sound" && (isWritten || (isOwn && this.sound !== undefined));
+    Object.assign(this, { change: undefined, isCopy: false });
     const condition = known ?? (isTrusted ? "sound" : await this.judged(state, isWritten));
+    if (this.isRuin(content.sha256, condition, timeMs)) this.ruined.set(info.revision, content.sha256);
     if (known && isWritten && info.mode !== this.last?.mode) this.modeAllowed = info.mode;
     this.hasPossibleWork ||= condition === "doubtful" || condition === "suspect";
     this.first ??= info;
@@ -173,15 +198,41 @@ export class FileFate {
     if (condition === "sound" && isWritten && kind !== "ROLLBACK") Object.assign(this, { isHurt: false, isWritten });
   }
 
+  /**
+   * Whether the alarm counts the content that was just judged as ruined. Without evidence, that needs a change that the
+   * alarm has seen: a later one may well be work.
+   */
+  private isRuin(sha256: Uint8Array, condition: Condition, timeMs: number): boolean {
+    const { alarm, change } = this;
+    if (!alarm.isRuinous) return false;
+    if (this.isCopy || [...this.ruined.values()].some((each) => sameBytes(each, sha256))) return true;
+    if (condition !== "damaged") return false;
+    const hasEvidence = change === "ruined" || (change === "emptied" && alarm.kinds.includes(change));
+    return hasEvidence || timeMs <= alarm.timeMs || this.ruined.has(this.last?.revision ?? 0);
+  }
+
+  /** The condition of a file that another program has created. */
+  private async judgedAsNew({ bytes, timeMs }: State): Promise<Condition> {
+    const { suffix, hasCopies = false } = this.alarm;
+    const sample = await sampleOf(this.path, bytes);
+    const isRandom = looksRandom(sample.bytes);
+    const isSeen = timeMs <= this.alarm.timeMs && this.isInTree;
+    this.isCopy =
+      suffix && this.path.endsWith(suffix)
+        ? isRandom || isSeen
+        : hasCopies && !suffix && isRandom && isSeen && !mayBeBrotli(sample);
+    return isRandom ? "doubtful" : "sound";
+  }
+
   private async judged({ link, bytes, timeMs }: State, isWritten: boolean): Promise<Condition> {
     const before = this.isRemoved ? undefined : this.sound?.content;
     try {
-      if (!before)
-        return link || isWritten || !looksRandom((await sampleOf(this.path, bytes)).bytes) ? "sound" : "doubtful";
+      if (!before) return link || isWritten ? "sound" : await this.judgedAsNew({ link, bytes, timeMs });
       const change =
         link || before.link
           ? changeOfLink(before.link, link)
           : await changeBetween(this.path, storedBytes(this.parts.store, before), bytes);
+      this.change = change;
       if (change === "ruined") this.hasPossibleWork ||= isWritten || (await this.addsToDamage(bytes));
       // A text may be somebody's rewrite: one in place of another format, and a later one even if the alarm is about
       // such changes.

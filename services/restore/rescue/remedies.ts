@@ -82,7 +82,10 @@ const identityOf = ({ inode, sizeBytes, mtimeNs }: Omit<MoveCandidate, "isNew">)
  * Invariant: a file is deleted only if its content is ruined, and its original is sound after the rescue.
  */
 export class Remedies {
-  private readonly remedies: SpillMap<FilePath, { readonly mark: string; readonly remedy: Remedy }>;
+  private readonly remedies: SpillMap<
+    FilePath,
+    { readonly mark: string; readonly remedy: Remedy; readonly differs: boolean }
+  >;
   private readonly departures: SpillList<Departure>;
   private readonly arrivals: SpillMap<FilePath, Arrival>;
   private readonly gitPacks: GitPacks;
@@ -106,6 +109,12 @@ export class Remedies {
     return found?.mark === markOf(live) ? found.remedy : undefined;
   }
 
+  /** Whether the path differs from the good state, as far as is known. */
+  async differsAt(path: FilePath, live: FileInfo | undefined): Promise<boolean> {
+    const found = await this.remedies.get(path);
+    return found?.mark !== markOf(live) || found.differs;
+  }
+
   async ofPath(path: FilePath): Promise<Remedy | undefined> {
     return (await this.remedies.get(path))?.remedy;
   }
@@ -123,7 +132,11 @@ export class Remedies {
 
   async add(each: Surveyed): Promise<void> {
     const { path, live, fate } = each;
-    await this.remedies.set(path, { mark: markOf(live), remedy: await this.alone(each) });
+    await this.remedies.set(path, {
+      mark: markOf(live),
+      remedy: await this.alone(each),
+      differs: fate?.differs ?? true,
+    });
     if (isDatabaseLog(path)) await this.addLog(each);
     if (!fate || fate.isRemoved) return;
     const [sound, first, last] = [fate.sound, fate.first, fate.last].map(originalOf);

@@ -1,21 +1,28 @@
 import type { AlarmScope } from "../../model/alarm-scope.js";
 import { BATCH, mapBatches, rebatched } from "../../model/async/batches.js";
 import { allOf } from "../../model/async/each.js";
+import { type Items, mapped } from "../../model/async/sequences.js";
 import { hasContent } from "../../model/link.js";
-import { isWithin, problemOfPath } from "../../model/paths/path.js";
+import { type FilePath, isWithin, problemOfPath } from "../../model/paths/path.js";
 import type { FoundDirectories } from "../../past/found-directories.js";
 import { liveStampOf } from "../../past/live-file.js";
 import { NOTHING, plainOf } from "../../past/past-content.js";
 import { type PastPath, PastTree } from "../../past/past-tree.js";
 import type { Point } from "../../read/query/timeline.js";
-import type { Spill } from "../../volume/spill/spill.js";
+import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import { databaseOf, isDatabaseLog } from "../database-logs.js";
+import { blank, type RestoreStep } from "../step.js";
 import { Remedies, type Remedy, type RemedyParts } from "./remedies.js";
 import { mayDiffer, type Scope, Survey } from "./survey.js";
 
 /** SQLite's index of a WAL. It holds no data, and all programs that have the database open must share one such file. */
 const SHARED_MEMORY = "-shm";
 const STAY = { is: "stay" } as const;
+const KEPT = {
+  new: "It is newer than the good state, and stays.",
+  changed: "It has changed since the good state, and stays, since the change looks like work.",
+  missing: "It was moved or removed since the good state, which looks like work, so it does not come back.",
+};
 const RUINED_LOG = {
   is: "doubt",
   why: "seems ruined, but an older log may not fit its database, which stays. `safefile log` lists its revisions",
@@ -29,6 +36,8 @@ const RUINED_LOG = {
  */
 export class RescuedTree extends PastTree {
   private readonly survey: Survey;
+  /** The files that differ from the good state, and stay. */
+  private readonly kept: SpillMap<FilePath, RestoreStep>;
 
   constructor(
     private readonly dependencies: RemedyParts,
@@ -39,6 +48,17 @@ export class RescuedTree extends PastTree {
   ) {
     super(dependencies, point, true, directories);
     this.survey = new Survey(dependencies, alarm, job.stop);
+    this.kept = job.spill.map();
+  }
+
+  /** Adds a step for each file that differs from the good state, and that no step changes or names. Call it last. */
+  async withKept(steps: Items<RestoreStep>): Promise<Items<RestoreStep>> {
+    const all = this.job.spill.list<RestoreStep>();
+    for await (const step of steps) {
+      if (step.action !== "UNCHANGED") await this.kept.delete(step.path);
+      if (!(await this.kept.has(step.path))) await all.push(step);
+    }
+    return await all.pushAll(mapped(this.kept, ([, step]) => step));
   }
 
   override async *within(scope: Scope, onPath?: () => void): AsyncGenerator<PastPath[]> {
@@ -63,13 +83,26 @@ export class RescuedTree extends PastTree {
     const database = isShared || isDatabaseLog(path) ? await remedies.ofDatabaseOf(path) : undefined;
     if (database?.is === "restore") return database.isAsGood ? each : { ...each, held: NOTHING };
     if (!mayDiffer(each)) return each;
+    const remedy = await this.remedyOf(each, remedies, isShared, database);
+    const isFile = hasContent(live?.type);
+    const isNamed = remedy.is === "stay" && (isFile || held.is === "content");
+    if (isNamed && (await remedies.differsAt(path, live))) {
+      const note = KEPT[isFile ? (held.is === "content" ? "changed" : "new") : "missing"];
+      const type = live?.type === "symlink" ? "symlink" : "file";
+      await this.kept.set(path, { ...blank, path, type, action: "KEPT", note });
+    }
+    return withRemedy(each, remedy);
+  }
+
+  private async remedyOf(each: PastPath, remedies: Remedies, isShared: boolean, database: Remedy | undefined) {
+    const { path, live } = each;
     const remedy = (await remedies.at(path, live)) ?? (await remedies.alone(await this.survey.of(each)));
     const isRuined = remedy.is === "restore" && !remedy.doubt;
     if (isShared && !isRuined && remedy.is !== "delete" && (await this.dependencies.files.peekAnyway(databaseOf(path))))
-      return withRemedy(each, STAY);
-    if (!database || database.is === "delete") return withRemedy(each, remedy);
+      return STAY;
+    if (!database || database.is === "delete") return remedy;
     const isNamed = !isShared && remedy.is === "restore" && !!live?.sizeBytes && (await this.isDamaged(each));
-    return withRemedy(each, isNamed ? RUINED_LOG : STAY);
+    return isNamed ? RUINED_LOG : STAY;
   }
 
   private async isDamaged(each: PastPath): Promise<boolean> {

@@ -5,6 +5,7 @@ import { flattened } from "../../model/async/sequences.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { hasContent } from "../../model/link.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
+import type { Snapshot } from "../../model/snapshot.js";
 import type { PastDependencies } from "../../past/dependencies.js";
 import { ignoreUnknown, type PastPath, PastTree } from "../../past/past-tree.js";
 import type { Point } from "../../read/query/timeline.js";
@@ -57,32 +58,40 @@ export class Survey {
     return { path, live, fate: await fate?.addLive(live) };
   };
 
-  /** Whether a file of `scope` has damage at `point`. With `isStill`, only a file that is not sound now counts. */
-  async hasDamageAt(scope: Scope, point: Point, isStill = false): Promise<boolean> {
+  /** What `point` has of the first file of `scope` that was lost then. Undefined if none was. */
+  async lossAt(scope: Scope, point: Point): Promise<"missing" | "changed" | undefined> {
     const { good } = this.alarm;
-    if (point.snapshot ? point.snapshot.id <= good.id : good.hasCapture && point.timeMs < good.timeMs) return false;
+    if (isBefore(point, good)) return undefined;
     // A wider scope is narrowed to the good state. Its globs count from its own top, so they are applied afterwards.
     const isWider = !isWithin(scope.path, good.path);
-    if (isWider && !(scope.tree && isWithin(good.path, scope.path))) return false;
+    if (isWider && !(scope.tree && isWithin(good.path, scope.path))) return undefined;
     const globs = new TreeGlobs(scope);
     const narrowed = isWider ? { path: good.path, tree: true, include: [], exclude: [] } : scope;
     for await (const { path, fate } of this.within(narrowed)) {
-      if (!fate || (isStill && fate.condition === "sound") || (isWider && !(await globs.selects(path)))) continue;
+      if (!fate || (isWider && !(await globs.selects(path)))) continue;
       if (!fate.hasDamage) continue;
       const then = await this.parts.timeline.at(path, point).catch(ignoreUnknown);
-      if (fate.hasDamageIn(then?.revision?.revision ?? 0)) return true;
+      if (fate.hasDamageIn(then?.revision?.revision ?? 0)) return then?.revision?.content ? "changed" : "missing";
     }
-    return false;
+    return undefined;
   }
 }
 
-/** The first of `alarms` whose damage a restore of `scope` to `point` would bring back. */
+/** Whether `point` is too early for any damage that followed `good`. */
+export const isBefore = (point: Point, good: Snapshot): boolean =>
+  point.snapshot ? point.snapshot.id <= good.id : good.hasCapture && point.timeMs < good.timeMs;
+
+/** The first of `alarms` of which `point` has a loss in `scope`. */
 export async function alarmAt(
   parts: PastDependencies,
   alarms: readonly AlarmScope[],
   stop: AbortSignal,
-  ...what: Parameters<Survey["hasDamageAt"]>
-): Promise<AlarmScope | undefined> {
-  for (const alarm of alarms) if (await new Survey(parts, alarm, stop).hasDamageAt(...what)) return alarm;
+  scope: Scope,
+  point: Point,
+) {
+  for (const alarm of alarms) {
+    const loss = await new Survey(parts, alarm, stop).lossAt(scope, point);
+    if (loss) return { alarm, loss };
+  }
   return undefined;
 }

@@ -56,8 +56,9 @@ const FILTERED = [
 /** As FILTERED, but listings are not filtered: the readers of these directories skip unknown names themselves. */
 const UNFILTERED = [
   ["\\.", TOP],
-  [JOBS, "jobs|active|requests|schedules|losses"],
-  ["captures/losses", `rebuilt|tree\\.[0-9a-f]{64}|alarm\\.${ID}|${DRAFT}`],
+  [JOBS, "jobs|active|requests|schedules|losses|counts"],
+  ["captures/losses", `rebuilt|tree\\.[0-9a-f]{64}|(alarm|remains)\\.${ID}|${DRAFT}`],
+  ["captures/counts", `${ID}\\.${ID}\\.${ID}`],
   [`${JOBS}/(jobs|active)`, ID],
   [`${JOBS}/requests`, "[0-9a-f]+"],
   ["captures/schedules", `[0-9a-f]{64}(\\.(\\d+|removed))?|${DRAFT}`],

@@ -27,7 +27,7 @@ export async function alarmFixture(
   const core = await world.core(options);
   const files = new LossFiles(core.volume);
   const incidents = new Incidents(new Ledger(core.volume, 1_000), { incidentsPerMinuteMax: 10 }, assert.ifError);
-  const alarms = new Alarms(core.history, incidents, files, () => undefined);
+  const alarms = new Alarms(core, incidents, files, () => undefined);
   let restore: ReturnType<typeof restorerOf> | undefined;
   const clock = { aheadMs: 0 };
   const wallMs = () => Date.now() + clock.aheadMs;

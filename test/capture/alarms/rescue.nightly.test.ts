@@ -83,6 +83,22 @@ test("a rescue names a later rewrite of the kind that the alarm counts", async (
   );
 });
 
+test("a rescue names each file that differs and stays, and doubts a text with random bytes in its middle", async (t) => {
+  const { shell, capture, alarmsOf, rescue } = await alarmFixture(t, 10);
+  await capture("tree", `${TOOLS}; ${FILL}; seq 400000 > table.csv; text old > old; text same > same`);
+  await capture("tree", `${TOOLS}; ${ACCIDENT}`);
+  const overwrite = "dd if=/dev/urandom of=table.csv bs=1000 seek=1300 count=50 conv=notrunc";
+  shell("tree", `${TOOLS}; ${overwrite}; sed -i 1d calm/plan; mv old moved; text same > same`);
+  const [{ snapshot } = assert.fail("no alarm")] = await alarmsOf("tree");
+  const { items } = await rescue(snapshot);
+  assert.deepEqual(items.flatMap(({ action, path, note }) => (note ? `${action} ${path}` : [])).sort(), [
+    "KEPT tree/calm/plan",
+    "KEPT tree/moved",
+    "KEPT tree/old",
+    "LEFT tree/table.csv",
+  ]);
+});
+
 test("a small tree opens an alarm if it is wholly ruined, and none for edits or a part", async (t) => {
   const { capture, alarmsOf } = await alarmFixture(t, 100);
   const rows = [

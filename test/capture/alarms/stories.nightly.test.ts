@@ -1,5 +1,6 @@
 /** After any mix of work, waves of damage and captures, an alarm's command leaves each file sound, or names it. */
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { test } from "node:test";
 import { digestOf, FOLDER_FILES, filesIn } from "../../restore/space/story.js";
 import { FIRST_SEED } from "../../support/seed.js";
@@ -11,7 +12,7 @@ const STORIES = Number(process.env.SAFEFILE_TEST_STORIES ?? 6);
 const FIRST = process.env.SAFEFILE_TEST_STORIES ? FIRST_SEED : 15_858_257;
 
 test("I4: stories of several waves that mislead the classifier", { timeout: 60_000 * STORIES }, async (t) => {
-  const { root, capture, alarmsOf, rescue } = await alarmFixture(t, FOLDER_FILES);
+  const { root, capture, alarmsOf, rescue, contentIn } = await alarmFixture(t, FOLDER_FILES);
   for (let seed = FIRST; seed < FIRST + STORIES; seed++)
     await t.test(`story ${seed}`, async (t) => {
       const tree = `share${seed}`;
@@ -60,7 +61,7 @@ test("I4: stories of several waves that mislead the classifier", { timeout: 60_0
         if (action !== "UNCHANGED") told.push(`${action} ${path} ${note}`);
       check(progress.state === "SUCCEEDED", "the command fails");
       const left = new Set<string>(items.flatMap(({ action, path }) => (action === "LEFT" ? path : [])));
-      const noted = new Set<string>(items.flatMap(({ note, path }) => (note ? path : [])));
+      const noted = new Set<string>(items.flatMap(({ action, note, path }) => (note && action !== "KEPT" ? path : [])));
       assert.equal(progress.filesLeft, left.size, "each named file counts towards the exit code");
       const after = live();
       const present = new Set(after.map(([, digest]) => digest));
@@ -70,6 +71,13 @@ test("I4: stories of several waves that mislead the classifier", { timeout: 60_0
       for (const [path, digest] of before)
         if (honest.has(digest)) check(isKept(digest, path), `the work in ${path} is gone`);
       for (const [digest, path] of hit) check(isKept(digest, path), `${path} has not come back`);
+      const named = new Set<string>(items.flatMap(({ action, path }) => (action === "UNCHANGED" ? [] : path)));
+      for (const [path, digest] of after)
+        if (!named.has(path))
+          check(
+            hash("sha256", (await contentIn(oldest!.snapshot, path)) ?? "") === digest,
+            `${path} differs, and is not named`,
+          );
       // Naming every file would pass the checks above.
       const back = [...hit.keys()].filter((digest) => present.has(digest)).length;
       check(back >= 0.75 * hit.size, `only ${back} of ${hit.size} files are back`);

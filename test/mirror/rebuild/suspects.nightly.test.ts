@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import test from "node:test";
 import type { SafefileClient } from "@safefile/client";
+import { plant } from "../../capture/engine/fixture.js";
 import { all } from "../../support/all.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { eventually } from "../../support/eventually.js";
@@ -16,12 +17,13 @@ test("the marks of a closed alarm survive", async (t) => {
   {
     await using served = await origin.serve();
     const { client } = served;
-    await client.write("tree/a", "good");
+    const fill = (content: string) =>
+      plant(`${origin.root}/tree`, Object.fromEntries(Array.from({ length: 10 }, (_, at) => [at, content])));
+    fill("good");
     await client.snapshots.create("tree", "before");
-    rmSync(`${origin.root}/tree`, { recursive: true });
-    await client.captures.run("tree");
-    await client.write("tree/a", "ruined");
+    fill("\0\u0001 ruined");
     await client.snapshots.create("tree", "during");
+    fill("good");
     await client.closeIncident((await unresolved(client)).find(({ alarm }) => alarm)!.incidentId);
     await client.snapshots.create("tree", "after");
     await mirrored(client);

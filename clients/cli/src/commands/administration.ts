@@ -40,8 +40,10 @@ export function addAdministration(program: Command, invocation: Invocation): voi
   program
     .command("close-incident <incident-id>")
     .description(
-      "close an alarm, whose good state then stays for 30 days, and say how many files differ from it; accept a loss that verify cannot repair; or end the outage of a dead replica",
+      "count the damaged files of an alarm and close it, whose good state then stays for 30 days; accept a loss that verify cannot repair; or end the outage of a dead replica",
     )
+    .option("--accept", "accept the files that are still missing, damaged or in doubt, so that the tree counts as safe")
+    .option("--dry-run", "only count and name those files")
     .action(connected(closeIncident));
   program
     .command("events")

@@ -124,7 +124,7 @@ async function restoreFile(
   if (flags.to !== undefined || flags.dryRun || flags.keepTimes) {
     if (sound)
       context.output.warn([
-        `Revision ${last.revision} has the damage of an open alarm, so this is revision ${sound}, the last one before the damage.`,
+        `Revision ${last.revision} has the damage of an alarm, so this is revision ${sound}, the last one before the damage.`,
       ]);
     return await restoreRevision(context, path, { number: Number(sound || last.revision) }, flags, true);
   }

@@ -985,7 +985,7 @@ export type DeletionSummary = Message<"safefile.v1.DeletionSummary"> & {
   earlierTimes: Timestamp[];
 
   /**
-   * Set if the last content of `file` has the damage of an open alarm: the last revision before that damage, which is
+   * Set if the last content of `file` has the damage of an unsettled alarm: the last revision before that damage, which is
    * the one that UndeleteFile brings back.
    *
    * @generated from field: int64 sound_revision = 20;
@@ -993,7 +993,7 @@ export type DeletionSummary = Message<"safefile.v1.DeletionSummary"> & {
   soundRevision: bigint;
 
   /**
-   * Set if `restore_time` lies inside the damage of an open alarm: the name of its good state. A restore from it with
+   * Set if `restore_time` lies inside the damage of an unsettled alarm: the name of its good state. A restore from it with
    * `rescue` brings the directory back as it was before the damage.
    *
    * @generated from field: string good_snapshot = 21;

@@ -115,8 +115,8 @@ export type Snapshot = Message<"safefile.v1.Snapshot"> & {
   unsteadyCount: bigint;
 
   /**
-   * True if it may hold the damage of an alarm: it was made after the alarm's good state, and before the alarm was
-   * closed. The mark outlasts the alarm.
+   * True if it holds a content that an alarm counts as ruined, or could not be judged within five seconds. Missing files
+   * alone do not count. The mark outlasts the alarm.
    *
    * @generated from field: bool suspect = 30;
    */
