@@ -57,6 +57,23 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
   const finding = (title: string) =>
     page.locator(".findings > div").filter({ has: page.locator("dt", { hasText: title }) });
   const answer = (name: string) => page.getByRole("heading", { name }).waitFor();
+  /** What the page says once it has loaded. Only the time of a comparison is that of each visit. */
+  const said = async (ready: string | RegExp) => {
+    await tab.sees(ready);
+    await page.locator(".loading").first().waitFor({ state: "detached" });
+    return String(await page.locator("main").textContent()).replace(/Compared at .*?Compare again/, "");
+  };
+  /** The page says the same after a reload, and when it is reached by `link` from each of `lists`. */
+  const staysTheSame = async (ready: string | RegExp, ...lists: [route: string, link: string][]) => {
+    const first = await said(ready);
+    await page.reload();
+    assert.equal(await said(ready), first);
+    for (const [route, link] of lists) {
+      await tab.visit(route);
+      await tab.follow(link);
+      assert.equal(await said(ready), first);
+    }
+  };
   await tab.visit("");
   await tab.signIn(tokenOf("ops"));
 
@@ -134,6 +151,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     assert.equal(await page.locator("main :is(img, u)").count(), 0);
     await tab.sees(/29 files in share\/reports got another content under the new suffix \.locked/);
     await tab.inspect("alarm-with-odd-names");
+    await staysTheSame("Compared at", ["incidents", "See what changed, and go back"]);
     await page.getByLabel("Filter by name").fill("reports");
     await page.getByRole("button", { name: "Deleted: 30 of 34" }).waitFor();
     await tab.inspect("alarm", "light", "phone");
@@ -162,7 +180,8 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
       assert.equal(shell(STATE), good);
 
       await tab.follow("Check the tree, and close it");
-      await tab.sees("the tree is in its good state");
+      await tab.sees("the tree was in its good state");
+      await tab.sees("Compared at");
     },
   );
 
@@ -185,10 +204,46 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await tab.signIn(tokenOf("ops"));
   });
 
-  await step("closes the alarm, and finds the restore as one entry with one undo", async () => {
+  await step("sees the count before closing the alarm, and keeps the files and the way back after it", async () => {
+    shell("cd share/photos; for n in {40..44}; do head -c 999 /dev/urandom > $n.jpg; done; echo rewritten > 45.jpg");
     await tab.press("Close the alarm…");
+    await tab.sees("Missing, damaged or in doubt: 6.", page.getByRole("dialog"));
+    await tab.inspect("alarm-closing");
     await tab.press("Close the alarm");
-    await tab.sees("No file differs from the good state.");
+    await answer("The alarm is closed");
+    await tab.row("photos/44.jpg").waitFor();
+    await tab.inspect("alarm-closed");
+    await capture("share");
+    await staysTheSame(
+      "Missing, damaged or in doubt: 6.",
+      ["incidents", "See what remains of it"],
+      ["", "See the files, and go back or accept them"],
+    );
+    await tab.follow("Overview");
+    await answer("Some files are still damaged");
+  });
+
+  await step("is proposed the good state for a restore of the tree", async () => {
+    const { alarm } = (await collect(ops.incidents())).find((each) => each.alarm)!;
+    await tab.visit("files?path=share/photos");
+    await tab.follow("Restore this tree…");
+    assert.equal(await page.getByLabel("Capture, snapshot or time").inputValue(), alarm!.snapshot);
+  });
+
+  await step("goes back from the closed alarm, and can list the files that may be work", async () => {
+    await tab.visit("incidents");
+    await tab.follow("See what remains of it");
+    await tab.press("Go back…");
+    await tab.press("Take back, may be work: 1");
+    await tab.row("photos/45.jpg").waitFor();
+    await page.getByRole("button", { name: /^Apply \d+ changes/ }).click();
+    await page.getByRole("button", { name: "Taken back, may be work: 1" }).waitFor();
+    await tab.visit("incidents");
+    await tab.follow("See what remains of it");
+    await staysTheSame("No file differs from the good state.", ["incidents", "See what remains of it"]);
+  });
+
+  await step("finds no alarm any more, and each restore as one entry with one undo", async () => {
     await tab.follow("Overview");
     await tab.sees("None is open", finding("Alarms"));
     assert.deepEqual(await collect(ops.incidents({ unresolvedOnly: true })), []);
@@ -197,11 +252,11 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     assert.ok(parts.length > 50);
     await tab.visit("files?path=share&view=operations");
     const restore = page.locator(".feed > li").filter({ hasText: /Restore.*token:ops/ });
-    await restore.first().waitFor();
-    assert.equal(await restore.count(), 1);
-    await restore.getByRole("button", { name: "Undo" }).click();
+    await restore.nth(1).waitFor();
+    assert.equal(await restore.count(), 2);
+    await restore.last().getByRole("button", { name: "Undo" }).click();
     await tab.sees("Preview: Undo in share");
     await tab.sees("Previewed");
-    await tab.press("Replace: 11");
+    await page.getByRole("button", { name: /^Replace: \d+$/ }).waitFor();
   });
 });

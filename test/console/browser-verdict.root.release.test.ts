@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import test from "node:test";
-import { CaptureState, SafefileClient } from "@safefile/client";
+import { CaptureState, RecoveryService, SafefileClient } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
 import { whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
@@ -147,7 +147,7 @@ test("a page that is left open", { skip: whyNoBrowser || whyNoDisk("ext4"), time
     await agrees(all("An alarm is open"));
     await tabs.blue.inspect("hidden-alarm");
     for (const { incidentId } of await collect(ops.incidents({ unresolvedOnly: true })))
-      await ops.closeIncident(incidentId);
+      await ops.call(RecoveryService.method.closeIncident, { incidentId, acceptFiles: 1_000n });
     await agrees(safe);
   });
 

@@ -1,14 +1,13 @@
 import { Code } from "@connectrpc/connect";
 import { Undo2 } from "lucide-preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import type { Alarm, Incident } from "#gen/common_pb.js";
-import type { AlarmRemains, CloseIncidentResponse } from "#gen/recovery_service_pb.js";
+import type { AlarmRemains } from "#gen/recovery_service_pb.js";
 import { useAction } from "../data/action.js";
 import { hasCode, recovery } from "../data/api.js";
-import { useQuery } from "../data/query.js";
+import { type Query, useQuery } from "../data/query.js";
 import { linkTo } from "../data/route.js";
 import { useSession } from "../data/session.js";
-import { Dialog } from "../parts/dialog.js";
 import { count, counted, visible } from "../parts/format.js";
 import { Card, PageHead } from "../parts/layout.js";
 import { Loaded, Notice, Problem } from "../parts/status.js";
@@ -18,6 +17,7 @@ import { toPoint } from "../past/point.js";
 import { preview } from "../restores/plan.js";
 import { MakeRoom } from "../restores/room.js";
 import { readOpenIncidents } from "./open-incidents.js";
+import { CloseDialog, COUNTING_POLL_MS, Count, RemainingFiles } from "./remains.js";
 
 export const linkToAlarm = ({ incidentId }: Incident): string => linkTo("incidents", { id: incidentId });
 
@@ -29,26 +29,25 @@ export function findingOf(path: string, { gone, files, filesDeleted, filesRewrit
 
 const REFRESH_MS = 5_000;
 
-/** The alarm `id`, and if that is closed, the open one that has replaced it. */
-async function readAlarm(id: string, signal: AbortSignal): Promise<{ incident?: Incident; successor?: Incident }> {
-  const open = await readOpenIncidents(signal);
-  const isIt = ({ incidentId }: Incident): boolean => incidentId === id;
-  const incident =
-    open.find(isIt) ?? (await recovery.listIncidents({ pageSize: 1_000 }, { signal })).incidents.find(isIt);
-  if (!incident?.alarm) return {};
-  const successor = open.find((each) => !isIt(each) && each.alarm?.snapshot === incident.alarm?.snapshot);
-  return { incident, ...(successor && { successor }) };
+/** The alarm `id` with its remains, and if it is closed, the open one that has replaced it. */
+async function readAlarm(id: string, signal: AbortSignal) {
+  const { incidents, remains } = await recovery.listIncidents({ alarmId: id }, { signal });
+  const [incident] = incidents;
+  const open = incident && !remains ? await readOpenIncidents(signal) : [];
+  const successor = open.find((each) => each.incidentId !== id && each.alarm?.snapshot === incident?.alarm?.snapshot);
+  return { incident, remains, successor };
 }
 
-/** An alarm: what has changed since its good state, the way back, and its end. */
+/** An alarm: what has changed since its good state, the way back, and what remains after its end. */
 export function AlarmPage({ id }: { id: string }) {
-  const query = useQuery(id, (signal) => readAlarm(id, signal), REFRESH_MS);
-  const [closed, setClosed] = useState<CloseIncidentResponse>();
-  const { incident, successor } = query.data ?? {};
-  if (closed?.incident?.incidentId === id && closed.remains)
-    return <ClosedAlarm incident={closed.incident} remains={closed.remains} />;
+  const [isCounting, setIsCounting] = useState(false);
+  const query = useQuery(id, (signal) => readAlarm(id, signal), isCounting ? COUNTING_POLL_MS : REFRESH_MS);
+  const { incident, remains, successor } = query.data ?? {};
+  useEffect(() => setIsCounting(remains?.counting ?? false), [remains?.counting]);
+  if (incident?.alarm && remains?.expireTime)
+    return <ClosedAlarm key={id} incident={incident} alarm={incident.alarm} remains={remains} query={query} />;
   if (incident?.alarm && !incident.resolveTime && !successor)
-    return <OpenAlarm key={id} incident={incident} alarm={incident.alarm} error={query.error} onClosed={setClosed} />;
+    return <OpenAlarm key={id} incident={incident} alarm={incident.alarm} query={query} />;
   return (
     <>
       <PageHead title="Alarm" />
@@ -60,7 +59,7 @@ export function AlarmPage({ id }: { id: string }) {
             </Notice>
           ) : (
             <Notice tone="info">
-              This alarm is closed{incident ? "" : ", or you may not see it"}.{" "}
+              This alarm is closed{incident ? ", and its good state is gone" : ", or you may not see it"}.{" "}
               <a href={linkTo("incidents")}>See all incidents</a>.
             </Notice>
           )
@@ -73,50 +72,83 @@ export function AlarmPage({ id }: { id: string }) {
 const rescueOf = (path: string, snapshot: string) =>
   ({ path, point: { case: "asOfSnapshot", value: snapshot }, rescue: true }) as const;
 
-function ClosedAlarm({ incident: { path, alarm }, remains }: { incident: Incident; remains: AlarmRemains }) {
-  const { filesDiffering, filesDamaged, complete, expireTime } = remains;
-  const snapshot = alarm?.snapshot ?? "";
-  const back = useAction(() => preview(rescueOf(path, snapshot)));
-  const isMended = complete && filesDamaged === 0n;
-  const actions = !isMended && (
-    <button type="button" class="primary" aria-busy={back.isBusy} onClick={back.run}>
-      <Undo2 /> Go back…
-    </button>
+interface AlarmProps {
+  readonly incident: Incident;
+  readonly alarm: Alarm;
+  /** What keeps the page up to date. */
+  readonly query: Query<unknown>;
+}
+
+function ClosedAlarm({ incident, alarm, remains, query }: AlarmProps & { readonly remains: AlarmRemains }) {
+  const { incidentId, path } = incident;
+  const { snapshot, unsettled } = alarm;
+  const { mayAdminister } = useSession();
+  const [isAccepting, setIsAccepting] = useState(false);
+  const cure = rescueOf(path, snapshot);
+  const back = useAction(() => preview(cure));
+  const recount = useAction(() => recovery.closeIncident({ incidentId, dryRun: true }).then(query.reload));
+  const actions = (
+    <>
+      {mayAdminister && (
+        <button type="button" aria-busy={recount.isBusy || remains.counting} onClick={recount.run}>
+          Count again
+        </button>
+      )}
+      {mayAdminister && unsettled && (
+        <button type="button" onClick={() => setIsAccepting(true)}>
+          Accept…
+        </button>
+      )}
+      <button type="button" class={unsettled ? "primary" : undefined} aria-busy={back.isBusy} onClick={back.run}>
+        <Undo2 /> Go back…
+      </button>
+    </>
   );
   return (
     <>
-      <PageHead title="The alarm is closed" actions={actions} />
-      <Problem error={back.error} />
-      <Notice tone={isMended ? "info" : "warn"}>
-        {complete ? "" : "The comparison did not end, so there may be more. "}
-        {complete && filesDiffering === 0n
-          ? "No file differs from the good state."
-          : `Still different from the good state: ${counted(filesDiffering, "file")}. Missing, damaged or in doubt: ${count(filesDamaged)}.`}
-      </Notice>
+      <PageHead title="The alarm is closed" actions={actions}>
+        {findingOf(path, alarm)}
+      </PageHead>
+      <Problem error={back.error ?? recount.error ?? query.error} />
+      {hasCode(back.error, Code.ResourceExhausted) && <MakeRoom wanted={cure} />}
+      {unsettled && <Notice tone="bad">The tree does not count as safe until its files are mended or accepted.</Notice>}
+      {remains.returned && <Notice tone="info">It has ended by itself, because the lost files came back.</Notice>}
+      {remains.accepted && <Notice tone="info">An administrator has accepted the files that remained.</Notice>}
+      {remains.counting && (
+        <p class="more loading" role="status">
+          Counting the damaged files. That goes on if you leave this page…
+        </p>
+      )}
+      <Count remains={remains} />
       <Notice tone="info">
         <a href={linkTo("files", { path, view: "past", snapshot })}>The good state</a> stays until{" "}
-        <Time at={expireTime} />.
+        <Time at={remains.expireTime} />.
       </Notice>
+      {remains.filesDamaged > 0n && (
+        <Card title="Remaining files">
+          <RemainingFiles remains={remains} />
+        </Card>
+      )}
+      {isAccepting && (
+        <CloseDialog
+          incidentId={incidentId}
+          isClosed
+          onClose={() => {
+            setIsAccepting(false);
+            query.reload();
+          }}
+        />
+      )}
     </>
   );
 }
 
-interface OpenAlarmProps {
-  readonly incident: Incident;
-  readonly alarm: Alarm;
-  /** Why the last refresh has failed. */
-  readonly error: unknown;
-  onClosed(answer: CloseIncidentResponse): void;
-}
-
-function OpenAlarm({ incident: { incidentId, path, createTime }, alarm, error, onClosed }: OpenAlarmProps) {
+function OpenAlarm({ incident: { incidentId, path, createTime }, alarm, query }: AlarmProps) {
   const { snapshot, snapshotTime, command, evidence, laterSnapshot } = alarm;
   const { mayAdminister } = useSession();
   const [isClosing, setIsClosing] = useState(false);
-  const [comparison, setComparison] = useState(0);
   const cure = rescueOf(path, snapshot);
   const back = useAction(() => preview(cure));
-  const close = useAction(async () => onClosed(await recovery.closeIncident({ incidentId })));
   const actions = (
     <>
       {mayAdminister && (
@@ -134,7 +166,7 @@ function OpenAlarm({ incident: { incidentId, path, createTime }, alarm, error, o
       <PageHead title={`Alarm in ${visible(path) || "the volume"}`} actions={actions}>
         Open since <Time at={createTime} />
       </PageHead>
-      <Problem error={back.error ?? error} />
+      <Problem error={back.error ?? query.error} />
       {hasCode(back.error, Code.ResourceExhausted) && <MakeRoom wanted={cure} />}
       <Notice tone="bad">{findingOf(path, alarm)}</Notice>
       {evidence.map(({ description }) => (
@@ -159,32 +191,26 @@ function OpenAlarm({ incident: { incidentId, path, createTime }, alarm, error, o
           )}
         </li>
         <li>
-          {mayAdminister ? "Close the alarm." : "Have an administrator close the alarm."} If the change was wanted, that
-          is the only step.
+          {mayAdminister ? "Close the alarm." : "Have an administrator close the alarm."} If the change was wanted, only
+          do that, and accept its files.
         </li>
       </ol>
-      <Card
-        title="Changed since the good state"
-        actions={
-          <button type="button" onClick={() => setComparison(comparison + 1)}>
-            Compare again
-          </button>
-        }
-      >
+      <Card title="Changed since the good state">
         <Differences
-          key={comparison}
           path={path}
           base={toPoint({ snapshot })}
-          empty="Nothing differs: the tree is in its good state."
+          empty="Nothing differed: the tree was in its good state."
         />
       </Card>
       {isClosing && (
-        <Dialog title="Close the alarm?" verb="Close the alarm" action={close} onClose={() => setIsClosing(false)}>
-          <p class="muted">
-            No live file changes. The good state stays for 30 days, but retention may remove the sound revisions of
-            newer files. Go back first, unless the change was wanted.
-          </p>
-        </Dialog>
+        <CloseDialog
+          incidentId={incidentId}
+          isClosed={false}
+          onClose={() => {
+            setIsClosing(false);
+            query.reload();
+          }}
+        />
       )}
     </>
   );

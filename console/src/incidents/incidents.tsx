@@ -21,7 +21,6 @@ const ADVICE: Partial<Record<IncidentKind, string>> = {
   [IncidentKind.INDEX]: "Check Redis if this lasts or repeats. Safefile rebuilds the index from the volume by itself.",
   [IncidentKind.LOCK_BROKEN]: "Nothing. The holder has to acquire its lock again.",
   [IncidentKind.CAPTURE]: "See the cause with `safefile jobs`. Changes of other programs are not protected meanwhile.",
-  [IncidentKind.ALARM]: "Nothing. The alarm is closed.",
   [IncidentKind.MIRROR]: "See the cause with `safefile mirror status`. The newest changes have no second copy.",
   [IncidentKind.CLOCK]: "Check the time synchronization (NTP) of the hosts.",
   [IncidentKind.ACCESS]:
@@ -68,14 +67,15 @@ function Entry({ incident }: { incident: Incident }) {
       <div class="actions">
         <h2>{words(IncidentKind[kind])}</h2>
         <Badge tone={resolveTime ? "plain" : "bad"}>{resolveTime ? "Over" : "Open"}</Badge>
+        {alarm?.unsettled && <Badge tone="bad">Damaged files remain</Badge>}
         {path && <PathLink path={path} args={{ to: revision || undefined }} />}
         <Time at={createTime} />
       </div>
       <p>{alarm ? findingOf(path, alarm) : <Sentence text={message} />}</p>
       <p class="advice">
         <strong>What to do:</strong>{" "}
-        {alarm && !resolveTime ? (
-          <a href={linkToAlarm(incident)}>See what changed, and go back</a>
+        {alarm ? (
+          <a href={linkToAlarm(incident)}>{resolveTime ? "See what remains of it" : "See what changed, and go back"}</a>
         ) : (
           <Sentence text={ADVICE[kind] ?? "Read the log of the replica that noticed it."} />
         )}

@@ -55,6 +55,13 @@ function textOf(finding: VerdictFinding) {
         </a>
       </>
     );
+  if (finding.closedAlarmId)
+    return (
+      <>
+        <PathLink path={path ?? ""} />: {text.split(";")[0]}.{" "}
+        <a href={linkTo("incidents", { id: finding.closedAlarmId })}>See the files, and go back or accept them</a>
+      </>
+    );
   const isNamed = path !== undefined && (path !== "" || topic !== VerdictTopic.FILES);
   const sentence = (isNamed ? text : text.charAt(0).toUpperCase() + text.slice(1)).replace(/\.?$/, ". ");
   return (

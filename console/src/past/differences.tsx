@@ -5,7 +5,7 @@ import type { LinkArguments } from "../data/route.js";
 import { useScan } from "../data/scan.js";
 import { Unsteady } from "../files/revision.js";
 import { addTo, Filtered, groupOf, type Searchable } from "../parts/filtered.js";
-import { bytes, words } from "../parts/format.js";
+import { bytes, moment, words } from "../parts/format.js";
 import { searchKey } from "../parts/names.js";
 import { Notice, Scanning } from "../parts/status.js";
 import { Badge, PathLink, Sentence, type Tone } from "../parts/text.js";
@@ -54,7 +54,11 @@ interface DifferencesProps {
 /** How a tree differs between two points. */
 export function Differences({ path, base, target, empty = "Nothing has changed since then." }: DifferencesProps) {
   const scan = useScan(
-    () => ({ notes: [] as string[], groups: new Map([...KINDS].map(([kind, look]) => [kind, groupOf<Row>(...look)])) }),
+    () => ({
+      timeMs: Date.now(),
+      notes: [] as string[],
+      groups: new Map([...KINDS].map(([kind, look]) => [kind, groupOf<Row>(...look)])),
+    }),
     async ({ notes, groups }, signal, show) => {
       for await (const { entries, pointNotes } of past.diffTree({ path, base, target }, { signal })) {
         notes.push(...pointNotes);
@@ -73,6 +77,14 @@ export function Differences({ path, base, target, empty = "Nothing has changed s
             <Sentence text={note} />
           </Notice>
         ))}
+      {!target && scan.isDone && (
+        <p class="more">
+          Compared at {moment(scan.found.timeMs)}
+          <button type="button" onClick={scan.restart}>
+            Compare again
+          </button>
+        </p>
+      )}
       <Scanning scan={scan}>Comparing the tree. The counts are not complete yet…</Scanning>
       <Filtered
         groups={[...scan.found.groups.values()]}

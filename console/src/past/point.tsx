@@ -46,6 +46,8 @@ export interface Offer {
   readonly timeMs: number;
   readonly group: string;
   readonly text: string;
+  /** Whether an alarm keeps it, or has kept it. */
+  readonly isGood?: boolean;
 }
 
 const GROUPS = ["Kept by an alarm", "Restore points", "Snapshots", "Captures"] as const;
@@ -66,7 +68,7 @@ function snapshotOffer(snapshot: Snapshot): Offer {
     editTime ? "edited by a purge" : "",
   ];
   const text = textOf(timeMs, path, title, ...marks);
-  return { point: { snapshot: name }, tree: path, timeMs, group, text };
+  return { point: { snapshot: name }, tree: path, timeMs, group, text, isGood };
 }
 
 function captureOffer(state: CapturedState): Offer {

@@ -35,10 +35,14 @@ const REPLACED = "replaced";
 const NARROWED = "narrowed";
 const RESTORED_NARROWED = "restored and narrowed";
 const OPENED = "opened";
+const MAY_BE_WORK = "may be work";
 
 /** A change of who can read an entry is listed apart, so that it is not lost among the other changes. */
-function actionOf({ action, replaces, narrowed, opened }: RestoreItem) {
+function actionOf({ action, replaces, narrowed, opened, mayBeWork, note }: RestoreItem) {
   if (action === RestoreAction.FAILED || action === RestoreAction.LEFT) return action;
+  if (mayBeWork) return MAY_BE_WORK;
+  // A rescue names the work that it keeps. What an overwrite policy keeps has no note, and is not listed.
+  if (action === RestoreAction.KEPT && !narrowed && !note) return RestoreAction.UNCHANGED;
   if (narrowed) return action === RestoreAction.KEPT ? NARROWED : RESTORED_NARROWED;
   return opened ? OPENED : replaces ? REPLACED : action;
 }
@@ -47,12 +51,14 @@ function actionOf({ action, replaces, narrowed, opened }: RestoreItem) {
 const ACTIONS = new Map<ReturnType<typeof actionOf>, { done: string; planned: string; tone: Tone }>([
   [RestoreAction.FAILED, { done: "Failed", planned: "Would fail", tone: "bad" }],
   [RestoreAction.LEFT, { done: "Left alone", planned: "Leave alone", tone: "warn" }],
+  [MAY_BE_WORK, { done: "Taken back, may be work", planned: "Take back, may be work", tone: "warn" }],
   [OPENED, { done: "Opened", planned: "Open", tone: "warn" }],
   [NARROWED, { done: "Narrowed", planned: "Narrow", tone: "warn" }],
   [RESTORED_NARROWED, { done: "Restored and narrowed", planned: "Restore and narrow", tone: "warn" }],
   [RestoreAction.DELETED, { done: "Deleted", planned: "Delete", tone: "bad" }],
   [REPLACED, { done: "Replaced", planned: "Replace", tone: "info" }],
   [RestoreAction.RESTORED, { done: "Restored", planned: "Restore", tone: "good" }],
+  [RestoreAction.KEPT, { done: "Kept", planned: "Keep", tone: "plain" }],
 ]);
 
 /** What the watch of a restore has sent so far. */
@@ -228,7 +234,7 @@ function Job({ started, rest, onEnd }: { started: Restore; rest: string; onEnd()
 
 /** After the way back of an alarm, the alarm is still to be closed. */
 function AlarmLeft({ snapshot }: { snapshot: string }) {
-  const incident = useQuery(snapshot, readOpenIncidents).data?.find(({ alarm }) => alarm?.snapshot === snapshot);
+  const incident = useQuery(snapshot, readOpenIncidents, 5_000).data?.find(({ alarm }) => alarm?.snapshot === snapshot);
   if (!incident) return null;
   return (
     <Notice tone="info">
