@@ -229,6 +229,7 @@ export function itemDocument(item: RestoreItem) {
     sizeBytes: Number(item.sizeBytes),
     ...(item.replaces && { replaces: true }),
     ...(item.partial && { partial: true }),
+    ...(item.mayBeWork && { mayBeWork: true }),
     ...permissionsDocument(item),
     ...unsteadyDocument(item),
     ...(item.note === "" ? {} : { note: item.note }),
@@ -272,6 +273,7 @@ export function incidentDocument(incident: Incident) {
         })),
         restorePath: alarm.restorePath || incident.path,
         laterSnapshot: alarm.laterSnapshot,
+        ...(alarm.unsettled && { unsettled: true }),
       },
     }),
   };

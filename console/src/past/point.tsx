@@ -49,6 +49,8 @@ export interface Offer {
   readonly group: string;
   readonly text: string;
   readonly hasLabels?: boolean;
+  /** Whether an alarm keeps it, or has kept it. */
+  readonly isGood?: boolean;
 }
 
 const GROUPS = ["Kept by an alarm", "Restore points", "Snapshots", "Captures"] as const;
@@ -70,7 +72,7 @@ function snapshotOffer(snapshot: Snapshot): Offer {
   ];
   const labels = Object.entries(snapshot.labels).map(([key, value]) => visible(`${key}=${value}`));
   const text = textOf(timeMs, path, title, ...marks, labels.join(" "));
-  return { point: { snapshot: name }, tree: path, timeMs, group, text, hasLabels: labels.length > 0 };
+  return { point: { snapshot: name }, tree: path, timeMs, group, text, isGood, hasLabels: labels.length > 0 };
 }
 
 function captureOffer(state: CapturedState): Offer {

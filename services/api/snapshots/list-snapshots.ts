@@ -1,3 +1,4 @@
+import { batchesOf } from "../../model/async/sequences.js";
 import { type CapturedTree } from "../../model/captured-state.js";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
@@ -20,7 +21,7 @@ import { canonicalDirectory, checkLabels, checkPageSize, checkVolume, refuse } f
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
 import { fromToken, toToken } from "../history/page.js";
-import { type ListedState, listedStatesOf, suspectsFor, toCapturedState, toOutline, toSnapshot } from "./messages.js";
+import { JUDGEMENT_MS_MAX, type ListedState, listedStatesOf, suspectsFor, toCapturedState, toOutline, toSnapshot } from "./messages.js";
 
 /** A page token of snapshots: the id of the last one. */
 const SNAPSHOT_TOKEN = /^(\d{1,16})$/;
@@ -72,6 +73,9 @@ export const listedAt = (on: ApiDependencies, path: string, rights: Rights): Pro
  * `<path>.releases/N`, the snapshots of those releases are included.
  */
 class SnapshotListing {
+  /** All batches of a call share one limit on the wait for their judgement. */
+  private readonly judgedByMs = performance.now() + JUDGEMENT_MS_MAX;
+
   constructor(
     private readonly on: ApiDependencies,
     private readonly path: string,
@@ -117,15 +121,21 @@ class SnapshotListing {
   /** It has only the newest capture of each tree. */
   async outline(): Promise<Listed> {
     const { rights } = this;
-    const isSuspect = await suspectsFor(this.on, rights);
     const found: (ListedSnapshot & { readonly id: number })[] = [];
-    for await (const each of snapshotsNear(await this.on.history.catalog(), this.path))
-      if (this.shows(each.path)) found.push({ id: each.id, ...toOutline(each, rights, isSuspect) });
+    for await (const batch of batchesOf(snapshotsNear(await this.on.history.catalog(), this.path), BATCH)) {
+      const shown = batch.filter(({ path }) => this.shows(path));
+      const isSuspect = await this.suspectsAmong(shown);
+      for (const each of shown) found.push({ id: each.id, ...toOutline(each, rights, isSuspect) });
+    }
     const captures: CapturedState[] = [];
     for await (const tree of this.capturedTrees())
       for (const state of listedStatesOf([tree]).sort((left, right) => left.lastMs - right.lastMs).slice(-1))
         captures.push(create(CapturedStateSchema, toCapturedState(state)));
     return { snapshots: found.sort((left, right) => left.id - right.id), captures };
+  }
+
+  private suspectsAmong(snapshots: readonly Snapshot[]) {
+    return suspectsFor(this.on, this.rights, snapshots, Math.max(0, this.judgedByMs - performance.now()));
   }
 
   private shows(tree: string): boolean {
@@ -155,7 +165,7 @@ class SnapshotListing {
 
   private async messagesOf(snapshots: readonly Snapshot[]) {
     if (snapshots.length === 0) return [];
-    const isSuspect = await suspectsFor(this.on, this.rights);
+    const isSuspect = await this.suspectsAmong(snapshots);
     // Only the content time of the service's own snapshots depends on captures.
     const catalog = await this.on.history.catalog();
     const capturesOf = ({ role, path }: Snapshot) => (role && role.is !== "restore point" ? catalog.capturesAbove(path) : []);

@@ -15,8 +15,9 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
     // response.
     const long = snapshot.exclude.findIndex(longListOf);
     const exclude = snapshot.exclude.map((entry, at) => (at === long ? plainExclude(entry) : entry));
-    const isSuspect = await suspectsFor(on, rights);
-    return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, isSuspect, await (await on.history.catalog()).capturesAbove(snapshot.path)) };
+    const isSuspect = await suspectsFor(on, rights, [snapshot]);
+    const captures = await (await on.history.catalog()).capturesAbove(snapshot.path);
+    return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, isSuspect, captures) };
   },
 
   listSnapshots: listSnapshots(on),
@@ -33,7 +34,7 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
       audit?.concerns([path]);
       if (rights.mayKnowSnapshots(path)) {
         rights.demandTree("delete", path);
-        const isSuspect = await suspectsFor(on, rights);
+        const isSuspect = await suspectsFor(on, rights, [snapshot]);
         if (await history.snapshotting.delete(snapshot)) return { snapshot: toSnapshot(snapshot, rights, isSuspect) };
       } else rights.concealed = [path];
     }

@@ -34,7 +34,7 @@ export interface AssessmentDependencies extends ClassifierDependencies {
   readonly captures: Pick<Captures, "capture" | "estimate" | "comparison" | "walk" | "hasHistory">;
   readonly history: History;
   readonly files: LossFiles;
-  readonly alarms: Pick<Alarms, "open" | "detailsOf">;
+  readonly alarms: Pick<Alarms, "open" | "detailsOf" | "scopesAt" | "suspectsAmong">;
   readonly limits: AlarmLimits;
   readonly wallMs: () => number;
 }
@@ -151,7 +151,7 @@ export class LossAssessment implements Disposable {
 
   private async counted(found: WalkResult | undefined) {
     const { dependencies } = this;
-    const open = openAlarmsIn(await (await dependencies.history.catalog()).goodStates());
+    const open = openAlarmsIn(await (await dependencies.history.catalog()).goodStates(this.request.tree));
     const trees: (Seen & AssessedTree)[] = [];
     for (const tree of this.trees) {
       const isGone = tree.hasSuspects && (await this.isTakenAway(tree));

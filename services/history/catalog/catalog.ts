@@ -1,11 +1,11 @@
 import { LRUCache } from "lru-cache";
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { CapturedTree, CapturedTrees } from "../../model/captured-state.js";
-import { treesAbove } from "../../model/paths/path.js";
+import { isWithin, treesAbove } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { CatalogEdit } from "./edit.js";
 import { CatalogEntries, firstOf, sliceOf, type TableSource, withoutRemoved } from "./entries.js";
-import { KEYS, type KeyRange, kindOf, type RecordKind, rangeAt, rangeOf, rangesWithin } from "./keys.js";
+import { KEYS, kindOf, type RecordKind, rangeAt, rangeOf, rangesWithin } from "./keys.js";
 import type { CatalogState, Entry } from "./state.js";
 
 /** About how many records the lists of `snapshotsAbove` and of `capturesAbove` hold that are kept for the next path. */
@@ -122,18 +122,23 @@ export class SnapshotCatalog implements CapturedTrees {
     return rangesWithin(tree).reduce((sum, range) => sum + this.entries.tablesIn(range), 0);
   }
 
-  /** The snapshots that open alarms keep. */
-  goodStates(): Promise<Snapshot[]> {
-    return this.listedIn(rangeOf("a"));
+  /** The snapshots that unsettled alarms keep at, above and below `tree`. With `hasSettled`, those of all alarms. */
+  async goodStates(tree = "", hasSettled = false): Promise<Snapshot[]> {
+    const ids = (await this.entries.all(rangeOf("a"))).flatMap(([, text]) => {
+      const [id, path, isUnsettled]: [number, string, boolean] = JSON.parse(text);
+      return (isUnsettled || hasSettled) && (isWithin(path, tree) || isWithin(tree, path)) ? id : [];
+    });
+    return await this.withIds(ids.sort((left, right) => left - right));
   }
 
-  /** The snapshots that closed alarms keep. */
-  formerGoodStates(): Promise<Snapshot[]> {
-    return this.listedIn(rangeOf("f"));
+  /** The snapshots that one alarm keeps. */
+  async keptBy(incident: string): Promise<Snapshot[]> {
+    return await this.withIds((await this.entries.all(rangeOf(`a${incident}.`))).map(([, text]) => JSON.parse(text)[0]));
   }
 
-  expiredAt(nowMs: number): Promise<Snapshot[]> {
-    return this.listedIn(["e", KEYS.expiry(Math.floor(nowMs) + 1, 0)]);
+  async expiredAt(nowMs: number): Promise<Snapshot[]> {
+    const ids = (await this.entries.all(["e", KEYS.expiry(Math.floor(nowMs) + 1, 0)])).map(([, id]) => Number(id));
+    return await this.withIds(ids.sort((left, right) => left - right));
   }
 
   /** The digests of the paths that purges have taken out of snapshots whose last edit was at or after `timeMs`. */
@@ -186,11 +191,6 @@ export class SnapshotCatalog implements CapturedTrees {
 
   private async countAt(key: string): Promise<number> {
     return Number((await this.entries.get(key)) ?? 0);
-  }
-
-  private async listedIn(range: KeyRange): Promise<Snapshot[]> {
-    const ids = (await this.entries.all(range)).map(([, id]) => Number(id));
-    return await this.withIds(ids.sort((left, right) => left - right));
   }
 
   private async recordsAt<Kind extends RecordKind>(tree: string, kind: Kind): Promise<Records[Kind][]> {

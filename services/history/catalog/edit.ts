@@ -48,8 +48,10 @@ export class CatalogEdit {
     this.put(KEYS.name(name), String(id), sign);
     if (expireMs !== undefined) this.put(KEYS.expiry(expireMs, id), String(id), sign);
     if (erased) this.put(KEYS.erased(erased.timeMs, id), JSON.stringify(erased.digests), sign);
-    if (role?.is === "good state") this.put(KEYS.openAlarm(id), String(id), sign);
-    if (role?.is === "former good state") this.put(KEYS.closedAlarm(id), String(id), sign);
+    if (role && "incident" in role) {
+      const isUnsettled = role.is === "good state" || role.outcome === "unsettled";
+      this.put(KEYS.alarm(role.incident, id), JSON.stringify([id, path, isUnsettled]), sign);
+    }
     this.mix(text);
     this.lastId = Math.max(this.lastId, id);
     this.totals.snapshots += sign;

@@ -1,9 +1,8 @@
 /**
  * The keys of the catalog. Its first letter says what an entry is.
  *
- *     a<id>               the id of a good state of an open alarm
+ *     a<incident>.<id>    a snapshot that an alarm keeps: its id and path, and whether the alarm is unsettled
  *     e<expiry><id>       the id of a snapshot that expires
- *     f<id>               the id of a good state of a closed alarm
  *     i<id>               a snapshot
  *     n<name>             the id of that snapshot
  *     p<time><id>         the paths that purges have taken out of a snapshot, by the time of the last
@@ -23,9 +22,8 @@ const DIGITS = 16;
 const padded = (number: number): string => String(Math.max(0, Math.ceil(number))).padStart(DIGITS, "0");
 
 export const KEYS = {
-  openAlarm: (id: number) => `a${padded(id)}`,
+  alarm: (incident: string, id: number) => `a${incident}.${padded(id)}`,
   expiry: (timeMs: number, id: number) => `e${padded(timeMs)}${padded(id)}`,
-  closedAlarm: (id: number) => `f${padded(id)}`,
   id: (id: number) => `i${padded(id)}`,
   name: (name: string) => `n${name}`,
   erased: (timeMs: number, id: number) => `p${padded(timeMs)}${padded(id)}`,
